@@ -104,6 +104,8 @@ export class Workload {
         inTransaction("flaky"),
         inTransaction("in-order", { ordered: true }),
         receiver(Happened, "mail", outside),
+        // `joining` looks up which events were committed only if such work depends on it.
+        receiver(Happened, "on-commit", () => {}, { mode: "on-commit" }),
         receiver(Handed, "by-task", outside, { site: "task" }),
         receiver(Slow, "slow", (_, ctx) => takeTime(LEASE_MS / 2).then(() => outside(_, ctx))),
         // Runs long enough for its completion time to be rewritten.
