@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describe, it } from "node:test";
-import { CI_ONLY_UNDER, isListed, NOT_IN_CI, QUICK, runsInCi } from "../support/selection.ts";
+import { isListed, MATRIX_ONLY, ONLY_UNDER, QUICK, runsByDefault, SLOWEST, UNDER_NODE } from "../support/selection.ts";
 import { readText, sourceFiles } from "./source_files.ts";
 
 describe("pages about the tests", () => {
@@ -22,12 +22,12 @@ describe("test selection", () => {
   const files = sourceFiles("tests").map(({ path }) => path).filter((path) => path.endsWith(".test.ts"));
 
   it("lists only prefixes that match a test file", () => {
-    const prefixes = [...CI_ONLY_UNDER.deno, ...CI_ONLY_UNDER.bun, ...NOT_IN_CI, ...QUICK];
+    const prefixes = [...ONLY_UNDER.deno, ...ONLY_UNDER.bun, ...MATRIX_ONLY, ...QUICK, ...SLOWEST, ...UNDER_NODE];
     assert.deepEqual(prefixes.filter((prefix) => !files.some((file) => file.startsWith(prefix))), []);
   });
 
-  it("runs every file in CI unless it is explicitly excluded", () => {
-    const omitted = files.filter((file) => !runsInCi(file, "deno") && !runsInCi(file, "bun"));
-    assert.deepEqual(omitted, files.filter((file) => isListed(file, NOT_IN_CI)));
+  it("runs every file by default unless it is explicitly excluded", () => {
+    const omitted = files.filter((file) => !runsByDefault(file, "deno") && !runsByDefault(file, "bun"));
+    assert.deepEqual(omitted, files.filter((file) => isListed(file, MATRIX_ONLY)));
   });
 });

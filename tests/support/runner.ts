@@ -1,28 +1,24 @@
 /**
- * Runs the tests under Deno and Bun, or the core suite under Node, and prints a total. Failed tests are never retried.
+ * Starts the servers, runs the selected test files, and prints progress, failures and a total. Never retries a test.
  * Deno uses the oldest supported Postgres and Bun the newest; with --postgres, both use every listed version.
- * Files named `*.bun.test.ts` run only under Bun.
- * Usage: runner.ts [--deno | --bun | --node] [--postgres=15,18] [part of a path ...]
- *        runner.ts --brokers [--deno | --bun] [part of a path ...]
- *        runner.ts --quick [--deno | --bun] [part of a path ...]
- *        runner.ts --install
+ * With --all, a runtime or a path, the repeats that `selection.ts` omits run too. --verbose prints all output.
+ * Usage: runner.ts [--brokers | --quick | --install] [--deno | --bun | --node] [--all] [--postgres=15,18] [--verbose]
+ *                  [part of a path ...]
  * @module
  */
-import { globSync, readFileSync, statfsSync } from "node:fs";
+import { globSync, statfsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import process from "node:process";
 import postgres from "postgres";
-import { bunPath, installTools } from "../../tools/install.ts";
+import { installTools } from "../../tools/install.ts";
 import { brokerVariables, openBroker } from "./brokers.ts";
-import { temporaryFile } from "./databases.ts";
 import { installPackage } from "./debian.ts";
-import { readJunit } from "./junit.ts";
-import { nodePath } from "./node.ts";
 import { pgbouncer } from "./pgbouncer.ts";
-import { NODE_FLAGS, type Runtime } from "./processes.ts";
+import type { Runtime } from "./processes.ts";
 import { availablePostgresVersion } from "./postgres_binaries.ts";
 import { startPostgres } from "./postgres_server.ts";
-import { isListed, needsBun, needsNode, QUICK, runsInCi, UNDER_NODE } from "./selection.ts";
+import { runFile, type TestJob } from "./run_file.ts";
+import { isListed, needsBun, needsNode, QUICK, runsByDefault, SLOWEST, UNDER_NODE } from "./selection.ts";
 
 interface Summary {
   passed: number;
@@ -32,12 +28,11 @@ interface Summary {
 const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
 const paths = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flag = (name: string) => flags.find((given) => given.startsWith(`--${name}=`))?.split("=")[1];
-const unknown = flags.filter((given) => !/^--(deno|bun|node|install|brokers|quick|postgres=[\d,]+)$/.test(given));
+const SWITCHES = ["--quick", "--brokers", "--install", "--deno", "--bun", "--node", "--all", "--verbose"];
+const unknown = flags.filter((given) => !SWITCHES.includes(given) && !/^--postgres=[\d,]+$/.test(given));
 if (unknown.length > 0) {
   console.error(
-    `Unknown option: ${
-      unknown.join(" ")
-    }. Use --quick, --deno, --bun, --node, --brokers, --install, --postgres=15,18 and parts of paths`,
+    `Unknown option: ${unknown.join(" ")}. Use ${SWITCHES.join(", ")}, --postgres=15,18 and parts of paths`,
   );
   process.exit(2);
 }
@@ -57,18 +52,18 @@ const runtimes: Runtime[] = only
   : ["deno", "bun"];
 
 // Most tests wait most of the time: for a server, a lease, a process.
-const workers = String(2 * availableParallelism());
-// Deno has no per-test timeout, so limit the whole run.
-const timeoutMinutes = 8 * Math.max(2, named?.length ?? 0);
+const workers = 2 * availableParallelism();
+// Deno has no per-test timeout, so limit each file.
+const timeoutMinutes = 10 * (named?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.
 if (!process.env.TMPDIR && freeBytes("/dev/shm") > 8 * 2 ** 30) process.env.TMPDIR = "/dev/shm";
 
 await using cleanup = new AsyncDisposableStack();
-let running: Deno.ChildProcess | undefined;
+const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
   Deno.addSignalListener(signal, async () => {
-    kill(running, "SIGKILL");
+    interrupted.abort();
     await cleanup.disposeAsync();
     Deno.exit(signal === "SIGINT" ? 130 : 143);
   });
@@ -91,14 +86,7 @@ async function main(): Promise<number> {
     sum.failures.push("These tests run only under Node: use `deno task test:brokers --node`");
   } else {
     try {
-      const shared = await sharedServers();
-      for (const runtime of runtimes) {
-        const selected = filesOf(runtime, files);
-        if (selected.length === 0) continue;
-        const done = await run(runtime, selected, shared ?? await databases([defaultVersions[runtime]]));
-        sum.passed += done.passed;
-        sum.failures.push(...done.failures);
-      }
+      await runAll(await prepareJobs(files), sum);
     } catch (error) {
       sum.failures.push(String(error instanceof Error ? error.stack : error));
     }
@@ -117,8 +105,47 @@ function filesOf(runtime: Runtime, all: string[]): string[] {
     if (onBrokers && !only) return files.filter(needsNode);
     return files.filter((file) => isInstall || onBrokers || paths.length > 0 || isListed(file, UNDER_NODE));
   }
-  if (!process.env.CI || isQuick || named || paths.length > 0) return files;
-  return files.filter((file) => runsInCi(file, runtime));
+  if (flags.includes("--all") || only || paths.length > 0) return files;
+  return files.filter((file) => runsByDefault(file, runtime));
+}
+
+/** Starts the servers and pairs each file with its runtimes. Slow files go first, so that workers finish together. */
+async function prepareJobs(files: string[]): Promise<TestJob[]> {
+  installTools();
+  const shared = await sharedServers();
+  const jobs: TestJob[] = [];
+  for (const runtime of runtimes) {
+    const selected = filesOf(runtime, files);
+    if (selected.length === 0) continue;
+    const { names, env } = shared ?? await databases([defaultVersions[runtime]]);
+    console.log(`${runtime} on ${names}: ${selected.length} test files`);
+    jobs.push(...selected.map((file) => ({ runtime, file, env, timeoutMinutes })));
+  }
+  if (jobs.length === 0) throw new Error("None of these files runs under the chosen runtime");
+  return jobs.sort((a, b) => Number(isListed(b.file, SLOWEST)) - Number(isListed(a.file, SLOWEST)));
+}
+
+async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
+  const queue = jobs.values();
+  let done = 0;
+  await Promise.all(Array.from({ length: workers }, async () => {
+    for (const job of queue) {
+      const { passed, skipped, failures, output, seconds } = await runFile(job, interrupted.signal);
+      if (interrupted.signal.aborted) return;
+      const title = `${job.runtime} ${job.file}`;
+      const counts = Object.entries({ passed, skipped, FAILED: failures.length }).filter(([, count]) => count > 0)
+        .map(([state, count]) => `${count} ${state}`).join(", ");
+      console.log(`[${++done}/${jobs.length}] ${title}: ${counts} (${seconds.toFixed(1)} s)`);
+      if (flags.includes("--verbose")) console.log(output);
+      else if (failures.length > 0) console.log(withoutPassedTests(output));
+      sum.passed += passed;
+      sum.failures.push(...failures.map((failure) => `${title}: ${failure}`));
+    }
+  }));
+}
+
+function withoutPassedTests(output: string): string {
+  return output.split("\n").filter((line) => !/^\(pass\) |^\s*✔ | \.\.\. ok \(\w+\)$/.test(line)).join("\n");
 }
 
 /** Starts the servers that both runtimes use. Returns undefined if each needs its own Postgres. */
@@ -152,7 +179,6 @@ async function databases(versions: number[]): Promise<Servers> {
       .finally(() => sql.end());
     return serversOf([{ version: row?.version, url: given }]);
   }
-  installTools();
   // Requested versions are required; a default may fall back to an installed version.
   const available = named ?? versions.map(availablePostgresVersion);
   const starting = available.map(async (version) => cleanup.use(await startPostgres(version)));
@@ -170,75 +196,6 @@ function serversOf(servers: { version: number; url: string }[]): Servers {
   };
 }
 
-async function run(runtime: Runtime, files: string[], servers: Servers): Promise<Summary> {
-  installTools();
-  await using report = temporaryFile("junit.xml");
-  const [command, ...args] = testCommand(runtime, report.path);
-  const title = `${runtime} on ${servers.names}`;
-  console.log(`\n${title}: ${files.length} test files`);
-
-  const startedAt = performance.now();
-  running = new Deno.Command(command, {
-    args: [...args, ...files.map((file) => `./${file}`)],
-    env: {
-      ...servers.env,
-      OWED_TEST_DENO: Deno.execPath(),
-      OWED_TEST_BUN: bunPath,
-      DENO_JOBS: workers,
-      ...(Deno.stdout.isTerminal() ? {} : { NO_COLOR: "1" }),
-    },
-    stdin: "null",
-  }).spawn();
-  const child = running;
-  const timeout = setTimeout(() => {
-    console.error(`Ended after ${timeoutMinutes} minutes: a test hangs`);
-    kill(child, "SIGINT"); // Deno then names the tests that were pending
-    Deno.unrefTimer(setTimeout(() => kill(child, "SIGKILL"), 5_000));
-  }, timeoutMinutes * 60_000);
-  const { code } = await child.status.finally(() => clearTimeout(timeout));
-  running = undefined;
-
-  // Node reports the file that declares a test, which for a shared suite is not the test file.
-  const expected = runtime === "node" ? [] : files;
-  const { passed, skipped, failures } = readReport(report.path, expected, code);
-  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-  console.log(`${title}: ${passed} passed, ${failures.length} failed, ${skipped} skipped in ${seconds} s`);
-  return { passed, failures: failures.map((failure) => `${runtime}: ${failure}`) };
-}
-
-function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
-  switch (runtime) {
-    case "deno":
-      return [
-        Deno.execPath(),
-        "test",
-        "--parallel",
-        "--no-check",
-        "-A",
-        "--preload=tests/support/deno_guard.ts",
-        `--junit-path=${report}`,
-      ];
-    case "bun":
-      return [
-        bunPath,
-        "test",
-        `--parallel=${workers}`,
-        "--timeout=60000",
-        "--reporter=junit",
-        `--reporter-outfile=${report}`,
-      ];
-    case "node":
-      return [
-        nodePath(),
-        ...NODE_FLAGS,
-        "--test",
-        `--test-concurrency=${workers}`,
-        ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
-        ...["--test-reporter=junit", `--test-reporter-destination=${report}`],
-      ];
-  }
-}
-
 /** Returns 0 if the folder does not exist. */
 function freeBytes(folder: string): number {
   try {
@@ -247,34 +204,4 @@ function freeBytes(folder: string): number {
   } catch {
     return 0;
   }
-}
-
-function kill(child: Deno.ChildProcess | undefined, signal: Deno.Signal): void {
-  try {
-    child?.kill(signal);
-  } catch { /* it has ended */ }
-}
-
-interface Report extends Summary {
-  skipped: number;
-}
-
-function readReport(report: string, files: string[], code: number): Report {
-  let xml = "";
-  try {
-    xml = readFileSync(report, "utf8");
-  } catch { /* the run aborted before it could report */ }
-  const cases = readJunit(xml);
-  const count = (state: string) => cases.filter((test) => test.state === state).length;
-  const failures = cases.filter(({ state }) => state === "failed").map(({ file, name }) => `${name} ${file}`.trim());
-  const aborted = xml === "" || code > 1;
-  if (!aborted) {
-    // A file that ran nothing looks like success to a runner that counts failures.
-    const named = xml.matchAll(/<testcase\b[^>]*? (?:file|classname)="(?:\.\/)?([^"]+\.test\.ts)"/g);
-    const ran = new Set([...named].map(([, file]) => file));
-    failures.push(...files.filter((file) => !ran.has(file)).map((file) => `${file} ran no test`));
-  }
-  if (failures.length === 0 && count("passed") === 0) failures.push(`no test ran to its end (exit code ${code})`);
-  if (failures.length === 0 && code !== 0) failures.push(`the run ended with exit code ${code}; the reason is above`);
-  return { passed: count("passed"), skipped: count("skipped"), failures };
 }

@@ -4,8 +4,8 @@
  */
 import type { Runtime } from "./processes.ts";
 
-/** Slow tests that CI runs under one runtime only. Outside CI, both runtimes run them. */
-export const CI_ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
+/** Slow tests that run under one runtime by default. `test:matrix` runs them under both. */
+export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
   deno: [
     "tests/dashboard/browser",
     "tests/docs/",
@@ -25,13 +25,16 @@ export const CI_ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> 
   ],
 };
 
-/** Repeats of a whole suite with another connection setup, which CI has no time for. */
-export const NOT_IN_CI: readonly string[] = [
+/** Repeats of a whole suite with another connection setup, which only `test:matrix` runs. */
+export const MATRIX_ONLY: readonly string[] = [
   "tests/brokers/pgbouncer/outbox",
   "tests/brokers/pgbouncer/storage",
   "tests/storage/bun_sql_unprepared",
   "tests/storage/postgresjs4_conformance",
 ];
+
+/** Files that take long enough to delay the end of a run. */
+export const SLOWEST: readonly string[] = ["tests/outbox/", "tests/proof/"];
 
 /** Fast tests that need no database server or broker. */
 export const QUICK: readonly string[] = [
@@ -76,8 +79,8 @@ export function needsNode(file: string): boolean {
   return file.endsWith(".node.test.ts");
 }
 
-export function runsInCi(file: string, runtime: Exclude<Runtime, "node">): boolean {
-  if (isListed(file, NOT_IN_CI)) return false;
+export function runsByDefault(file: string, runtime: Exclude<Runtime, "node">): boolean {
+  if (isListed(file, MATRIX_ONLY)) return false;
   if (needsBun(file)) return runtime === "bun";
-  return !isListed(file, CI_ONLY_UNDER[runtime === "deno" ? "bun" : "deno"]);
+  return !isListed(file, ONLY_UNDER[runtime === "deno" ? "bun" : "deno"]);
 }

@@ -1,0 +1,97 @@
+/**
+ * Runs one test file in a process of its own. With `deno test --parallel`, files would share environment variables, so
+ * one file's `PGSSLMODE` would reach the commands that another starts.
+ * @module
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import process from "node:process";
+import { bunPath } from "../../tools/install.ts";
+import { temporaryFile } from "./databases.ts";
+import { readJunit } from "./junit.ts";
+import { nodePath } from "./node.ts";
+import { NODE_FLAGS, type Runtime } from "./processes.ts";
+
+export interface TestJob {
+  readonly runtime: Runtime;
+  readonly file: string;
+  readonly env: Record<string, string>;
+  readonly timeoutMinutes: number;
+}
+
+export interface FileResult {
+  readonly passed: number;
+  readonly skipped: number;
+  /** The failed tests' names, or why the file as a whole failed. */
+  readonly failures: readonly string[];
+  readonly output: string;
+  readonly seconds: number;
+}
+
+/** Aborting the signal kills the process. */
+export async function runFile(
+  { runtime, file, env, timeoutMinutes }: TestJob,
+  signal: AbortSignal,
+): Promise<FileResult> {
+  await using report = temporaryFile("junit.xml");
+  // Not a pipe, which a process left behind by a test would keep open.
+  const logPath = `${report.path}.log`;
+  const log = openSync(logPath, "a");
+  const [command, ...args] = testCommand(runtime, report.path);
+  const startedAt = performance.now();
+  const child = spawn(command, [...args, `./${file}`], {
+    env: { ...process.env, ...env, OWED_TEST_DENO: Deno.execPath(), OWED_TEST_BUN: bunPath, NO_COLOR: "1" },
+    stdio: ["ignore", log, log],
+  });
+  const failures: string[] = [];
+  const kill = () => void child.kill("SIGKILL");
+  signal.addEventListener("abort", kill);
+  let timer = setTimeout(() => {
+    failures.push(`still running after ${timeoutMinutes} minutes`);
+    process.kill(child.pid!, "SIGINT"); // Deno then names the tests that were pending
+    timer = setTimeout(kill, 5_000);
+  }, timeoutMinutes * 60_000);
+  const [code, killedBy] = await once(child, "exit").finally(() => {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", kill);
+    closeSync(log);
+  });
+
+  const cases = existsSync(report.path) ? readJunit(readFileSync(report.path, "utf8")) : [];
+  const inState = (state: string) => cases.filter((test) => test.state === state);
+  failures.push(...inState("failed").map(({ name }) => name));
+  if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
+  if (failures.length === 0 && cases.length === 0) failures.push("ran no test");
+  return {
+    passed: inState("passed").length,
+    skipped: inState("skipped").length,
+    failures,
+    output: readFileSync(logPath, "utf8"),
+    seconds: (performance.now() - startedAt) / 1000,
+  };
+}
+
+function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
+  switch (runtime) {
+    case "deno":
+      return [
+        Deno.execPath(),
+        "test",
+        "--no-check",
+        "-A",
+        "--preload=tests/support/deno_guard.ts",
+        `--junit-path=${report}`,
+      ];
+    case "bun":
+      return [bunPath, "test", "--timeout=60000", "--reporter=junit", `--reporter-outfile=${report}`];
+    case "node":
+      return [
+        nodePath(),
+        ...NODE_FLAGS,
+        "--test",
+        ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
+        ...["--test-reporter=junit", `--test-reporter-destination=${report}`],
+      ];
+  }
+}
