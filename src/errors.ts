@@ -194,9 +194,15 @@ export class BrokerUnavailable extends Error {
 
 /**
  * Thrown when a working broker temporarily rejects one topic, for example because a queue is full. The delivery is
- * deferred without using an attempt, and the publisher suspends only that topic.
+ * deferred without using an attempt, and the publisher suspends only that topic. It is also
+ * `instanceof BrokerUnavailable`, so test for this class first.
  */
 export class TopicUnavailable extends Error {
+  static {
+    // `extends BrokerUnavailable` would have to widen the literal type of its `name`, on which callers narrow.
+    Object.setPrototypeOf(this.prototype, BrokerUnavailable.prototype);
+  }
+
   /** The class, for code that cannot use `instanceof`. */
   override readonly name = "TopicUnavailable";
 

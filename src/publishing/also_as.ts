@@ -3,8 +3,8 @@ import { type AnyEventDefinition, isEvent, publishedTopic } from "../declaration
 import { encodePayload, type PayloadLimits } from "../declaration/payload.ts";
 import { rejectUnknownOptions, requireCallable, show } from "../util/validation.ts";
 import type { EventRecord } from "../storage/records.ts";
-import { isThrown } from "../retry/control_errors.ts";
-import { BrokerUnavailable, TopicUnavailable } from "../errors.ts";
+import { isBrokerOutage, isThrown } from "../retry/control_errors.ts";
+import { TopicUnavailable } from "../errors.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
 /** An additional version of an event to publish. See {@linkcode PublishOptions.alsoAs}. */
@@ -136,6 +136,5 @@ export async function allConfirmed(confirms: readonly Promise<void>[]): Promise<
   const failures = (await Promise.allSettled(confirms)).filter((one) => one.status === "rejected")
     .map(({ reason }): unknown => reason);
   if (failures.length === 0) return;
-  throw failures.find((error) => isThrown(error, BrokerUnavailable)) ??
-    failures.find((error) => isThrown(error, TopicUnavailable)) ?? failures[0];
+  throw failures.find(isBrokerOutage) ?? failures.find((error) => isThrown(error, TopicUnavailable)) ?? failures[0];
 }

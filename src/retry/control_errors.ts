@@ -1,3 +1,4 @@
+import { BrokerUnavailable, TopicUnavailable } from "../errors.ts";
 import { type Duration, millisecondsOf } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { shareErrorClasses } from "../util/copies.ts";
@@ -146,6 +147,11 @@ export function isThrown<E extends Error>(error: unknown, as: abstract new (...a
     // A proxy can throw when its prototype is read. Treat it as an ordinary failure.
     return false;
   }
+}
+
+/** Whether the whole broker is unavailable, rather than one of its topics. */
+export function isBrokerOutage(error: unknown): boolean {
+  return !isThrown(error, TopicUnavailable) && isThrown(error, BrokerUnavailable);
 }
 
 shareErrorClasses({ PermanentFailure, RetryAfter, NotYet });

@@ -1,11 +1,11 @@
-import { BrokerUnavailable, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
+import { ReceiverTimeout, TopicUnavailable } from "../errors.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import type { Settlement } from "../storage/settlement.ts";
 import { backoffMs, type Curve } from "./backoff.ts";
 import { errorText, storable } from "./error_text.ts";
 import { VERSION_SKEW_RETRY_MS } from "./version_skew.ts";
 import type { Outcome } from "./outcome.ts";
-import { isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
+import { isBrokerOutage, isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
 /** The row's state and the receiver's policy, as inputs to the retry decision. */
 export interface RetryContext {
@@ -131,7 +131,7 @@ export function isDestinationUnavailable(outcome: Outcome, context: RetryContext
 
 // A broker that never confirms a message counts as unavailable.
 function isOutage(error: unknown, { publishes }: RetryContext): boolean {
-  return isThrown(error, BrokerUnavailable) || (publishes && isThrown(error, ReceiverTimeout));
+  return isBrokerOutage(error) || (publishes && isThrown(error, ReceiverTimeout));
 }
 
 // Defers indefinitely unless `giveUpAfter` is set, so that a broker outage loses no events.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { BrokerUnavailable } from "../../mod.ts";
+import { BrokerUnavailable, TopicUnavailable } from "../../mod.ts";
 import { allConfirmed } from "../../src/publishing/also_as.ts";
 
 describe("the confirms of several messages", () => {
@@ -22,5 +22,7 @@ describe("the confirms of several messages", () => {
   it("report an unavailable broker as an outage", async () => {
     const away = new BrokerUnavailable("a broker", "it is away");
     await assert.rejects(allConfirmed([Promise.reject(new Error("refused")), Promise.reject(away)]), away);
+    const full = new TopicUnavailable("a broker", "orders", "it is full");
+    await assert.rejects(allConfirmed([Promise.reject(full), Promise.reject(away)]), away);
   });
 });

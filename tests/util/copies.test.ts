@@ -43,6 +43,22 @@ it("recognises every exported error class of another copy", () => {
   assert.deepEqual(unshared.map(({ name }) => name), [], "Pass it to shareErrorClasses()");
 });
 
+it("treats either copy's TopicUnavailable as a BrokerUnavailable that suspends only its topic", async () => {
+  for (const { TopicUnavailable, BrokerUnavailable } of [own, other]) {
+    const full = new TopicUnavailable("depot", "full", "its queue is full");
+    assert.deepEqual([full instanceof own.BrokerUnavailable, full instanceof own.TopicUnavailable], [true, true]);
+    assert.equal(new BrokerUnavailable("depot", "it is down") instanceof own.TopicUnavailable, false);
+    const broker: own.Broker = {
+      name: "depot",
+      send: ({ topic }) => topic === "full" ? Promise.reject(full) : Promise.resolve(),
+    };
+    const topic = ({ payload }: own.PublishedEvent) => Object(payload).id === 0 ? "full" : "free";
+    await using outbox = outboxWith(own.publish(broker, Sent, { topic, batch: 1 }));
+    await outbox.transaction((tx) => own.fireAll(tx, [0, 1, 2].map((id) => Sent({ id }))));
+    assert.equal((await own.deliverPending(outbox)).succeeded, 2);
+  }
+});
+
 it("keeps subclasses and lookalikes apart", () => {
   class Declined extends own.PermanentFailure {}
   assert.ok(new Declined() instanceof other.PermanentFailure);
