@@ -151,6 +151,7 @@ export type {
   ClaimOrderedRequest,
   ClaimRequest,
   ConsumerHealthRecord,
+  DatabaseFault,
   DeadMessageRecord,
   DeadReason,
   DeadRows,
@@ -217,6 +218,7 @@ export type {
   StoragePauses,
   StorageTransaction,
   TakeRequest,
+  Workload,
 } from "./src/storage/mod.ts";
 export type {
   ActivitySample,

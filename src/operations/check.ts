@@ -2,7 +2,7 @@ import { coreOf, type Outbox } from "../core.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { DatabaseUnreachable, MigrationsDiffer } from "../errors.ts";
 import { type InstantLike, instantOf } from "../util/instant.ts";
-import type { MissingRight } from "../storage/operations.ts";
+import type { DatabaseFault, MissingRight } from "../storage/operations.ts";
 import { type Finding, LEVELS } from "./checks/finding.ts";
 import { databaseFindings } from "./checks/database.ts";
 import { receiverFindings } from "./checks/receivers.ts";
@@ -22,8 +22,9 @@ const LISTEN_TIMEOUT_MS = 3_000;
 
 /**
  * Diagnoses the declarations, database and running processes: undeliverable or unclaimed deliveries, missing
- * privileges, migrations and indexes, blocked vacuuming, broken LISTEN, clock skew, and processes with different
- * receivers. It is read-only and runs no application code. `docs/operations/check.md` explains each finding.
+ * privileges, migrations and indexes, row-level security, lagging sequences, blocked vacuuming, broken LISTEN, clock
+ * skew, and processes with different receivers. It stores nothing and runs no application code.
+ * `docs/operations/check.md` explains each finding.
  *
  * Invalid declarations are already rejected by `event`, `receiver` and `createOutbox`.
  *
@@ -49,11 +50,14 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
   const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
   const { storage, settings } = core;
   signal?.throwIfAborted();
-  const rights = await storage.operations.missingRights(needsOf(core));
+  const needs = needsOf(core);
+  const rights = await storage.operations.missingRights(needs);
   signal?.throwIfAborted();
   if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
+  const policies = faultFindings("P002", await storage.operations.rowSecurity?.(needs));
   const migrations = await missingMigrations(core.storage);
-  if (migrations.length > 0) return migrations;
+  // Row-level security can hide the migration records too.
+  if (migrations.length > 0) return [...policies.filter(({ level }) => level === "error"), ...migrations];
   signal?.throwIfAborted();
   const startedAt = Date.now();
   const inspection = await storage.operations.inspect(now);
@@ -63,6 +67,8 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
   signal?.throwIfAborted();
   return [
     ...rights.map(privilegeFinding),
+    ...policies,
+    ...faultFindings("S004", await storage.operations.laggingSequences?.(needs)),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
     ...await backlogFindings(core, now),
@@ -71,6 +77,15 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
 
 function privilegeFinding({ what, remedy }: MissingRight): Finding {
   return { id: "P001", level: "error", what: `this process may not ${what}, which a relay needs`, hint: remedy };
+}
+
+function faultFindings(id: string, faults: readonly DatabaseFault[] = []): Finding[] {
+  return faults.map(({ level, what, repair }) => ({
+    id,
+    level: level === "fatal" ? "error" : level,
+    what,
+    hint: `Run: ${repair}`,
+  }));
 }
 
 async function missingMigrations(storage: Outbox["storage"]): Promise<Finding[]> {

@@ -228,6 +228,19 @@ export interface MissingRight {
   readonly hides: boolean;
 }
 
+/** What a process does with the database: it delivers with these features, or it consumes messages. */
+export type Workload = RelayNeeds | "consumer";
+
+/** A state of the database that gives wrong results although its schema is complete. */
+export interface DatabaseFault {
+  /** `fatal` means that the workload must not start. The others are the levels of a finding. */
+  readonly level: "fatal" | "error" | "warning" | "info";
+  /** A description of the problem. */
+  readonly what: string;
+  /** SQL that repairs it, to be run by the owner of the tables. */
+  readonly repair: string;
+}
+
 /** What an operator asks of the database of an outbox. */
 export interface StorageOperations {
   /** Required to list and backfill events. */
@@ -320,6 +333,10 @@ export interface StorageOperations {
    * non-blocking. Ignores tables that do not exist, so it works before migrating.
    */
   missingRights(needs: RelayNeeds): Promise<MissingRight[]>;
+  /** Lists the sequences that would hand out ids that are in use. Stores nothing, but may use up an id. */
+  laggingSequences?(workload: Workload): Promise<DatabaseFault[]>;
+  /** Lists the tables whose row-level security restricts this role. Reads no rows, and works before migrating. */
+  rowSecurity?(workload: Workload): Promise<DatabaseFault[]>;
   /**
    * Sends a test notification that relays ignore, and returns whether it arrived in time. Returns null if the backend
    * does not notify through the database.

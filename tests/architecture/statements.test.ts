@@ -48,6 +48,8 @@ const alone: Record<Backend, Record<string, string[]>> = {
     "successes are in history, which has no index by receiver": ["rememberSuccesses"],
     "wakes go through the database": ["wake", "wakeTest"],
     "what its catalogue knows": ["encoding", "heldSnapshots", "deadRows", "missingRights", "withoutReplicaIdentity"],
+    "sequences that a copy can leave behind": ["sequences", "readSequence", "probeSequence"],
+    "row-level security": ["rowSecurity"],
     "a schema has no table of migrations until one is made": ["createMigrations"],
   },
   sqlite: {

@@ -1,6 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import type {
   CancelFilter,
+  DatabaseFault,
   EndedFilter,
   EndedRecord,
   FailedFilter,
@@ -13,6 +14,7 @@ import type {
   PruneRequest,
   RelayNeeds,
   StorageOperations,
+  Workload,
 } from "../operations.ts";
 import type { StorageEventLog } from "../event_log.ts";
 import type { BlockedKeys } from "../ordered.ts";
@@ -30,6 +32,8 @@ import { causedBy, inspect, latestEvents, receivesNotifications, unknownOf } fro
 import { migrationsOf } from "./migrations/migrations.ts";
 import { blockedOf } from "./ordering.ts";
 import { missingRights } from "./privileges.ts";
+import { rowSecurity } from "./row_security.ts";
+import { laggingSequences } from "./sequences.ts";
 import { stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { lastSuccesses, rememberSuccesses } from "./successes.ts";
@@ -180,6 +184,14 @@ export class PostgresOperations implements StorageOperations {
 
   async missingRights(needs: RelayNeeds): Promise<MissingRight[]> {
     return await missingRights(this.#connections, this.#statements, this.#schema, needs);
+  }
+
+  async laggingSequences(workload: Workload): Promise<DatabaseFault[]> {
+    return await laggingSequences(this.#connections, this.#statements, this.#schema, workload);
+  }
+
+  async rowSecurity(workload: Workload): Promise<DatabaseFault[]> {
+    return await rowSecurity(this.#connections, this.#statements, this.#schema, workload);
   }
 
   async hears(withinMs: number): Promise<boolean | null> {

@@ -1,4 +1,4 @@
-import type { MissingRight, RelayNeeds } from "../operations.ts";
+import type { MissingRight, RelayNeeds, Workload } from "../operations.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Grants } from "./roles.ts";
 import type { Statements } from "./statements/statements.ts";
@@ -9,6 +9,7 @@ import type { Statements } from "./statements/statements.ts";
  */
 const NEEDED: Grants = [
   ["migrations", ["select"]],
+  ["migrations_additive", ["select"]],
   ["events", ["select"]],
   ["deliveries", ["select", "update", "delete"]],
   ["history", ["select", "insert", "delete"]],
@@ -23,20 +24,33 @@ const NEEDED_IN_ORDER: Grants = [["ordered_turns", ["select", "insert", "update"
 
 const NEEDED_FOR_LIMITS: Grants = [["receiver_limits", ["select", "insert", "update"]]];
 
+const NEEDED_TO_CONSUME: Grants = [
+  ["migrations", ["select"]],
+  ["migrations_additive", ["select"]],
+  ["inbox", ["select", "insert", "update"]],
+  ["dead_messages", ["insert"]],
+  ["consumers_seen", ["select", "insert", "update"]],
+];
+
+/** The privileges that a workload needs. */
+export function neededBy(workload: Workload): Grants {
+  if (workload === "consumer") return NEEDED_TO_CONSUME;
+  return [
+    ...NEEDED,
+    ...workload.prunes ? NEEDED_TO_PRUNE : [],
+    ...workload.ordered ? NEEDED_IN_ORDER : [],
+    ...workload.limited ? NEEDED_FOR_LIMITS : [],
+  ];
+}
+
 /** Queries which of a relay's required privileges the current role lacks. */
 export async function missingRights(
   connections: Connections<unknown>,
   statements: Statements,
   schema: string,
-  { prunes, ordered, limited }: RelayNeeds,
+  needs: RelayNeeds,
 ): Promise<MissingRight[]> {
-  const all = [
-    ...NEEDED,
-    ...prunes ? NEEDED_TO_PRUNE : [],
-    ...ordered ? NEEDED_IN_ORDER : [],
-    ...limited ? NEEDED_FOR_LIMITS : [],
-  ]
-    .flatMap(([t, rights]) => rights.map((p) => ({ t, p })));
+  const all = neededBy(needs).flatMap(([t, rights]) => rights.map((p) => ({ t, p })));
   const rows = await connections.cold("check privileges", statements.missingRights, [schema, JSON.stringify(all)]);
   const [[role, quotedSchema], ...lacking] = rows.map((row) => row.map(String)) as [string[], ...string[][]];
   // Restore the requested order, which the join does not preserve.

@@ -3,6 +3,9 @@ import { digest, literal, quoted } from "./identifiers.ts";
 /** A role's privileges by table. */
 export type Grants = readonly (readonly [table: string, rights: readonly string[]])[];
 
+/** Migrations grant these to every role, but a restore without privileges loses those grants. */
+export const READ_BY_ALL: Grants = [["migrations_additive", ["select"]], ["pauses", ["select"]]];
+
 /** For a process that only fires. It cannot update or delete events. */
 export const PRODUCER: Grants = [
   ["migrations", ["select"]],
@@ -22,12 +25,14 @@ export const RELAY: Grants = [
   ["receiver_successes", ["select", "insert", "update"]],
   ["ordered_turns", ["select", "insert", "update"]],
   ["receiver_limits", ["select", "insert", "update"]],
-  // The migration lets every role read pauses.
   ["pauses", ["insert", "update"]],
   ["inbox", ["select", "insert", "update", "delete"]],
   ["ranks", ["select", "insert", "update"]],
   ["dead_messages", ["select", "insert", "update", "delete"]],
   ["consumers_seen", ["select", "insert", "update"]],
+  ["deliveries_id_seq", ["select"]],
+  ["inbox_id_seq", ["select"]],
+  ["dead_messages_id_seq", ["select"]],
 ];
 
 /** The longest schema name, in bytes, that fits a 63-byte identifier together with a role suffix. */
@@ -48,6 +53,7 @@ export function rolesScript(schema: string): string {
 ${created(producer)}
 ${created(relay)}
 grant usage on schema ${quoted(schema)} to ${producer}, ${relay};
+${granted(schema, READ_BY_ALL, `${producer}, ${relay}`)}
 
 -- For processes that only fire. One that gives fireAll a dedupeKey also needs delete on events and deliveries: it removes
 -- what it has written beside a duplicate.

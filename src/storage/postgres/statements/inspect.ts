@@ -2,6 +2,27 @@ import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
 import { clock, EVENT, keysOf, type Schema } from "./shared.ts";
 
+/** The tables with an identity column, each with the columns and values of a minimal row. */
+const PROBE_ROWS = {
+  deliveries:
+    "(event_id, available_at, owed_since, max_attempts, receiver_key) values (gen_random_uuid(), now(), now(), 1, '')",
+  inbox:
+    "(consumer, message_id, received_at, available_at, max_attempts) values ('', gen_random_uuid(), now(), now(), 1)",
+  dead_messages: "(consumer, message_id, reason, attempts, received_at, died_at) values ('', '', '', 0, now(), now())",
+} as const;
+
+export type IdentityTable = keyof typeof PROBE_ROWS;
+
+/** An expression for the highest id that a table's sequence has produced. Deliveries keep their ids in `history`. */
+export function highestId(owed: string, table: IdentityTable): string {
+  const own = `(select max(id) from ${owed}.${table})`;
+  return table === "deliveries" ? `greatest(${own}, (select max(id) from ${owed}.history))` : own;
+}
+
+function perIdentityTable(build: (table: IdentityTable) => Statement): Record<IdentityTable, Statement> {
+  return { deliveries: build("deliveries"), inbox: build("inbox"), dead_messages: build("dead_messages") };
+}
+
 /** Diagnostic queries. */
 export interface InspectStatements {
   readonly causedBy: Statement;
@@ -16,6 +37,10 @@ export interface InspectStatements {
   readonly owing: Statement;
   readonly announced: Statement;
   readonly missingRights: Statement;
+  readonly sequences: Statement;
+  readonly readSequence: Readonly<Record<IdentityTable, Statement>>;
+  readonly probeSequence: Readonly<Record<IdentityTable, Statement>>;
+  readonly rowSecurity: Statement;
 }
 
 /** The statements of `causedBy` and `inspect`. */
@@ -156,6 +181,63 @@ lacking as (
   where not case when w.p = 'delete' then has_table_privilege(c.oid, w.p) else has_any_column_privilege(c.oid, w.p) end)
 select quote_ident(current_user), quote_ident($1::text)
 union all (select t, p from lacking)`,
+    ),
+
+    // $1 schema. The sequences that this role can test, and how. An id from a session's cache may be low for good
+    // reason, and so may one of a sequence that interleaves with other servers' sequences.
+    sequences: named(
+      "sequences",
+      `
+select * from (
+  select c.relname, format('%I.%I', n.nspname, s.relname), case
+    when s.relname = c.relname || '_id_seq' and has_table_privilege(s.oid, 'select') then 'read'
+    when q.seqcache = 1 and has_table_privilege(c.oid, 'insert') and not current_setting('transaction_read_only')::bool
+      then 'probe' end as method
+  from pg_namespace n join pg_class c on c.relnamespace = n.oid
+  join pg_depend d on d.refclassid = c.tableoid and d.refobjid = c.oid and d.classid = c.tableoid and d.deptype = 'i'
+  join pg_sequence q on q.seqrelid = d.objid and q.seqincrement = 1 join pg_class s on s.oid = q.seqrelid
+  where n.nspname = $1::text and c.relname in ('deliveries', 'inbox', 'dead_messages')
+    and has_table_privilege(c.oid, 'select')) x
+where method is not null order by 1`,
+    ),
+
+    // Whether the next id is too low. Both statements take their snapshot before they reach the sequence, which ignores
+    // snapshots, so a concurrent insert cannot make it look behind.
+    readSequence: perIdentityTable((table) =>
+      named(
+        "read_sequence",
+        `select (last_value + is_called::int <= ${highestId(owed, table)})::text from ${owed}.${table}_id_seq`,
+      )
+    ),
+    probeSequence: perIdentityTable((table) =>
+      named(
+        "probe_sequence",
+        `
+with probe as (insert into ${owed}.${table} ${PROBE_ROWS[table]} on conflict (id) do nothing returning id)
+select (coalesce((select id from probe), 0) <= ${highestId(owed, table)})::text`,
+      )
+    ),
+
+    // $1 schema, $2 JSON [{t: table, p: command}]. One row per clause of each command that policies guard for this role.
+    // `row_security_active` allows for owners, FORCE and BYPASSRLS. A policy without WITH CHECK applies USING instead.
+    rowSecurity: named(
+      "row_security",
+      `
+select json_build_object('role', current_user, 'table', w.t, 'command', w.p, 'conditions', array(
+  select json_build_object('policy', quote_ident(p.polname), 'isPermissive', p.polpermissive, 'clause', k.clause,
+    'sql', pg_get_expr(e.tree, c.oid), 'dependsOnRow', e.tree::text like '%{VAR %')
+  from pg_policy p,
+    lateral (select case k.clause when 'using' then p.polqual else coalesce(p.polwithcheck, p.polqual) end) e(tree)
+  where p.polrelid = c.oid and p.polcmd::text in ('*', k.code) and e.tree is not null
+    and exists (select from unnest(p.polroles) r where case when r = 0 then true else pg_has_role(r, 'usage') end)))::text
+from json_to_recordset($2::text::json) as w(t text, p text)
+join (values ('select', 'r', 'using'), ('insert', 'a', 'with check'), ('update', 'w', 'using'),
+  ('update', 'w', 'with check'), ('delete', 'd', 'using')) k(command, code, clause) on k.command = w.p
+join pg_class c on c.relname = w.t::name and c.relrowsecurity
+join pg_namespace n on n.oid = c.relnamespace and n.nspname = $1::text
+where row_security_active(c.oid)
+  and case when w.p = 'delete' then has_table_privilege(c.oid, w.p) else has_any_column_privilege(c.oid, w.p) end
+order by w.t, w.p`,
     ),
   };
 }
