@@ -9,16 +9,14 @@ import { stripVTControlCharacters } from "node:util";
 import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { isEventId } from "../util/uuid.ts";
 import { decodeText } from "./decode_text.ts";
-import { UsageError } from "./exit_codes.ts";
-import { printNotice, sanitize } from "./output.ts";
+import { type IdFormat, parseIdList } from "./id_list.ts";
+import { printNotice } from "./output.ts";
 
 /** Passed instead of an id to read ids from stdin. */
 const STANDARD_INPUT = "-";
 
-interface IdKind {
+interface IdKind extends IdFormat {
   readonly metavar: "EVENT_ID" | "DELIVERY_ID";
-  readonly expected: string;
-  is(text: string): boolean;
 }
 
 const EVENT: IdKind = { metavar: "EVENT_ID", expected: "the id of an event, as fire gives it", is: isEventId };
@@ -84,28 +82,10 @@ function normalized(id: string): string {
   return id.trim().toLowerCase();
 }
 
-async function allOf(named: readonly string[], { expected, is }: IdKind): Promise<string[]> {
+async function allOf(named: readonly string[], kind: IdKind): Promise<string[]> {
   const ids = named.filter((id) => id !== STANDARD_INPUT).map(normalized);
   if (ids.length === named.length) return ids;
-  const read = splitIds(stripVTControlCharacters(decodeText(await buffer(process.stdin))));
+  const read = parseIdList(stripVTControlCharacters(decodeText(await buffer(process.stdin))), kind);
   if (read.length === 0) printNotice("relay: the standard input has no ids");
-  const wrong = read.find((id) => !is(normalized(id)));
-  if (wrong !== undefined) {
-    const found = sanitize(JSON.stringify(wrong.slice(0, 60)));
-    throw new UsageError(`the standard input has ${found} where ${expected}, was expected; list one id per line`);
-  }
-  return [...ids, ...read.map(normalized)];
-}
-
-/** Splits a list of ids: plain text, a JSON array, or one CSV column with an optional header. */
-export function splitIds(input: string): string[] {
-  const array = /^\[(.*)\]$/s.exec(input.trim())?.[1];
-  const list = array?.replaceAll(",", " ") ?? input.replaceAll(/^[ \t]*#( .*)?$/gm, "");
-  return list.replaceAll(/["']/g, "").replace(/^\s*((event|delivery)[ _-]?)?ids?\b/i, "").split(/\s+/).flatMap(
-    (word) => {
-      const parts = word.split(/[,;]/).filter((part) => part !== "");
-      // "1,234" could be one number, two ids or two columns, so it stays whole and is rejected.
-      return parts.length > 1 && parts.some(isDeliveryId) ? [word] : parts;
-    },
-  );
+  return [...ids, ...read];
 }

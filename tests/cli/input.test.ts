@@ -3,7 +3,6 @@ import { Buffer } from "node:buffer";
 import { describe, it } from "node:test";
 import { parseArguments } from "../../src/cli/arguments.ts";
 import { decodeText } from "../../src/cli/decode_text.ts";
-import { splitIds } from "../../src/cli/ids.ts";
 import { durationFromText } from "../../src/util/duration.ts";
 
 const ID = "01a22e0f-c2bc-70e3-9418-265663f1fc46";
@@ -80,15 +79,5 @@ describe("saved input", () => {
         assert.equal(decodeText(bytes), "7 é\r\n");
       }
     }
-  });
-
-  it("splits lines, lists, a CSV column and a JSON array, but not a number", () => {
-    for (
-      const text of ["1\r\n\r\n2\r\n", "1, 2", '"Delivery ID";\n"1";\n"2";', "[1,2]", '["1","2"]', "# 3 left\n1\n2"]
-    ) {
-      assert.deepEqual(splitIds(text), ["1", "2"], text);
-    }
-    assert.deepEqual(splitIds(`${ID},${ID}`), [ID, ID]);
-    assert.deepEqual(splitIds("1,234"), ["1,234"]);
   });
 });

@@ -1,0 +1,98 @@
+import { UsageError } from "./exit_codes.ts";
+import { sanitize } from "./output.ts";
+
+/** The kind of id that a list holds. */
+export interface IdFormat {
+  /** Describes an id, for error messages. */
+  readonly expected: string;
+  is(text: string): boolean;
+}
+
+interface Line {
+  /** Counted from 1. */
+  readonly number: number;
+  readonly text: string;
+}
+
+const COMMENT = /^\s*#( .*)?$/;
+const HEADER = /^\s*["']?\s*((event|delivery)[ _-]?)?ids?\b["']?/i;
+const DELIMITER = /[,;\t]/;
+const ONE_PER_LINE = "list one id per line, without other columns or thousands separators";
+
+/**
+ * Reads ids from one column with an optional header, from a single line, or from a JSON array.
+ *
+ * @throws {UsageError} naming the first line that is invalid or could mean other ids
+ */
+export function parseIdList(input: string, format: IdFormat): string[] {
+  const isArray = /^\[.*\]$/s.test(input.trim());
+  const entries = isArray ? elementsOf(input) : rowsOf(input);
+  return entries.flatMap((line) => {
+    const values = valuesOf(line);
+    const wrong = values.find((value) => !format.is(value.toLowerCase()));
+    if (wrong !== undefined) reject({ ...line, text: wrong }, ` where ${format.expected}, was expected`);
+    if (values.length > 1 && couldBeFormattedNumber(line)) reject(line, ", which could be one number or several");
+    const isTable = values.length > 1 && (entries.length > 1 || line.text.trim().includes("\t"));
+    if (isTable || isInOtherColumn(line, entries[0]!)) reject(line, ", which looks like a row with a second column");
+    return values.map((value) => value.toLowerCase());
+  });
+}
+
+function rowsOf(input: string): Line[] {
+  const [first, ...rest] = linesOf(input).filter((line) => !COMMENT.test(line.text) && hasValue(line));
+  if (first === undefined) return [];
+  const rows = [{ ...first, text: first.text.replace(HEADER, "") }, ...rest].filter(hasValue);
+  // A list that continues over several lines ends each but the last with a comma.
+  const isContinued = rows.length > 1 && valuesOf(rows[0]!).length > 1 &&
+    rows.every(({ text }, index) => text.trimEnd().endsWith(",") === index < rows.length - 1);
+  return isContinued ? split(rows, (text) => text.split(/,\s+/)) : rows;
+}
+
+function elementsOf(array: string): Line[] {
+  const lines = linesOf(array.replace("[", "").trimEnd().slice(0, -1));
+  return split(lines, (text) => text.match(/("[^"]*"|'[^']*'|[^,])+/g) ?? []);
+}
+
+function linesOf(input: string): Line[] {
+  return input.split(/\r*\n|[\r\u2028\u2029]/).map((text, index) => ({ number: index + 1, text }));
+}
+
+function split(lines: readonly Line[], partsOf: (text: string) => string[]): Line[] {
+  return lines.flatMap(({ number, text }) => partsOf(text).map((part) => ({ number, text: part.trim() }))).filter(
+    hasValue,
+  );
+}
+
+function valuesOf({ text }: Line): string[] {
+  return unquoted(text).match(/[^\s,;]+/g) ?? [];
+}
+
+function hasValue(line: Line): boolean {
+  return valuesOf(line).length > 0;
+}
+
+function unquoted(text: string): string {
+  return text.replaceAll(/["']/g, "");
+}
+
+/** Whether the separators between a line's values could be thousands or decimal separators. */
+function couldBeFormattedNumber(line: Line): boolean {
+  const text = unquoted(line.text.replaceAll(/["'] +["']/g, ", "));
+  if (/[a-f]/i.test(text)) return false; // UUIDs
+  if (/\d([,;]+|[^\S \t])\d/.test(text)) return true;
+  // A longer run, such as "101 102 103 104 105", is a list: as one number it would exceed a trillion.
+  const groupedNumbers = /^\d{1,3}( \d{3}){1,3}( \d{1,2}( \d{3}){1,3})*$/;
+  return text.split(/[,;\t]| {2,}/).some((field) => groupedNumbers.test(field.trim()));
+}
+
+/** Detects a table in which each row fills only one of its columns. */
+function isInOtherColumn(line: Line, first: Line): boolean {
+  const [cells, firstCells] = [line.text.split(DELIMITER), first.text.split(DELIMITER)];
+  const isFilled = (cell: string): boolean => /\w/.test(cell);
+  return cells.length === firstCells.length && cells.findIndex(isFilled) !== firstCells.findIndex(isFilled);
+}
+
+function reject({ number, text }: Line, problem: string): never {
+  const found = sanitize(JSON.stringify(text.slice(0, 80)));
+  throw new UsageError(`line ${number} of the standard input has ${found}${problem}; ${ONE_PER_LINE}`);
+}
