@@ -39,6 +39,21 @@ export function outbox(storage: Storage, work: (order: Order, ctx: DeliveryConte
   return createOutbox({ storage, receivers, settings: { prune: false } });
 }
 
+export const OrderRefunded = event("order.refunded", { schema });
+
+/** A second application in the same database, with the pauses and limits of 0.2.0. */
+export function controlled(storage: Storage): Outbox {
+  const receivers = [
+    receiver(OrderRefunded, "controlled.paused", () => {}),
+    receiver(OrderRefunded, "controlled.in-paused-lane", () => {}, { lane: "bulk" }),
+    receiver(OrderRefunded, "controlled.limited", () => {}, {
+      globalConcurrency: 1,
+      rateLimit: { max: 1, per: { hours: 1 } },
+    }),
+  ];
+  return createOutbox({ storage, receivers, app: "refunds", settings: { prune: false } });
+}
+
 /** A consumer that ranks messages by order id. */
 export function billing(outbox: Outbox, work: (order: Order, ctx: ConsumerContext) => void = () => {}): Consumer {
   return consumer("billing", {

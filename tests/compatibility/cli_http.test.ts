@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Observations, observeCli, observeHttp } from "./observe.ts";
-import cli from "./released/cli.json" with { type: "json" };
-import http from "./released/http.json" with { type: "json" };
+import { readRecording, releases } from "./releases.ts";
 
 function missing(released: Observations, current: Observations): string[] {
   return Object.entries(released).flatMap(([subject, facts]) =>
@@ -13,12 +12,14 @@ function missing(released: Observations, current: Observations): string[] {
   );
 }
 
-describe("released interfaces", () => {
-  it("the CLI keeps its commands, flags, exit codes and JSON keys", async () => {
-    assert.deepEqual(missing(cli, await observeCli()), []);
-  });
+for (const release of releases) {
+  describe(`interfaces of ${release}`, () => {
+    it("the CLI keeps its commands, flags, exit codes and JSON keys", async () => {
+      assert.deepEqual(missing(JSON.parse(readRecording(release, "cli.json")), await observeCli(release)), []);
+    });
 
-  it("the HTTP app keeps its routes, JSON keys, metrics and labels", async () => {
-    assert.deepEqual(missing(http, await observeHttp()), []);
+    it("the HTTP app keeps its routes, JSON keys, metrics and labels", async () => {
+      assert.deepEqual(missing(JSON.parse(readRecording(release, "http.json")), await observeHttp(release)), []);
+    });
   });
-});
+}

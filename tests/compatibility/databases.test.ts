@@ -5,22 +5,27 @@ import {
   drainOutbox,
   DuplicateEvent,
   fire,
+  listPauses,
   receiveMessage,
   reconcileMessages,
   replayEvents,
   replayMessages,
   requeueDead,
+  resume,
   retryParked,
+  showEvent,
+  showMessage,
 } from "@owed/outbox";
 import * as app from "./app.ts";
 import { backends, openStorage, releasedDatabase } from "./databases.ts";
+import { isSince, releases } from "./releases.ts";
 
 const twice = (...rows: string[]) => [...rows, ...rows].sort();
 
-for (const backend of backends) {
-  describe(`a released ${backend} database`, () => {
+for (const [release, backend] of releases.flatMap((release) => backends.map((one) => [release, one] as const))) {
+  describe(`a ${backend} database of ${release}`, () => {
     it("migrates, keeps every delivery and drains", async () => {
-      await using database = await releasedDatabase(backend);
+      await using database = await releasedDatabase(release, backend);
       const storage = openStorage(backend, database.url);
       const delivered: string[] = [];
       await using outbox = app.outbox(storage, (order, ctx) => {
@@ -32,7 +37,8 @@ for (const backend of backends) {
         ]);
         delivered.push(`${ctx.receiverKey} ${order.id} ${ctx.target}`.trim());
       });
-      const rows = () => storage.findDeliveries({});
+      const rows = async () =>
+        (await storage.findDeliveries({})).filter((row) => !row.receiverKey.startsWith("controlled."));
       const states = async () =>
         (await rows()).map((row) => `${row.receiverKey}: ${row.status}, ${row.attempts}`).sort();
       await storage.migrate();
@@ -91,7 +97,7 @@ for (const backend of backends) {
     });
 
     it("migrates, remembers consumed messages and drains the inbox", async () => {
-      await using database = await releasedDatabase(backend);
+      await using database = await releasedDatabase(release, backend);
       await using outbox = app.outbox(openStorage(backend, database.url));
       await outbox.storage.migrate();
       const handled: unknown[] = [];
@@ -107,6 +113,41 @@ for (const backend of backends) {
       assert.equal((await reconcileMessages(outbox)).reconciled, 1);
       assert.deepEqual(await retryParked(billing), ["processed"]);
       assert.deepEqual(handled, ["parked", "dead", "claimed"].map((id) => [id, { id: 5, note: app.NOTE }]));
+    });
+
+    if (!isSince(release, "0.2.0")) return;
+
+    it("keeps its pauses and the used part of its limits", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.controlled(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      assert.deepEqual(
+        (await listPauses(outbox)).map(({ name, reason, actor, until }) => [name, reason, actor, until]).sort(),
+        [
+          ["bulk", null, null, new Date("2100-01-02T00:00:00Z")],
+          ["controlled.paused", app.NOTE, "user:7", null],
+        ],
+      );
+      const deliverAt = (time: string) => deliverPending(outbox, { now: new Date(time) });
+      assert.deepEqual(await deliverAt("2100-01-01T00:30:00Z"), {});
+      assert.deepEqual(await deliverAt("2100-01-01T01:30:00Z"), { succeeded: 1 });
+      assert.deepEqual(await deliverAt("2100-01-02T00:00:01Z"), { succeeded: 2 });
+      await resume(outbox, { receiver: "controlled.paused" });
+      assert.deepEqual(await deliverAt("2100-01-03T00:00:00Z"), { succeeded: 2 });
+    });
+
+    it("keeps attempt history, also after a later success", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.outbox(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      await deliverPending(outbox);
+      const [row] = await outbox.storage.findDeliveries({ receiverKey: "failed" });
+      const delivery = (await showEvent(outbox, row!.eventId))!.deliveries.find(({ id }) => id === row!.id)!;
+      const [message] = await showMessage(outbox, "parked");
+      assert.equal(delivery.status, "succeeded");
+      for (const { failures } of [delivery, message!]) {
+        assert.deepEqual(failures!.map(({ attempt, error }) => [attempt, error.message]), [[1, "gateway timed out"]]);
+      }
     });
   });
 }

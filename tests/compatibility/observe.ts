@@ -2,13 +2,15 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { catalogue, deadDeliveries, receiveMessage, runRelay } from "@owed/outbox";
+import { catalogue, deadDeliveries, listEvents, receiveMessage, runRelay } from "@owed/outbox";
+import { createDashboard } from "@owed/outbox/dashboard";
 import { createHealthApp } from "@owed/outbox/http";
 import { temporaryFile } from "../support/databases.ts";
 import { startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import * as app from "./app.ts";
 import { openStorage, releasedDatabase } from "./databases.ts";
+import { isSince, type Release } from "./releases.ts";
 
 /** Status codes, JSON keys and metric series, by command line or request. No wording is included. */
 export type Observations = Record<string, string[]>;
@@ -18,7 +20,7 @@ const CHANGE = "--dry-run --yes --json";
 const REASONS = ["unparseable", "unidentified", "mismatched", "permanent", "exhausted", "givenUp", "lapsed", "unknown"]
   .map((reason) => `--reason ${reason}`).join(" ");
 
-/** Every released command and flag. Those that change the database come last. */
+/** Every command and flag of 0.1.0. Those that change the database come last. */
 const COMMANDS = [
   "--help",
   "-h",
@@ -61,8 +63,41 @@ const COMMANDS = [
   "APP --once --all-lanes --concurrency 2 --json",
 ];
 
-export async function observeCli(): Promise<Observations> {
-  await using database = await releasedDatabase("libsql");
+/** Those that 0.2.0 added. They run first, and leave the deliveries unchanged. */
+const ADDED_IN_0_2 = [
+  "help pause",
+  "pause APP --receiver pending --reason test --actor ops --for 1h30m --json",
+  "pause APP --lane default --until 2100-01-01 --dry-run --json",
+  "show APP PENDING --json",
+  "resume APP --lane default --dry-run --json",
+  "resume APP --receiver pending --json",
+  "show APP --message-id parked --json",
+  "events APP --key customer-7 --since 2020-01-01 --until 2100-01-01 --by-occurred-at --limit 1 --json",
+  "events APP --correlation EVENT --json",
+  "events APP --after CURSOR --json",
+  `replay APP EVENT --respect-due ${CHANGE}`,
+  `backfill APP --receiver pending --event order.placed --since 2020-01-01 --until 2100-01-01 --by-occurred-at ${CHANGE}`,
+  `backfill APP --receiver pending --after CURSOR --max-backlog 10 --rate 100 ${CHANGE}`,
+  `backfill APP --receiver pending --no-wait --include-suppressed --allow-repeats ${CHANGE}`,
+];
+const DASHBOARD_COMMANDS = ["--dashboard", "--read-only-dashboard"].map((flag) =>
+  `run APP --passes 1 --port 0 ${flag} --json`
+);
+const DASHBOARD_PAGES = [
+  "overview",
+  "failures",
+  "events",
+  "message&id=parked",
+  "receiver&key=dead",
+  "requeue&receiver=dead",
+  "cancel&receiver=pending",
+  "pause&receiver=pending",
+];
+const TOKEN = "compatibility-test-token-0123456789";
+
+export async function observeCli(release: Release): Promise<Observations> {
+  const commands = isSince(release, "0.2.0") ? [...ADDED_IN_0_2, ...COMMANDS, ...DASHBOARD_COMMANDS] : COMMANDS;
+  await using database = await releasedDatabase(release, "libsql");
   await using outbox = app.outbox(openStorage("libsql", database.url));
   await outbox.storage.migrate();
   await using file = temporaryFile("catalogue.json");
@@ -75,39 +110,45 @@ export async function observeCli(): Promise<Observations> {
     POSTGRES_APP: fileURLToPath(new URL("postgres_app.ts", import.meta.url)),
     UNMIGRATED_APP: fileURLToPath(new URL("unmigrated_app.ts", import.meta.url)),
     FILE: file.path,
+    CURSOR: (await listEvents(outbox, { limit: 1 })).next!,
     EVENT: rowOf("dead").eventId,
     DELIVERY: rowOf("dead").id,
     PENDING: rowOf("pending").id,
     FINGERPRINT: (await deadDeliveries(outbox, { receivers: ["dead"] }))[0]!.fingerprint,
   };
-  const lines = COMMANDS.map((line) => line.split(" ").map((word) => placeholders[word] ?? word));
+  const lines = commands.map((line) => line.split(" ").map((word) => placeholders[word] ?? word));
   await using child = startProcess(new URL("run_commands.ts", import.meta.url), {
     args: [JSON.stringify(lines)],
-    env: { DATABASE_URL: database.url, OWED_LOG: "off" },
+    env: { DATABASE_URL: database.url, OWED_LOG: "off", OWED_DASHBOARD_TOKEN: TOKEN },
   });
   await child.exited;
   const results = [...child.stdout.join("\n").matchAll(/(.*?)^#(exit \d+)$/gms)];
-  assert.equal(results.length, COMMANDS.length, child.stderr.join("\n"));
+  assert.equal(results.length, commands.length, child.stderr.join("\n"));
   return {
     fingerprint: [placeholders.FINGERPRINT!],
-    ...Object.fromEntries(results.map(([, output, exit], index) => [COMMANDS[index], [exit, ...jsonKeys(output!)]])),
+    ...Object.fromEntries(results.map(([, output, exit], index) => [commands[index], [exit, ...jsonKeys(output!)]])),
   };
 }
 
-export async function observeHttp(): Promise<Observations> {
-  await using database = await releasedDatabase("libsql");
+export async function observeHttp(release: Release): Promise<Observations> {
+  await using database = await releasedDatabase(release, "libsql");
   await using outbox = app.outbox(openStorage("libsql", database.url));
   await outbox.storage.migrate();
-  const token = "compatibility-test-token-0123456789";
-  const http = createHealthApp(outbox, { token, timeout: { minutes: 1 } });
+  const http = createHealthApp(outbox, { token: TOKEN, timeout: { minutes: 1 } });
   const observed: Observations = {};
   async function request(method: string, path: string, authorized = false): Promise<void> {
     const response = await http.request(path, {
       method,
-      headers: authorized ? { authorization: `Bearer ${token}` } : {},
+      headers: authorized ? { authorization: `Bearer ${TOKEN}` } : {},
     });
     const facts = (path === "/metrics" ? metricSeries : jsonKeys)(await response.text());
     observed[`${method} ${path}${authorized ? " with token" : ""}`] = [`status ${response.status}`, ...facts];
+  }
+  const dashboard = createDashboard(outbox, { authorize: () => ({ actor: "ops" }) });
+  for (const page of DASHBOARD_PAGES) {
+    observed[`dashboard ${page}`] = [
+      `status ${(await dashboard(new Request(`http://localhost/?page=${page}`))).status}`,
+    ];
   }
   await request("POST", "/deliver");
   await request("GET", "/deliver", true);

@@ -1,12 +1,14 @@
-/** Writes `released/` from the checkout that it runs in. See README.md. */
+/** Records the newest of `releases` from the checkout that it runs in. See README.md. */
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import {
   attributed,
   cancelDeliveries,
   deliverOne,
+  deliverPending,
   discardMessages,
   fire,
+  pause,
   PermanentFailure,
   receiveMessage,
   type Storage,
@@ -16,9 +18,12 @@ import * as app from "./app.ts";
 import { openStorage } from "./databases.ts";
 import { entryPoints } from "./entry_points.ts";
 import { observeCli, observeHttp } from "./observe.ts";
+import { recordingUrl, releases } from "./releases.ts";
 import { recordTypes } from "./type_shapes.ts";
 
-const write = (name: string, text: string) => writeFileSync(new URL(`released/${name}`, import.meta.url), text);
+const release = releases.at(-1)!;
+mkdirSync(recordingUrl(release, ""), { recursive: true });
+const write = (name: string, text: string) => writeFileSync(recordingUrl(release, name), text);
 const writeJson = (name: string, value: unknown) => write(name, JSON.stringify(value, null, 2));
 
 function failAs(state: string): void {
@@ -61,6 +66,12 @@ async function populate(storage: Storage): Promise<void> {
     storage.inbox.hold(tx, gap, { worker: "old-consumer", leaseMs: 1, maxAttempts: 5 })
   );
   await storage.inbox.announce("billing", [{ topic: "order.placed", version: 1 }]);
+
+  await using controlled = app.controlled(storage);
+  for (const id of [1, 2]) await controlled.transaction((tx) => fire(tx, app.OrderRefunded({ id, note: "" })));
+  await pause(controlled, { receiver: "controlled.paused" }, { reason: app.NOTE, actor: "user:7" });
+  await pause(controlled, { lane: "bulk" }, { until: new Date("2100-01-02T00:00:00Z") });
+  await deliverPending(controlled, { now: app.SCHEDULED_FOR, workerId: "old-relay" });
 }
 
 await using file = temporaryFile();
@@ -77,6 +88,6 @@ for (const [name, url] of Object.entries(entryPoints)) {
   values[name] = Object.fromEntries(Object.entries(await import(url.href)).map(([key, value]) => [key, typeof value]));
 }
 writeJson("exports.json", values);
-writeJson("cli.json", await observeCli());
-writeJson("http.json", await observeHttp());
+writeJson("cli.json", await observeCli(release));
+writeJson("http.json", await observeHttp(release));
 write("types.jsonl", recordTypes().map((entry) => `${JSON.stringify(entry)}\n`).join(""));

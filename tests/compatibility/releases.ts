@@ -1,0 +1,17 @@
+import { readFileSync } from "node:fs";
+
+export const releases = ["0.1.0", "0.2.0"] as const;
+export type Release = typeof releases[number];
+
+/** Whether `release` is `first` or a later one. */
+export function isSince(release: Release, first: Release): boolean {
+  return releases.indexOf(release) >= releases.indexOf(first);
+}
+
+export function recordingUrl(release: Release, name: string): URL {
+  return new URL(`released/${release}/${name}`, import.meta.url);
+}
+
+export function readRecording(release: Release, name: string): string {
+  return readFileSync(recordingUrl(release, name), "utf8");
+}
