@@ -1,3 +1,5 @@
+import { MigrationsMissing } from "../errors.ts";
+import { rejectionScope } from "../storage/shared/permanent_errors.ts";
 import { workerName } from "../util/worker_name.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { InboxLeaseRenewer, type Worker } from "./worker.ts";
@@ -18,6 +20,7 @@ export interface ReceiveMessageOptions {
  *
  * @returns the outcome, after it is committed; acknowledge the message only then
  * @throws if the database is unreachable or the signal aborts; the message must be delivered again
+ * @throws {MigrationsMissing} if the schema is too old; no handler has run
  * @throws {TypeError} if the first argument is not a consumer
  *
  * @example Deduplicate a message
@@ -55,6 +58,8 @@ export async function receiveMessage(
   const worker = new SingleCallWorker(bound, options.signal);
   try {
     return await receive(bound, message, worker);
+  } catch (error) {
+    throw await translateSchemaError(bound, error);
   } finally {
     worker.claims.close();
   }
@@ -74,6 +79,7 @@ export interface RetryParkedOptions {
  *
  * @returns the outcomes, in processing order
  * @throws the database's error if it is unreachable
+ * @throws {MigrationsMissing} if the schema is too old; no handler has run
  * @throws {TypeError | RangeError} if the first argument is not a consumer, or an option is out of range
  *
  * @example Retry from a scheduled job
@@ -103,10 +109,19 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
         worker.claims.delete(claimed.fence);
       }
     }
+  } catch (error) {
+    throw await translateSchemaError(bound, error);
   } finally {
     worker.claims.close();
   }
   return outcomes;
+}
+
+/** Runs after the message's transaction has ended, because reading the migrations needs a connection. */
+async function translateSchemaError({ storage }: BoundConsumer, error: unknown): Promise<unknown> {
+  if (rejectionScope(error) !== "statement") return error;
+  const missing = await storage.pendingMigrations().catch(() => []);
+  return missing.length > 0 ? new MigrationsMissing(storage, missing) : error;
 }
 
 /** Claims parked messages that are due. */

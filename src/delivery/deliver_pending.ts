@@ -46,7 +46,8 @@ export interface DeliverPendingOptions {
  * a test can roll them all back
  * @returns counts by resulting status; empty if nothing was due
  * @throws {RangeError | TypeError} for an option out of range, or limit together with batchSize
- * @throws the database's error if the first claim fails
+ * @throws {MigrationsMissing} if the schema is too old to record outcomes; no receiver has run
+ * @throws the database's error if a claim fails, or if a missing privilege, constraint or trigger rejects an outcome
  *
  * @example In a test
  * ```ts

@@ -5,6 +5,7 @@ import type { Instant } from "../util/instant.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { Attempt, Timing } from "./attempt.ts";
 import { Completer, type DeliveryCounts } from "./completer/completer.ts";
+import type { SettleRetryOptions } from "./completer/settlement_batcher.ts";
 import { Executor } from "./executor/executor.ts";
 import { groupForBatches } from "./executor/open_batches.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
@@ -13,13 +14,12 @@ import { Scheduler, type SchedulerOptions, type WaitLimits } from "./scheduler/s
 const log = logger(["delivery"]);
 
 /** Options of {@linkcode DeliveryPipeline}. */
-export interface DeliveryPipelineOptions extends Omit<FetcherOptions, "within">, Omit<SchedulerOptions, "serial"> {
+export interface DeliveryPipelineOptions
+  extends Omit<FetcherOptions, "within">, Omit<SchedulerOptions, "serial">, SettleRetryOptions {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
   /** The time recorded with outcomes, for tests. Default: the outbox's clock. */
   readonly settleNow?: Instant | undefined;
-  /** How long a failed write of outcomes is retried, in milliseconds. Default: until it succeeds. */
-  readonly settleTimeoutMs?: number;
   /** Called when more rows may be claimable: a retry was scheduled, a row released, or an ordering key freed. */
   readonly onClaimable?: () => void;
 }
@@ -67,11 +67,17 @@ export class DeliveryPipeline implements Disposable {
     });
   }
 
-  /** Submits a claim and waits until all outcomes are recorded. */
-  async deliver(claim: ClaimResult, limits: WaitLimits = {}): Promise<DeliveryCounts> {
-    await this.submit(claim, limits);
+  /**
+   * Submits a claim and waits until all outcomes are recorded.
+   *
+   * @throws the database's error if it rejected an outcome permanently
+   */
+  async deliver(claim: ClaimResult, { signal }: Pick<WaitLimits, "signal"> = {}): Promise<DeliveryCounts> {
+    const { rejections, counts } = this.completer;
+    await this.submit(claim, { signal: signal ? AbortSignal.any([signal, rejections.failed]) : rejections.failed });
     await this.scheduler.idle();
-    return this.completer.counts;
+    if (rejections.firstRejection) throw rejections.firstRejection;
+    return counts;
   }
 
   /**

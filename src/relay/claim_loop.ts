@@ -10,6 +10,7 @@ import { CircuitBreaker } from "../delivery/scheduler/circuit_breaker.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { clampedConcurrency, defaultReservedSlots } from "../delivery/scheduler/slot_pool.ts";
 import { Pruner } from "../maintenance/pruner.ts";
+import { rejectionScope } from "../storage/shared/permanent_errors.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -70,6 +71,7 @@ export class ClaimLoop {
       receivers: this.#receivers,
       cursors: this.#cursors,
       breaker: this.#breaker,
+      awaitRepairUntil: options.signal,
       onClaimable: () => this.wake(),
     });
   }
@@ -101,7 +103,7 @@ export class ClaimLoop {
         try {
           const capacity = this.#capacity();
           const claim = await this.#claim(capacity);
-          await this.#submit(claim, capacity, pass < passes);
+          await this.#submit(claim, capacity, pass < passes && !this.pipeline.completer.rejections.blockedBy);
           if (claim.rows.length === 0) {
             pruner.onIdle();
             await this.#sleepUntilDue(capacity);
@@ -110,7 +112,8 @@ export class ClaimLoop {
             await this.#sleep(SETTLEMENT_WAIT_MS);
           }
         } catch (error) {
-          await this.#sleep(this.#errorBackoff.failed("claim", error));
+          const isPermanent = rejectionScope(error) !== undefined;
+          await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
         }
       }
       this.#heartbeat.rest();
@@ -125,7 +128,9 @@ export class ClaimLoop {
   }
 
   async #claim(capacity: Capacity): Promise<ClaimResult> {
-    const { fetcher } = this.pipeline;
+    const { fetcher, completer } = this.pipeline;
+    // Deliveries whose outcomes cannot be recorded would run again after every lease.
+    if (completer.rejections.blockedBy && !this.#prefetched) throw completer.rejections.blockedBy;
     const claiming = this.#prefetched?.then((claim) => fetcher.completePrefetch(claim, capacity)) ??
       fetcher.fetch(capacity);
     this.#prefetched = undefined;

@@ -21,11 +21,14 @@ export class ErrorBackoff {
     return this.#waitMs > 0;
   }
 
-  /** Records a failure and returns the retry delay in milliseconds. */
-  failed(what: string, error: unknown): number {
+  /** Records a failure and returns the retry delay in milliseconds. A permanent one is logged as an error. */
+  failed(what: string, error: unknown, isPermanent = false): number {
     this.#waitMs = this.#waitMs === 0 ? this.#firstWaitMs : Math.min(this.#waitMs * 2, MAX_DELAY_MS);
     this.#what = what;
-    log[this.#logThrottle.level(what, "warn")]("could not {what} ({error}); trying again in {wait} ms", {
+    const message = isPermanent
+      ? 'cannot {what} until the database is repaired ({error}); run "relay check". Trying again in {wait} ms'
+      : "could not {what} ({error}); trying again in {wait} ms";
+    log[this.#logThrottle.level(what, isPermanent ? "error" : "warn")](message, {
       what,
       error: errorType(error),
       wait: this.#waitMs,

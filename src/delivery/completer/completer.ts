@@ -10,7 +10,7 @@ import type { Attempt } from "../attempt.ts";
 import { reportOf } from "./attempt_report.ts";
 import { commitReceiverWork, decide } from "./commit.ts";
 import { reportFailure } from "./failure_reporter.ts";
-import { SettlementBatcher } from "./settlement_batcher.ts";
+import { SettlementBatcher, type SettleRetryOptions, type WriteResult } from "./settlement_batcher.ts";
 
 /** How many attempts ended in each status. Statuses with a count of zero are omitted. */
 export interface DeliveryCounts {
@@ -27,10 +27,9 @@ export interface DeliveryCounts {
 }
 
 /** Options of {@linkcode Completer}; see `DeliveryPipelineOptions`. */
-export interface CompleterOptions {
+export interface CompleterOptions extends SettleRetryOptions {
   readonly within?: TxScope | undefined;
   readonly settleNow?: Instant | undefined;
-  readonly settleTimeoutMs?: number;
 }
 
 /** Turns outcomes into settlements, records them and reports them. */
@@ -42,19 +41,25 @@ export class Completer {
   readonly #logThrottle = new LogThrottle();
   #hasFailed = false;
 
-  constructor(core: Core, { within, settleNow, settleTimeoutMs }: CompleterOptions) {
+  constructor(core: Core, options: CompleterOptions) {
+    const { within, settleNow } = options;
     this.#core = core;
     this.#within = within;
     this.#batcher = new SettlementBatcher(
       (group) => this.#write(group, settleNow ?? core.clock.now()),
       (ms) => core.clock.sleep(ms),
-      settleTimeoutMs,
+      options,
     );
   }
 
   /** Whether the caller's transaction has failed, so that nothing more can be recorded. */
   get hasFailed(): boolean {
     return this.#hasFailed;
+  }
+
+  /** The permanent errors with which the database has rejected outcomes. */
+  get rejections(): Readonly<Pick<SettlementBatcher, "blockedBy" | "failed" | "firstRejection">> {
+    return this.#batcher;
   }
 
   /** Decides the settlement. If the receiver opened a transaction, records the settlement there and ends it. */
@@ -81,7 +86,7 @@ export class Completer {
   }
 
   /** Gives up a claim without recording an attempt. The row is claimable again after `delayMs`. */
-  release({ delivery }: Attempt, delayMs: number): Promise<Answer> {
+  release({ delivery }: Attempt, delayMs: number): Promise<WriteResult> {
     return this.#batcher.settle(delivery.fence, delayMs > 0 ? { kind: "postponed", delayMs } : { kind: "released" });
   }
 

@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../../storage/settlement.ts";
+import { rejectionScope } from "../../storage/shared/permanent_errors.ts";
 
 const log = logger(["delivery"]);
 const MAX_GROUP = 1000;
@@ -9,13 +10,24 @@ const LONGEST_WAIT_MS = 5000;
 // Delay before retrying a locked row. If a hung connection holds the lock, the server's timeout ends it.
 const BUSY_WAIT_MS = 100;
 
+/** The database's result, or undefined if it rejected the write. */
+export type WriteResult = Answer | undefined;
+
+/** How long {@linkcode SettlementBatcher} retries. */
+export interface SettleRetryOptions {
+  /** How long a write is retried during an outage, in milliseconds. Default: until it succeeds. */
+  readonly settleTimeoutMs?: number;
+  /** Until this aborts, outcomes wait for a missing table, column or privilege. Default: they do not wait. */
+  readonly awaitRepairUntil?: AbortSignal;
+}
+
 /** A class rather than an object literal: see "Memory" in docs/internals/delivery.md. */
 class PendingSettlement implements FencedSettlement {
   readonly fence: Fence;
   readonly settlement: Settlement;
-  readonly answer: (answer: Answer) => void;
+  readonly answer: (answer: WriteResult) => void;
 
-  constructor(fence: Fence, settlement: Settlement, answer: (answer: Answer) => void) {
+  constructor(fence: Fence, settlement: Settlement, answer: (answer: WriteResult) => void) {
     this.fence = fence;
     this.settlement = settlement;
     this.answer = answer;
@@ -25,35 +37,45 @@ class PendingSettlement implements FencedSettlement {
 /**
  * Writes settlements in groups. The first group is sent at the end of the event loop's turn; settlements that arrive
  * during a write form the next. Failed writes are retried: the fence makes that safe, and the result `already`
- * distinguishes this worker's earlier write from another worker's.
+ * distinguishes this worker's earlier write from another worker's. A settlement that the database rejects permanently
+ * is given up, and its lease lapses.
  */
 export class SettlementBatcher {
+  /** The error that rejects every write, until one succeeds again. No more deliveries should be claimed meanwhile. */
+  blockedBy: unknown;
+  /** The first permanent error for which a settlement was given up. */
+  firstRejection: unknown;
   readonly #send: (group: readonly FencedSettlement[]) => Promise<Answer[]>;
   readonly #sleep: (ms: number) => Promise<void>;
-  readonly #retryTimeoutMs: number;
+  readonly #options: SettleRetryOptions;
+  readonly #failure = new AbortController();
   readonly #logThrottle = new LogThrottle();
   #waiting: PendingSettlement[] = [];
   #flushing = false;
   #givenUp = false;
 
-  /** Failed writes are retried for up to `retryTimeoutMs`. */
   constructor(
     send: (group: readonly FencedSettlement[]) => Promise<Answer[]>,
     sleep: (ms: number) => Promise<void>,
-    retryTimeoutMs = Infinity,
+    options: SettleRetryOptions = {},
   ) {
-    this.#retryTimeoutMs = retryTimeoutMs;
+    this.#options = options;
     this.#send = send;
     this.#sleep = sleep;
   }
 
+  /** Aborts when the batcher gives up on an error that rejects every write. */
+  get failed(): AbortSignal {
+    return this.#failure.signal;
+  }
+
   /** Records a settlement. Resolves to the database's result, or `lost` if retrying was stopped. */
-  settle(fence: Fence, settlement: Settlement): Promise<Answer> {
+  settle(fence: Fence, settlement: Settlement): Promise<WriteResult> {
     return new Promise((answer) => this.send(fence, settlement, answer));
   }
 
   /** `settle` with a callback, to avoid allocating a promise. */
-  send(fence: Fence, settlement: Settlement, answer: (answer: Answer) => void): void {
+  send(fence: Fence, settlement: Settlement, answer: (answer: WriteResult) => void): void {
     this.#waiting.push(new PendingSettlement(fence, settlement, answer));
     this.#schedule();
   }
@@ -75,7 +97,7 @@ export class SettlementBatcher {
       const answers = await this.#sendWithRetry(group);
       const busy: PendingSettlement[] = [];
       group.forEach((one, i) => {
-        const answer = answers[i] ?? "lost";
+        const answer = i < answers.length ? answers[i] : "lost";
         if (answer === "busy" && !this.#givenUp) busy.push(one);
         else one.answer(answer);
       });
@@ -89,13 +111,21 @@ export class SettlementBatcher {
     this.#flushing = false;
   }
 
-  async #sendWithRetry(group: readonly FencedSettlement[]): Promise<(Answer | undefined)[]> {
-    const until = performance.now() + this.#retryTimeoutMs;
-    for (let wait = FIRST_WAIT_MS, isRetry = false;; wait = Math.min(wait * 2, LONGEST_WAIT_MS), isRetry = true) {
+  async #sendWithRetry(group: readonly FencedSettlement[], isRetry = false): Promise<WriteResult[]> {
+    const { settleTimeoutMs = Infinity, awaitRepairUntil } = this.#options;
+    const until = performance.now() + settleTimeoutMs;
+    for (let wait = FIRST_WAIT_MS;; wait = Math.min(wait * 2, LONGEST_WAIT_MS), isRetry = true) {
       try {
         const answers = await this.#send(group);
+        this.blockedBy = undefined;
         return isRetry ? answers.map((answer, i) => resultOfRetry(answer, group[i]!)) : answers;
       } catch (error) {
+        const scope = rejectionScope(error);
+        this.blockedBy = scope === "statement" ? error : undefined;
+        if (scope === "row" && group.length > 1) return await this.#sendEach(group);
+        if (scope === "row" || scope === "statement" && awaitRepairUntil?.aborted !== false) {
+          return this.#reject(group, error);
+        }
         if (performance.now() >= until) this.#givenUp = true;
         const level = this.#givenUp ? "warn" : this.#logThrottle.level("record", "warn");
         log[level]("could not record {count} outcomes ({error}); {next}", {
@@ -107,6 +137,24 @@ export class SettlementBatcher {
         await this.#sleep(wait);
       }
     }
+  }
+
+  /** Finds the rejected settlements of a group, and records the others. */
+  async #sendEach(group: readonly FencedSettlement[]): Promise<WriteResult[]> {
+    const results: WriteResult[] = [];
+    for (const one of group) results.push((await this.#sendWithRetry([one], true))[0]);
+    return results;
+  }
+
+  #reject(group: readonly FencedSettlement[], error: unknown): WriteResult[] {
+    this.firstRejection ??= error;
+    if (this.blockedBy) this.#failure.abort(error);
+    log[this.#logThrottle.level("rejected", "error")](
+      "the database rejected {count} outcomes ({error}), starting with delivery {delivery}; their leases will lapse. " +
+        'Run "relay check", and look for triggers or constraints added to the outbox\'s tables',
+      { count: group.length, error: errorType(error), delivery: group[0]!.fence.id },
+    );
+    return group.map(() => undefined);
   }
 }
 

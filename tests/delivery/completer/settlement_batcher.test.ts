@@ -12,7 +12,7 @@ class Bench {
   readonly sent: { ids: string[]; answer: (answers: Answer[]) => void; fail: () => void }[] = [];
   readonly slept: number[] = [];
   readonly wakes: (() => void)[] = [];
-  readonly answers = new Map<string, Answer>();
+  readonly answers = new Map<string, Answer | undefined>();
   readonly acknowledger = new SettlementBatcher(
     (group) =>
       new Promise((answer, reject) => {
@@ -168,7 +168,9 @@ describe("acknowledger", () => {
   it("gives up after its timeout", async () => {
     const slept: number[] = [];
     const failing = () => Promise.reject(new Error("connection lost"));
-    const acknowledger = new SettlementBatcher(failing, (ms) => Promise.resolve(void slept.push(ms)), 0);
+    const acknowledger = new SettlementBatcher(failing, (ms) => Promise.resolve(void slept.push(ms)), {
+      settleTimeoutMs: 0,
+    });
     assert.equal(await acknowledger.settle(fenceOf(1), SUCCEEDED), "lost");
     assert.deepEqual(slept, []);
   });

@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import type { Statement } from "../drivers/client.ts";
 import {
   arraysIn,
@@ -44,6 +45,7 @@ export function claimStatements({ owed, named, once }: Schema): ClaimStatements 
 u as (
   update ${owed}.deliveries d set
     claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
+    ${REQUIRE_FAILURES_COLUMN},
     leased_until = ${ofMany ? leaseEnd(now, "d.receiver_key") : `(select ${leaseEnd(now, ofOne[0])})`},
     lapses = d.lapses + ${isLapsed}::int
   where d.${by} = any(${rows})
@@ -199,6 +201,7 @@ ${locked("heads", due)}`),
 with u as (
   update ${owed}.deliveries d set
     claimed_by = $4::text, claimed_at = greatest(${clock(6)}, d.claimed_at + interval '1 microsecond'),
+    ${REQUIRE_FAILURES_COLUMN},
     leased_until = ${clock(6)} + $5::float8 * interval '1 millisecond',
     available_at = case when d.available_at = d.leased_until then ${clock(6)} else d.available_at end
   where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}

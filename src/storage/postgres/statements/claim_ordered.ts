@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import type { Statement } from "../drivers/client.ts";
 import { claimed, clock, isAbsent, isLapsed, LOW_ROW_ESTIMATE, type Schema, withinBytes } from "./shared.ts";
 
@@ -102,6 +103,7 @@ counted as (
 u as (
   update ${owed}.deliveries d set
     claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
+    ${REQUIRE_FAILURES_COLUMN},
     leased_until = ${now} + ((select $5::text::jsonb) ->> d.receiver_key)::float8 * interval '1 millisecond',
     lapses = d.lapses + ${isLapsed}::int, running_key = d.order_key
   where d.id = any(array(select at from c))

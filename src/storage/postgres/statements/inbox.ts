@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
 import { clock, fence, limited, type Schema, stalled } from "./shared.ts";
@@ -34,6 +35,7 @@ export function inboxStatements({ owed, named }: Schema): InboxStatements {
   const timeouts = (parameter: number): string =>
     `${limited("idle_in_transaction_session_timeout", parameter)}, ${limited("statement_timeout", parameter)}`;
 
+  // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
   return {
     // $1 milliseconds. An uncommitted message is invisible, so this matches the table lock: only consumers write here.
     endStalledMessages: named(
@@ -52,8 +54,8 @@ select pg_terminate_backend(pid)::text from s where exists (
       `
 with i as (
   insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-    max_attempts, status)
-  values (${MESSAGE}, ${clock(7)}, ${clock(7)}, ${clock(7)}, 1, 1, 'processed') ${once} returning id)
+    max_attempts, status, failures)
+  values (${MESSAGE}, ${clock(7)}, ${clock(7)}, ${clock(7)}, 1, 1, 'processed', null) ${once} returning id)
 select id::text, ${timeouts(6)} from i`,
     ),
 
@@ -63,10 +65,10 @@ select id::text, ${timeouts(6)} from i`,
       "hold_message",
       `
 insert into ${inbox} as d (consumer, message_id, topic, version, key, body, headers, received_at, available_at, claimed_by,
-  claimed_at, leased_until, max_attempts, status)
+  claimed_at, leased_until, max_attempts, status, failures)
 values (${MESSAGE}, ${body(6)}, $7::text::json, ${clock(11)}, ${clock(11)}, $8::text, ${clock(11)}, ${clock(11)} + ${
         ms(9)
-      }, $10::int, 'claimed') ${once} returning d.id::text, ${encodeInstant("d.claimed_at")}`,
+      }, $10::int, 'claimed', null) ${once} returning d.id::text, ${encodeInstant("d.claimed_at")}`,
     ),
 
     // $1 consumer, $2 key, $3 rank, $4 message id, $5 now. The row lock serializes a key's messages, so each compares
@@ -132,6 +134,7 @@ with c as materialized (
 u as (
   update ${inbox} d set
     claimed_by = $2::text, claimed_at = greatest(${clock(6)}, d.claimed_at + interval '1 microsecond'),
+    ${REQUIRE_FAILURES_COLUMN},
     leased_until = ${clock(6)} + ${ms(4)}, lapses = d.lapses + (d.leased_until is not null)::int,
     status = case when $5::text::boolean then 'claimed' else d.status end
   where d.id = any(array(select id from c)) returning d.*)

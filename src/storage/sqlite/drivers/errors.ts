@@ -132,8 +132,9 @@ export function translateError(error: unknown, { what, address, storage, prefix,
     case "SQLITE_IOERR":
       return new DatabaseUnreachable(`${what} the database`, address, error);
   }
-  if (message.includes(`no such table: ${prefix}`)) {
-    const missing = new MigrationsMissing({ name: storage, address }, migrations);
+  const unapplied = unappliedMigrations(message, prefix, migrations);
+  if (unapplied.length > 0) {
+    const missing = new MigrationsMissing({ name: storage, address }, unapplied);
     missing.cause = error;
     return missing;
   }
@@ -141,6 +142,16 @@ export function translateError(error: unknown, { what, address, storage, prefix,
     return new DatabaseUnreachable(`${what} the database`, address, error);
   }
   return error;
+}
+
+/** The migration that adds the table or column that an error misses, and all later ones. */
+function unappliedMigrations(message: string, prefix: string, migrations: readonly Migration[]): readonly Migration[] {
+  const indexOf = (text: string): number => migrations.findIndex(({ sql }) => sql.includes(text));
+  const table = /no such table: (\S+)/.exec(message)?.[1];
+  if (table?.startsWith(prefix)) return migrations.slice(Math.max(0, indexOf(table)));
+  const column = /(?:no such column:|has no column named) (\w+)/.exec(message)?.[1];
+  const index = column === undefined ? -1 : indexOf(`add column ${column} `);
+  return index < 0 ? [] : migrations.slice(index);
 }
 
 /** Thrown when waiting for the lock times out. */

@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import { part, RECEIVER } from "../shapes.ts";
 import { EVENT_ROW, nowOr, type Tables } from "./shared.ts";
 
@@ -125,6 +126,7 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
     from ${deliveries} not indexed where ${wanted}`,
       take: `
     update ${deliveries} not indexed set claimed_by = ?3, claimed_at = ${claimedAt}, lapses = ${lapses},
+      ${REQUIRE_FAILURES_COLUMN},
       leased_until = ${nowOr(2)} + ?4
     where ${wanted}`,
     };
@@ -148,6 +150,7 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
     // Matches the exact claim, lapsed or not, and changes it, so only one copy of a task message can win.
     take: `
     update ${deliveries} not indexed set claimed_by = ?4, claimed_at = max(${nowOr(6)}, claimed_at + 1),
+      ${REQUIRE_FAILURES_COLUMN},
       leased_until = ${nowOr(6)} + ?5,
       available_at = case when available_at = leased_until then ${nowOr(6)} else available_at end
     where id = ?1 and claimed_by = ?2 and claimed_at = ?3 and completed_at is null

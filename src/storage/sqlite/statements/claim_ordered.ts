@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import {
   candidateRow,
   isDue,
@@ -82,6 +83,7 @@ export function orderedStatements(
 
   const lease = (due: string) => `
     update ${deliveries} as d not indexed set claimed_by = ?3,
+      ${REQUIRE_FAILURES_COLUMN},
       claimed_at = max(${nowOr(2)}, coalesce(claimed_at, 0) + 1),
       lapses = lapses + ${isLapsed}, leased_until = ${nowOr(2)} + ?4
     where id in (select value from json_each(?1))

@@ -1,3 +1,4 @@
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import { FENCE, part } from "../shapes.ts";
 import { CLOCK, nowOr, type Tables } from "./shared.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
@@ -46,9 +47,10 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
 
   const begin = (now: string) => `
     insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-      max_attempts, status)
-    values (${MESSAGE}, ${now}, ${now}, ${now}, 1, 1, 'processed') ${once}`;
+      max_attempts, status, failures)
+    values (${MESSAGE}, ${now}, ${now}, ${now}, 1, 1, 'processed', null) ${once}`;
 
+  // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
   return {
     // ?6 now. The unique constraint deduplicates, and the write lock excludes concurrent handlers. The row is inserted
     // as processed, since it is invisible until commit. This is prepared for every message, so it omits `nowOr` and
@@ -60,8 +62,10 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     // crash leaves a record.
     holdMessage: `
     insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, claimed_by,
-      claimed_at, leased_until, max_attempts, status)
-    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(11)}, ${nowOr(11)}, ?8, ${nowOr(11)}, ${nowOr(11)} + ?9, ?10, 'claimed')
+      claimed_at, leased_until, max_attempts, status, failures)
+    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(11)}, ${nowOr(11)}, ?8, ${nowOr(11)}, ${
+      nowOr(11)
+    } + ?9, ?10, 'claimed', null)
     ${once} returning json_array(cast(id as text), cast(claimed_at as text)) as row`,
 
     // ?1 consumer, ?2 key, ?3 rank, ?4 message id, ?5 now.
@@ -105,6 +109,7 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     // ?1 to ?3 as above, ?4 worker, ?5 lease, ?6 whether the status becomes 'claimed', ?7 JSON of topics to skip.
     claimMessages: `
     update ${inbox} set claimed_by = ?4, claimed_at = max(${nowOr(2)}, coalesce(claimed_at, 0) + 1),
+      ${REQUIRE_FAILURES_COLUMN},
       lapses = lapses + (leased_until is not null), leased_until = ${nowOr(2)} + ?5,
       status = iif(?6, 'claimed', status)
     where id in (${due(nowOr(2), "?7")})
