@@ -1,8 +1,8 @@
 import { cancelDeliveries } from "../operations/cancel.ts";
-import { discardMessages, replayMessages } from "../operations/dead_messages.ts";
+import { changeDeadMessages } from "../operations/dead_messages.ts";
 import { pause, type PauseTarget, resume } from "../operations/pause.ts";
+import { Preview, type PreviewOptions } from "../operations/preview.ts";
 import { requeueDead } from "../operations/requeue.ts";
-import { deadMessageIds } from "../operations/summaries/errors.ts";
 import { unblockKey } from "../operations/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "./request.ts";
@@ -11,6 +11,8 @@ import { plural } from "./ui/format.ts";
 const log = logger(["dashboard"]);
 
 const SELECTORS = ["receiver", "lane", "consumer", "fingerprint", "delivery", "key"];
+
+type RunOptions = PreviewOptions & { readonly limit?: number };
 
 /** A change that an operator previews and then confirms. */
 export interface Action {
@@ -22,8 +24,8 @@ export interface Action {
   readonly isDestructive?: boolean;
   readonly reason?: "required" | "optional";
   readonly hasDuration?: boolean;
-  /** Returns the number affected. A bulk change stops at `limit`. */
-  run(context: PageContext, options: { readonly dryRun: boolean; readonly limit?: number }): Promise<number>;
+  /** Returns the number affected. A bulk change passes `options` to its operation. */
+  run(context: PageContext, options: RunOptions): Promise<number>;
 }
 
 /** The actions by page name. */
@@ -61,7 +63,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Running deliveries finish. The rest wait without spending attempts, and events are still recorded.",
     reason: "optional",
     hasDuration: true,
-    async run({ outbox, fields, actor }, { dryRun }) {
+    async run({ outbox, fields, actor }, { dryRun = false }) {
       const { reason, minutes } = fields;
       const length = minutes === undefined ? undefined : { minutes: Number(minutes) };
       return (await pause(outbox, targetOf(fields), { actor, reason, for: length, dryRun })).receivers.length;
@@ -72,7 +74,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Resumed",
     noun: "receiver",
     explanation: "Relays start on the backlog, unless another pause also covers it.",
-    async run({ outbox, fields }, { dryRun }) {
+    async run({ outbox, fields }, { dryRun = false }) {
       return (await resume(outbox, targetOf(fields), { dryRun })).resumed?.receivers.length ?? 0;
     },
   },
@@ -82,8 +84,8 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "dead delivery",
     explanation: "The key's later deliveries run without the dead ones. To keep the order, requeue instead.",
     isDestructive: true,
-    async run({ outbox, fields }, { dryRun }) {
-      return (await unblockKey(outbox, required(fields, "receiver"), required(fields, "key"), { dryRun })).passed;
+    async run({ outbox, fields }, { limit: _, ...options }) {
+      return (await unblockKey(outbox, required(fields, "receiver"), required(fields, "key"), options)).passed;
     },
   },
   replay: {
@@ -91,7 +93,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Requeued",
     noun: "message",
     explanation: "The consumer retries these dead messages with its current code.",
-    run: async (context, options) => await replayMessages(context.outbox, { ...await messagesOf(context), ...options }),
+    run: (context, options) => changeMessages("replay", context, options),
   },
   discard: {
     verb: "Discard",
@@ -99,20 +101,22 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "message",
     explanation: "These dead messages are deleted. This cannot be undone.",
     isDestructive: true,
-    run: async (context, options) =>
-      await discardMessages(context.outbox, { ...await messagesOf(context), ...options }),
+    run: (context, options) => changeMessages("discard", context, options),
   },
 };
 
-/** Runs and logs a confirmed action, up to its previewed count. Returns the URL that shows the result. */
+/** Runs and logs a confirmed action. Returns the URL that shows the result. */
 export async function perform(name: string, action: Action, context: PageContext): Promise<string> {
   const { actor, fields } = context;
   const limit = Number(required(fields, "count"));
   const entry = { actor, action: name, selection: selectionOf(fields), reason: fields.reason };
   try {
-    const count = await withUserInput(() => action.run(context, { dryRun: false, limit }));
+    // A script that posts without a preview is limited by its count alone.
+    const preview = await withUserInput(() => fields.preview ? Preview.decode(fields.preview) : undefined);
+    const count = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
+    const skipped = Math.min(preview?.size ?? 0, limit) - count;
     log.info("{actor} ran {action} on {selection}: {count} affected", { ...entry, count });
-    return returnUrl(context, { done: name, count: String(count) });
+    return returnUrl(context, { done: name, count: String(count), ...skipped > 0 && { skipped: String(skipped) } });
   } catch (error) {
     // Earlier batches may have committed.
     log.warn("{actor} ran {action} on {selection}: failed with {error}", { ...entry, error: errorType(error) });
@@ -135,10 +139,11 @@ export function returnUrl({ core, fields }: PageContext, result: Fields = {}): s
 }
 
 /** Describes the action that redirected here. Takes no free text from the URL. */
-export function noticeOf({ done = "", count = "" }: Fields): string | undefined {
+export function noticeOf({ done = "", count = "", skipped = "" }: Fields): string | undefined {
   if (!Object.hasOwn(ACTIONS, done) || !/^\d+$/.test(count)) return undefined;
   const { pastTense, noun } = ACTIONS[done]!;
-  return `${pastTense} ${plural(Number(count), noun)}.`;
+  const rest = /^\d+$/.test(skipped) ? ` ${plural(Number(skipped), noun)} had already changed since the preview.` : "";
+  return `${pastTense} ${plural(Number(count), noun)}.${rest}`;
 }
 
 function deliveriesOf(fields: Fields): { deliveryIds?: string[]; receivers: string[] } {
@@ -149,7 +154,8 @@ function targetOf(fields: Fields): PauseTarget {
   return fields.lane === undefined ? { receiver: required(fields, "receiver") } : { lane: fields.lane };
 }
 
-async function messagesOf({ core, fields }: PageContext): Promise<{ consumers: string[]; messageIds: string[] }> {
-  const consumer = required(fields, "consumer");
-  return { consumers: [consumer], messageIds: await deadMessageIds(core, consumer, required(fields, "fingerprint")) };
+function changeMessages(action: "replay" | "discard", context: PageContext, options: RunOptions): Promise<number> {
+  const { outbox, fields } = context;
+  const consumers = [required(fields, "consumer")];
+  return changeDeadMessages(outbox, action, { consumers, ...options }, required(fields, "fingerprint"));
 }

@@ -80,7 +80,7 @@ export function createDashboard(
   requireUser(app, options, core.identity.app);
   app.use(async (c, next) => {
     const { actor, readOnly } = c.var.viewer;
-    const fields = await readFields(c.req.raw);
+    const fields = await readFields(c.req.raw, { allowsPreview: !readOnly });
     c.set("context", { outbox, core, actor, readOnly, fields, nowMs: await currentTime(core) });
     await next();
   });

@@ -2,6 +2,8 @@ import { Buffer } from "node:buffer";
 import type { Core, Outbox } from "../core.ts";
 
 const MAX_FORM_BYTES = 16_384;
+const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
+const TOO_LARGE = "The form is too large. Shorten its text.";
 
 /** Query parameters or form fields. Empty ones are omitted. */
 export type Fields = Readonly<Record<string, string | undefined>>;
@@ -29,8 +31,11 @@ export class RequestError extends Error {
 }
 
 /** Reads the query and any form body. The query wins, so a form cannot change the selection that was previewed. */
-export async function readFields(request: Request): Promise<Fields> {
-  const form = new URLSearchParams(request.method === "POST" ? await readBody(request) : "");
+export async function readFields(request: Request, { allowsPreview = false } = {}): Promise<Fields> {
+  const maxBytes = MAX_FORM_BYTES + (allowsPreview ? MAX_PREVIEW_BYTES : 0);
+  const body = request.method === "POST" ? await readBody(request, maxBytes) : "";
+  if (body.replace(/(^|&)preview=[^&]*/, "").length > MAX_FORM_BYTES) throw new RequestError(413, TOO_LARGE);
+  const form = new URLSearchParams(body);
   const entries = [...form, ...new URL(request.url).searchParams].filter(([, value]) => value !== "");
   if (entries.some(([, value]) => value.includes("\0"))) {
     throw new RequestError(400, "Remove the NUL character from the input.");
@@ -38,12 +43,12 @@ export async function readFields(request: Request): Promise<Fields> {
   return Object.fromEntries(entries);
 }
 
-async function readBody({ body }: Request): Promise<string> {
+async function readBody({ body }: Request, maxBytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body ?? []) {
     bytes += chunk.length;
-    if (bytes > MAX_FORM_BYTES) throw new RequestError(413, "The form is too large. Shorten its text.");
+    if (bytes > maxBytes) throw new RequestError(413, TOO_LARGE);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();
@@ -57,7 +62,7 @@ export function required(fields: Fields, name: string): string {
 }
 
 /** Runs an operation on user input, reporting its argument validation errors as bad requests. */
-export async function withUserInput<T>(operation: () => Promise<T>): Promise<T> {
+export async function withUserInput<T>(operation: () => T | Promise<T>): Promise<T> {
   try {
     return await operation();
   } catch (error) {

@@ -10,6 +10,7 @@ import type { CancelFilter } from "../storage/operations.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import { batchesOf, requireDeliveryIds, requireEventIds, requireKeys, requireLimit } from "./filters.ts";
 import { otherCopyHint } from "../util/copies.ts";
+import { scopeOf } from "./preview.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -129,19 +130,25 @@ function requireReason(reason: unknown): void {
 async function cancel(
   core: Core,
   filter: Filter,
-  { reason, limit = Infinity, dryRun, signal, onProgress }: CancelDeliveriesOptions,
+  options: CancelDeliveriesOptions,
   within: StorageTransaction | undefined,
 ): Promise<Cancelled> {
+  const { reason, limit = Infinity, dryRun, signal, onProgress } = options;
+  const { record, confirmed } = scopeOf(options);
   const { operations } = core.storage;
   let done = 0;
   for (const part of partsOf(filter)) {
     let after: string | undefined;
     for (let more = true; more && done < limit;) {
       signal?.throwIfAborted();
-      const atMost = Math.min(PAGE_IDS, limit - done);
-      const ids = await operations.cancellable({ ...part, after, limit: atMost }, core.clock.now(), within);
-      more = ids.length === atMost;
-      after = ids.at(-1);
+      // A confirmed run may have to pass over any number of rows that were not previewed.
+      const atMost = confirmed ? PAGE_IDS : Math.min(PAGE_IDS, limit - done);
+      const next = { ...part, owedAt: confirmed?.takenAt, after, limit: atMost };
+      const page = await operations.cancellable(next, core.clock.now(), within);
+      more = page.length === atMost;
+      after = page.at(-1);
+      const ids = page.filter((id) => confirmed?.includes(id) ?? true).slice(0, limit - done);
+      if (record) ids.forEach(record);
       const before = done;
       for (const batch of dryRun ? [] : batchesOf(ids)) {
         signal?.throwIfAborted();

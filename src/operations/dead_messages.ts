@@ -1,6 +1,7 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { dateOf } from "../util/instant.ts";
 import type { DeadMessageRecord, DeadReason } from "../storage/inbox.ts";
+import { fingerprintOf } from "./fingerprint.ts";
 import { Groups, type RowGroup } from "./groups.ts";
 import { changeAll, filterOf, type MessageSelection, pagesOf, SELECTION } from "./message_selection.ts";
 
@@ -107,11 +108,7 @@ export async function deadMessages(outbox: Outbox, options: DeadMessagesOptions 
  * ```
  */
 export async function replayMessages(outbox: Outbox, options: ReplayMessagesOptions = {}): Promise<number> {
-  const core = coreOf(outbox, "replay messages");
-  const { inbox } = core.storage;
-  const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], "replay messages");
-  const change = (ids: readonly string[]) => inbox.replay(ids, core.clock.now());
-  return await changeAll(core, filter, options, (next) => inbox.dead(next), change, "replay messages");
+  return await changeDeadMessages(outbox, "replay", options);
 }
 
 /**
@@ -132,11 +129,25 @@ export async function replayMessages(outbox: Outbox, options: ReplayMessagesOpti
  * ```
  */
 export async function discardMessages(outbox: Outbox, options: DiscardMessagesOptions = {}): Promise<number> {
-  const core = coreOf(outbox, "discard messages");
+  return await changeDeadMessages(outbox, "discard", options);
+}
+
+/** Replays or discards dead messages, optionally only those whose error has a fingerprint. Returns their number. */
+export async function changeDeadMessages(
+  outbox: Outbox,
+  action: "replay" | "discard",
+  options: ReplayMessagesOptions,
+  fingerprint?: string,
+): Promise<number> {
+  const what = `${action} messages`;
+  const core = coreOf(outbox, what);
   const { inbox } = core.storage;
-  const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], "discard messages");
-  const change = (ids: readonly string[]) => inbox.discard(ids, core.clock.now());
-  return await changeAll(core, filter, options, (next) => inbox.dead(next), change, "discard messages");
+  const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], what);
+  return await changeAll<DeadMessageRecord>(core, filter, options, {
+    fetchPage: (next) => inbox.dead(next),
+    matches: ({ error }) => fingerprint === undefined || fingerprintOf(error) === fingerprint,
+    change: (ids) => inbox[action](ids, core.clock.now()),
+  }, what);
 }
 
 function groupOf({ count, first, last }: RowGroup<DeadMessageRecord>): DeadMessageGroup {

@@ -1,10 +1,11 @@
 import type { Core } from "../core.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../util/validation.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
-import { type InstantLike, instantOf } from "../util/instant.ts";
+import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { DEAD_REASONS, type DeadReason, type MessageFilter } from "../storage/inbox.ts";
 import type { Progress } from "../util/progress.ts";
 import { BATCH_ROWS, requireLimit } from "./filters.ts";
+import { scopeOf } from "./preview.ts";
 
 /** Filters for inbox messages. An omitted filter matches everything. */
 export interface MessageSelection {
@@ -33,6 +34,8 @@ interface MessageRow {
   readonly id: string;
   readonly consumer: string;
   readonly messageId: string;
+  /** Set for a gap, which keeps its row id if it becomes a gap again. */
+  readonly claimedAt?: Instant;
 }
 
 function nameOf({ consumer, messageId }: MessageRow): string {
@@ -44,18 +47,28 @@ interface ChangeOptions extends MessageSelection {
   readonly dryRun?: boolean;
 }
 
+/** How an operation finds and changes its messages. */
+interface MessageChange<Row> {
+  fetchPage(filter: MessageFilter): Promise<Row[]>;
+  /** A filter that the storage cannot apply. */
+  readonly matches?: ((row: Row) => boolean) | undefined;
+  /** Receives the rows about to be changed or counted. */
+  onSelected?(rows: readonly Row[]): void;
+  change(ids: readonly string[]): Promise<number>;
+}
+
 /**
  * Applies `change` to each page, or only counts in a dry run. Skips messages that die again and reappear under a new
  * row id.
  */
-export async function changeAll(
+export async function changeAll<Row extends MessageRow>(
   core: Core,
   filter: Selection,
   options: ChangeOptions,
-  fetchPage: (filter: MessageFilter) => Promise<MessageRow[]>,
-  change: (ids: readonly string[]) => Promise<number>,
+  { fetchPage, matches = () => true, onSelected, change }: MessageChange<Row>,
   what: string,
 ): Promise<number> {
+  const { record, confirmed } = scopeOf(options);
   const { limit = Infinity, dryRun = false, onProgress } = options;
   requireLimit(options.limit);
   requireFlag(options.dryRun, what, "dryRun");
@@ -63,11 +76,18 @@ export async function changeAll(
   let done = 0;
   if (limit === 0) return done;
   const seen = new Set<string>();
-  for await (const page of pagesOf(filter, options, fetchPage, limit)) {
-    const ids = page.filter((row) => !seen.has(nameOf(row))).map(({ id }) => id);
-    for (const row of page) seen.add(nameOf(row));
+  for await (const page of pagesOf(filter, options, fetchPage)) {
+    const rows = page
+      .filter((row) => matches(row) && !seen.has(nameOf(row)) && (confirmed?.includes(row.id, row.claimedAt) ?? true))
+      .slice(0, limit - seen.size);
+    if (rows.length === 0) continue;
+    for (const row of rows) seen.add(nameOf(row));
+    onSelected?.(rows);
+    const ids = rows.map(({ id }) => id);
+    if (record) ids.forEach(record);
     done += dryRun ? ids.length : await change(ids);
     onProgress?.({ done });
+    if (seen.size >= limit) break;
   }
   return done;
 }
@@ -77,18 +97,14 @@ export async function* pagesOf<Row extends { readonly id: string }>(
   filter: Selection,
   { signal }: MessageSelection,
   fetchPage: (filter: MessageFilter) => Promise<Row[]>,
-  maxRows = Infinity,
 ): AsyncGenerator<Row[]> {
   let after: string | undefined;
-  let left = maxRows;
-  while (left > 0) {
+  while (true) {
     signal?.throwIfAborted();
-    const limit = Math.min(BATCH_ROWS, left);
-    const page = await fetchPage({ ...filter, after, limit });
+    const page = await fetchPage({ ...filter, after, limit: BATCH_ROWS });
     if (page.length === 0) return;
     yield page;
-    left -= page.length;
-    if (page.length < limit) return;
+    if (page.length < BATCH_ROWS) return;
     after = page.at(-1)!.id;
   }
 }

@@ -5,13 +5,16 @@ import { type Duration, longDuration } from "../util/duration.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import type { Progress } from "../util/progress.ts";
-import type { PruneArm, PruneBatch } from "../storage/operations.ts";
+import type { PruneArm, PruneBatch, PruneRequest } from "../storage/operations.ts";
 import { requireLimit } from "./filters.ts";
+import { scopeOf } from "./preview.ts";
 
 const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "onProgress"];
 // `own` runs last to finish events left partly deleted by an interrupted or concurrent prune.
 const ARMS: readonly PruneArm[] = ["succeeded", "settled", "ordinary", "own"];
 const MAX_BATCH_EVENTS = 500;
+/** A batch size at which every delivery of an event is counted. */
+const ALL_ROWS = 2 ** 31 - 1;
 
 /** What {@linkcode pruneEvents} deleted. */
 export interface Pruned {
@@ -83,8 +86,10 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   requireCallable(onProgress, "prune events", "onProgress");
   options.signal?.throwIfAborted();
   rejectSelfDeadlock(core, "prune events");
+  const { operations } = core.storage;
+  const { record, confirmed } = scopeOf(operations.pruneCandidates ? options : {});
+  if (record) return await previewPrune(core, { retentionMs, limit: limit ?? Infinity, now }, record);
   if (dryRun) {
-    const { operations } = core.storage;
     return await operations.countPrunable(retentionMs, limit ?? null, now ?? core.clock.now(), blockingReceivers(core));
   }
   return await prune(core, {
@@ -94,7 +99,35 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
     now,
     signal: options.signal,
     onProgress,
+    only: confirmed && ((eventId) => confirmed.includes(eventId)),
   });
+}
+
+/** Counts and records the events that a prune would delete, in the same order. */
+async function previewPrune(
+  core: Core,
+  { retentionMs, limit, now }: Pick<CheckedPrune, "retentionMs" | "limit" | "now">,
+  record: (eventId: string) => void,
+): Promise<Pruned> {
+  const { operations } = core.storage;
+  const request = { retentionMs, maxRows: ALL_ROWS, maxEvents: MAX_BATCH_EVENTS, stopping: blockingReceivers(core) };
+  const total = { events: 0, deliveries: 0 };
+  // An event that expires by its outcome may have expired by age too.
+  const expiredByOutcome = new Set<string>();
+  for (const arm of ARMS) {
+    for (let after: string | undefined = ""; after !== undefined && total.events < limit;) {
+      const page = await operations.pruneCandidates!({ ...request, arm, after }, now ?? core.clock.now());
+      for (const { id, deliveries } of page) {
+        if (deliveries === null || expiredByOutcome.has(id) || total.events === limit) continue;
+        if (arm === "succeeded" || arm === "settled") expiredByOutcome.add(id);
+        record(id);
+        total.events++;
+        total.deliveries += deliveries;
+      }
+      after = page[MAX_BATCH_EVENTS - 1]?.cursor;
+    }
+  }
+  return total;
 }
 
 /** Receivers whose dead deliveries block their keys; null if there are no declarations to consult. */
@@ -110,6 +143,7 @@ export interface CheckedPrune {
   readonly batchRows: number;
   readonly limit: number;
   readonly now?: Instant | undefined;
+  readonly only?: PruneRequest["only"];
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: PruneProgress) => void) | undefined;
 }
@@ -120,7 +154,7 @@ export interface CheckedPrune {
  * @throws the signal's reason when it aborts
  */
 export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> {
-  const { retentionMs, batchRows: maxRows, limit, signal, onProgress } = request;
+  const { retentionMs, batchRows: maxRows, limit, only, signal, onProgress } = request;
   const { operations } = core.storage;
   const nowOf = () => request.now ?? core.clock.now();
   const stopping = blockingReceivers(core);
@@ -140,7 +174,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
     while (after !== null && events < limit) {
       signal?.throwIfAborted();
       const maxEvents: number = Math.min(size, limit - events);
-      const batch = await operations.prune({ arm, retentionMs, maxRows, maxEvents, stopping, after }, nowOf());
+      const batch = await operations.prune({ arm, retentionMs, maxRows, maxEvents, stopping, only, after }, nowOf());
       const deleted = deletes(batch);
       // Stop if a batch neither deletes nor advances, even if the storage returns a cursor.
       after = !deleted && batch.next === after ? null : batch.next;
@@ -149,7 +183,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
       // has finished it, this deletes another expired event instead.
       for (let isPart = deleted && batch.events === 0; isPart;) {
         signal?.throwIfAborted();
-        const first = { arm: "own", retentionMs, maxRows, maxEvents: 1, stopping, after: "" } as const;
+        const first = { arm: "own", retentionMs, maxRows, maxEvents: 1, stopping, only, after: "" } as const;
         const part = await operations.prune(first, nowOf());
         isPart = deletes(part) && part.events === 0;
       }

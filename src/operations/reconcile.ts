@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { dateOf } from "../util/instant.ts";
-import type { GapRecord, MessageFilter } from "../storage/inbox.ts";
+import type { GapRecord } from "../storage/inbox.ts";
 import { changeAll, filterOf, type MessageSelection, SELECTION } from "./message_selection.ts";
 
 /** Options of {@linkcode reconcileMessages}. */
@@ -67,13 +67,11 @@ export async function reconcileMessages(
   const { inbox } = core.storage;
   const filter = filterOf(options, [...SELECTION, "limit", "dryRun"], "reconcile messages");
   const gaps: Gap[] = [];
-  const fetchPage = async (next: MessageFilter): Promise<GapRecord[]> => {
-    const page = await inbox.gaps(next, core.clock.now());
-    gaps.push(...page.slice(0, SHOWN_GAPS - gaps.length).map(shown));
-    return page;
-  };
-  const change = (ids: readonly string[]) => inbox.reconcile(ids, core.clock.now());
-  const reconciled = await changeAll(core, filter, options, fetchPage, change, "reconcile messages");
+  const reconciled = await changeAll<GapRecord>(core, filter, options, {
+    fetchPage: (next) => inbox.gaps(next, core.clock.now()),
+    onSelected: (rows) => gaps.push(...rows.slice(0, SHOWN_GAPS - gaps.length).map(shown)),
+    change: (ids) => inbox.reconcile(ids, core.clock.now()),
+  }, "reconcile messages");
   return { reconciled, gaps };
 }
 

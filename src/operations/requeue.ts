@@ -6,6 +6,7 @@ import { endedPages } from "./ended.ts";
 import { requireDeliveryIds, requireLimit } from "./filters.ts";
 import { requireFingerprint } from "./fingerprint.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
+import { scopeOf } from "./preview.ts";
 
 /** Options of {@linkcode requeueDead}. */
 export interface RequeueDeadOptions {
@@ -75,14 +76,17 @@ export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = 
 
 async function requeue(core: Core, options: RequeueDeadOptions & { readonly limit: number }): Promise<number> {
   const { receivers, deliveryIds, fingerprint, limit, rate, dryRun, signal, onProgress } = options;
+  const { record, confirmed } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   let done = 0;
   if (limit === 0) return done;
   for await (const page of endedPages(core, { status: "dead", receivers, deliveryIds, fingerprint }, signal)) {
+    const rows = page.filter(({ id, completedAt }) => confirmed?.includes(id, completedAt) ?? true);
     // Without its event there is nothing to deliver.
-    const ids = page.filter(({ eventName }) => eventName !== null).map(({ id }) => id);
+    const ids = rows.filter(({ eventName }) => eventName !== null).map(({ id }) => id);
     while (ids.length > 0) {
       const batch = ids.splice(0, Math.min(limiter.batch, limit - done));
+      if (record) batch.forEach(record);
       done += await limiter.next(() => dryRun ? Promise.resolve(batch.length) : requeueBatch(core, batch), signal);
       onProgress?.({ done });
       if (done >= limit) return done;

@@ -1,6 +1,7 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
+import { scopeOf } from "./preview.ts";
 
 /** Options of {@linkcode unblockKey}. */
 export interface UnblockKeyOptions {
@@ -56,8 +57,12 @@ export async function unblockKey(
   options.signal?.throwIfAborted();
   rejectSelfDeadlock(core, "unblock a key");
   const { operations } = core.storage;
-  if (options.dryRun) return { passed: await operations.countBlocking(receiverKey, key) };
-  const passed = await operations.unblock(receiverKey, key, core.clock.now());
+  const { record, confirmed } = scopeOf(options);
+  const rows = record || confirmed ? await operations.blocking?.(receiverKey, key) : undefined;
+  const ids = rows?.filter(({ id, completedAt }) => confirmed?.includes(id, completedAt) ?? true).map(({ id }) => id);
+  if (record) ids?.forEach(record);
+  if (options.dryRun) return { passed: ids?.length ?? await operations.countBlocking(receiverKey, key) };
+  const passed = await operations.unblock(receiverKey, key, core.clock.now(), ids);
   if (passed > 0) core.wake();
   return { passed };
 }

@@ -72,6 +72,8 @@ export interface CancelFilter {
   readonly eventName?: string | undefined;
   /** Only these deliveries. The list may be of any length. */
   readonly deliveryIds?: readonly string[] | undefined;
+  /** Only rows that have been owed since this time or earlier, and were not requeued or replayed after it. */
+  readonly owedAt?: Instant | undefined;
   /** Pagination cursor: start after this delivery id. */
   readonly after?: string | undefined;
   /** Maximum number of rows, ordered by id. */
@@ -104,8 +106,20 @@ export interface PruneRequest {
    * every ordered receiver, for callers that do not know which ones block.
    */
   readonly stopping: readonly string[] | null;
+  /** Keeps the events for which this returns false. */
+  readonly only?: ((eventId: string) => boolean) | undefined;
   /** The previous batch's `next`. Default: start at the oldest event. */
   readonly after?: string | undefined;
+}
+
+/** An event scanned by a prune batch. */
+export interface PruneCandidate {
+  /** The event's id. */
+  readonly id: string;
+  /** Its cursor in the scan order. */
+  readonly cursor: string;
+  /** Its number of deliveries, which may be capped once it reaches `maxRows`, or null if it must be kept. */
+  readonly deliveries: number | null;
 }
 
 /** What a batch deleted. */
@@ -282,6 +296,8 @@ export interface StorageOperations {
    * batch deletes nothing, so a pass always terminates.
    */
   prune(request: PruneRequest, now?: Instant): Promise<PruneBatch>;
+  /** Returns the events that a `prune` batch would scan. Required to keep a confirmed prune to its preview. */
+  pruneCandidates?(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]>;
   /** Counts what all four retention rules would delete, up to `limit` events (null for no limit). */
   countPrunable(
     retentionMs: number,
@@ -308,12 +324,15 @@ export interface StorageOperations {
   blocked(receiverKeys: readonly string[], named: number): Promise<BlockedKeys[]>;
   /** Counts the dead rows that block this key, across all targets. */
   countBlocking(receiverKey: string, key: string): Promise<number>;
+  /** Lists the rows that `countBlocking` counts. Required to keep a confirmed unblock to its preview. */
+  blocking?(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]>;
   /**
    * Stops dead rows from blocking this key. They stay dead, and regain their position if they become owed again.
    *
+   * @param deliveryIds only these rows. Default: all.
    * @returns the number of rows changed
    */
-  unblock(receiverKey: string, key: string, now?: Instant): Promise<number>;
+  unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number>;
   /** Returns the attempt histories of an event's deliveries, by delivery id. Omits those that never failed. */
   failuresOfEvent?(eventId: string): Promise<Map<string, FailureRecord[]>>;
   /** Returns a message's attempt history for each consumer that has it, ordered by consumer. */

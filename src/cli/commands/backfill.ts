@@ -78,15 +78,15 @@ async function execute(args: Arguments): Promise<number> {
       allowRepeats,
     };
     await printCaveats(outbox, args);
-    const confirmation = await confirm(args.yes || dryRun, async () => {
-      const { added } = await withProgress(outbox, receiver, { ...options, dryRun: true });
+    const { answer, preview } = await confirm(outbox, args.yes || dryRun, async (previewing) => {
+      const { added } = await withProgress(outbox, receiver, { ...options, ...previewing });
       return added === 0 ? null : `Add ${pluralize(added, "delivery", "deliveries")} for ${receiver} in ${label}?`;
     });
-    if (confirmation === "declined") return declined();
-    const onlyCounts = dryRun || confirmation === "skipped";
+    if (answer === "declined") return declined();
+    const confirmed = { ...options, ...preview?.options, dryRun: dryRun || answer === "skipped" };
     const result = await untilStopped(
       { events: 0, added: 0, suppressed: 0, next: period.after ?? ALL_EVENTS.above } as BackfillProgress,
-      (signal, onProgress) => withProgress(outbox, receiver, { ...options, dryRun: onlyCounts, signal, onProgress }),
+      (signal, onProgress) => withProgress(outbox, receiver, { ...confirmed, signal, onProgress }),
     );
     await printResult(args.json, { ...result, dryRun }, () => textOf(result, dryRun));
     return exitCodes.ok;

@@ -10,7 +10,7 @@ import { ineligibleDeliveries, withRemainder } from "../../operations/skipped.ts
 import { appArgument, dryRunOption, integerOption, jsonOption, nonEmpty, wordOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
 import { pluralize } from "../output.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { UsageError } from "../exit_codes.ts";
 import { deliveryIdOption, deliveryIdsOf, eventIdOption, eventIdsOf, receiverOption } from "../ids.ts";
 import { ProgressLine } from "../progress.ts";
@@ -71,17 +71,19 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
     const { unknown, code } = await warnUnknownIds(app, filter);
-    const confirmation = await confirm(yes || dryRun, async () => {
-      const { cancelled } = await cancelDeliveries(outbox, { ...options, dryRun: true });
+    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
+      const { cancelled } = await cancelDeliveries(outbox, { ...options, ...previewing });
       return cancelled === 0 ? null : `Cancel ${pluralize(cancelled, "delivery", "deliveries")} in ${label}?`;
     });
-    if (confirmation === "declined") return declined();
+    if (answer === "declined") return declined();
     const { receivers: receiverKeys, eventIds, deliveryIds } = filter;
     const match = { receiverKeys, eventIds, deliveryIds, eventName: args.event };
     const ineligible = await ineligibleDeliveries(outbox, "cancel", match);
-    const cancelled = confirmation === "skipped"
+    const confirmed = { ...options, ...preview?.options, dryRun };
+    const cancelled = answer === "skipped"
       ? 0
-      : await untilStopped(0, (signal, report) => withProgress(outbox, { ...options, signal, dryRun }, report));
+      : await untilStopped(0, (signal, report) => withProgress(outbox, { ...confirmed, signal }, report));
+    reportShortfall(preview, cancelled);
     if (cancelled === 0) await warnUnknownNames(app, args);
     const what = pluralize(cancelled, "delivery", "deliveries");
     const skipped = withRemainder({ notFound: unknown, ...ineligible }, deliveryIds, cancelled);

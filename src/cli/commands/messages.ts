@@ -18,7 +18,7 @@ import { DEAD_REASONS } from "../../storage/inbox.ts";
 import { appArgument, dryRunOption, integerOption, jsonOption, nonEmpty, timeOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
 import { errorLineOf, formatAge, pluralize, printNotice, sanitize } from "../output.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import type { Progress } from "../../util/progress.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { ProgressLine } from "../progress.ts";
@@ -134,12 +134,12 @@ async function execute(args: Arguments): Promise<number> {
     const isAll = consumers.length + messageIds.length + ofReasons.length === 0;
     const change = (more: ReplayMessagesOptions) => changeBy(action, outbox, { ...options, ...more });
     const limited = limit === undefined ? {} : { limit };
-    const confirmation = await confirm(!isAll || yes || dryRun, async () => {
-      const { count } = await change({ ...limited, dryRun: true });
+    const { answer, preview } = await confirm(outbox, !isAll || yes || dryRun, async (previewing) => {
+      const { count } = await change({ ...limited, ...previewing });
       const what = pluralize(count, KINDS[action][0], KINDS[action][1]);
       return count === 0 ? null : `${QUESTIONS[action]} ${what} of all consumers in ${label}?`;
     });
-    if (confirmation === "declined") return declined();
+    if (answer === "declined") return declined();
     const missing = await unknownMessageIds(
       outbox,
       action === "reconcile" ? "gaps" : "dead",
@@ -152,9 +152,10 @@ async function execute(args: Arguments): Promise<number> {
         report({ count: done });
         progress.at(done, limit);
       };
-      return change({ ...limited, signal, dryRun: dryRun || confirmation === "skipped", onProgress });
+      return change({ ...limited, ...preview?.options, signal, dryRun: dryRun || answer === "skipped", onProgress });
     });
     progress[Symbol.dispose]();
+    reportShortfall(preview, count);
     const skipped = { notFound: new Set(missing).size };
     await printChange(json, { [DONE[action]]: count, dryRun, ...(gaps && { gaps }) }, skipped, (width) => {
       const tense = dryRun ? "would be" : count === 1 ? "is" : "are";

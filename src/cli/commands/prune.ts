@@ -8,7 +8,7 @@ import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
 import { pluralize } from "../output.ts";
 import { appArgument, dryRunOption, durationOption, integerOption, jsonOption, yesOption } from "../options.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { ProgressLine } from "../progress.ts";
 
@@ -63,17 +63,19 @@ async function execute({ app, dryRun, yes, json, ...args }: PruneArguments): Pro
     }
     if (dryRun) return await printPruned(await pruneEvents(outbox, { ...options, dryRun }), { json, dryRun });
     let all: number | undefined;
-    const confirmation = await confirm(yes, async () => {
-      const found = await pruneEvents(outbox, { ...options, dryRun: true });
+    const { answer, preview } = await confirm(outbox, yes, async (previewing) => {
+      const found = await pruneEvents(outbox, { ...options, ...previewing });
       all = found.events;
       return found.events + found.deliveries === 0
         ? null
         : `Delete ${sizeOf(found)}, dead ones included, from ${label}?`;
     });
-    if (confirmation === "declined") return declined();
-    const pruned = confirmation === "skipped"
+    if (answer === "declined") return declined();
+    const confirmed = { ...options, ...preview?.options };
+    const pruned = answer === "skipped"
       ? NOTHING
-      : await untilStopped(NOTHING, (signal, report) => withProgress(outbox, { ...options, signal }, all, report));
+      : await untilStopped(NOTHING, (signal, report) => withProgress(outbox, { ...confirmed, signal }, all, report));
+    reportShortfall(preview, pruned.events);
     return await printPruned(pruned, { json, dryRun });
   });
 }

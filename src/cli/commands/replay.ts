@@ -10,6 +10,7 @@ import {
   type ReplayEventsOptions,
   type ReplayProgress,
 } from "../../firing/replay.ts";
+import { eventsToReplay } from "../../operations/lookups.ts";
 import { ineligibleDeliveries } from "../../operations/skipped.ts";
 import { appArgument, dryRunOption, jsonOption, nonEmpty, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
@@ -75,19 +76,20 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     for (const key of respectDue ? [] : early) {
       printNotice(`relay: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
     }
-    const confirmation = await confirm(yes || dryRun, () => {
-      const count = eventIds.length - unknown;
+    const { answer, preview } = await confirm(app.outbox, yes || dryRun, async (previewing) => {
+      const count = (await eventsToReplay(app.outbox, eventIds, previewing)).length;
       const to = receivers === undefined ? "all that listen" : receivers.join(", ");
       const question = `Replay ${pluralize(count, "event", "events")} in ${app.label} to ${to}?`;
-      return Promise.resolve(count === 0 ? null : question);
+      return count === 0 ? null : question;
     });
-    if (confirmation === "declined") return declined();
+    if (answer === "declined") return declined();
+    const selected = preview ? await eventsToReplay(app.outbox, eventIds, preview.options) : eventIds;
     const options = { ...(receivers && { receivers }), dryRun, respectDue };
-    const owed = await ineligibleDeliveries(app.outbox, "replay", { eventIds, receiverKeys: receivers });
-    const replayed = confirmation === "skipped"
+    const owed = await ineligibleDeliveries(app.outbox, "replay", { eventIds: selected, receiverKeys: receivers });
+    const replayed = answer === "skipped"
       ? NOTHING
       : await untilStopped(NOTHING, (signal, report) =>
-        withProgress(app.outbox, eventIds, { ...options, signal }, report));
+        withProgress(app.outbox, selected, { ...options, signal }, report));
     const skipped = { notFound: unknown, ...unmatched, ...owed };
     await printChange(json, { ...replayed, dryRun }, skipped, () => textOf(replayed, dryRun));
     return code;

@@ -9,7 +9,7 @@ import { ineligibleDeliveries, withRemainder } from "../../operations/skipped.ts
 import { appArgument, dryRunOption, fingerprint, integerOption, jsonOption, nonEmpty, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "../ids.ts";
 import { ProgressLine } from "../progress.ts";
 import { printChange } from "../skipped.ts";
@@ -67,16 +67,18 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     };
     const isAll = receivers === undefined && deliveryIds === undefined && args.fingerprint === undefined;
     const { unknown, code } = await warnUnknownIds(app, { deliveryIds: deliveryIds ?? [] });
-    const confirmation = await confirm(!isAll || yes || dryRun, async () => {
-      const { requeued } = await requeueDead(outbox, { ...options, dryRun: true });
+    const { answer, preview } = await confirm(outbox, !isAll || yes || dryRun, async (previewing) => {
+      const { requeued } = await requeueDead(outbox, { ...options, ...previewing });
       const what = pluralize(requeued, "dead delivery", "dead deliveries");
       return requeued === 0 ? null : `Make ${what} of all receivers in ${label} owed again?`;
     });
-    if (confirmation === "declined") return declined();
+    if (answer === "declined") return declined();
     const ineligible = await ineligibleDeliveries(outbox, "requeue", { deliveryIds: deliveryIds ?? [] });
-    const requeued = confirmation === "skipped"
+    const confirmed = { ...options, ...preview?.options, dryRun };
+    const requeued = answer === "skipped"
       ? 0
-      : await untilStopped(0, (signal, report) => withProgress(outbox, { ...options, signal, dryRun }, report));
+      : await untilStopped(0, (signal, report) => withProgress(outbox, { ...confirmed, signal }, report));
+    reportShortfall(preview, requeued);
     if (requeued === 0 && limit !== 0 && args.fingerprint !== undefined) {
       printNotice(`relay: no matching dead delivery has fingerprint ${args.fingerprint}`);
     }

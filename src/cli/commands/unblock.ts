@@ -7,7 +7,7 @@ import { unblockKey } from "../../operations/unblock.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { pluralize, printNotice, sanitize } from "../output.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { exitCodes } from "../exit_codes.ts";
 import type { AppRequest } from "../open_app.ts";
 import { requireOrdered } from "../unknown.ts";
@@ -47,15 +47,17 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   return await withApp(request, async (app) => {
     const { outbox, label } = app;
     await requireOrdered(app, receiver, "unblock a key of");
-    const confirmation = await confirm(yes || dryRun, async () => {
-      const { passed } = await unblockKey(outbox, receiver, key, { dryRun: true });
+    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
+      const { passed } = await unblockKey(outbox, receiver, key, previewing);
       const what = pluralize(passed, "dead delivery", "dead deliveries");
       return passed === 0 ? null : `Let key ${key} of ${receiver} in ${label} go on past ${what}?`;
     });
-    if (confirmation === "declined") return declined();
-    const { passed } = await unblockKey(outbox, receiver, key, { dryRun: dryRun || confirmation === "skipped" });
+    if (answer === "declined") return declined();
+    const confirmed = { ...preview?.options, dryRun: dryRun || answer === "skipped" };
+    const { passed } = await unblockKey(outbox, receiver, key, confirmed);
     const what = pluralize(passed, "dead delivery", "dead deliveries");
-    if (passed === 0) printNotice(sanitize(`relay: key ${key} of ${receiver} is not blocked`));
+    reportShortfall(preview, passed);
+    if (passed === 0 && !preview?.size) printNotice(sanitize(`relay: key ${key} of ${receiver} is not blocked`));
     await printResult(json, { passed, dryRun }, () => `The key ${dryRun ? "would go" : "goes"} on past ${what}.`);
     return exitCodes.ok;
   });

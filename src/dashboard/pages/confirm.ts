@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { Preview } from "../../operations/preview.ts";
 import { type Action, returnUrl, selectionOf } from "../actions.ts";
 import { href, type PageContext, withUserInput } from "../request.ts";
 import { facts } from "../ui/components.ts";
@@ -18,10 +19,13 @@ const DURATION = html`
   </label>
 `;
 
-/** Previews an action with a dry run, and asks for confirmation. */
+/** Previews an action with a dry run, and asks for confirmation. The form carries the preview to any replica. */
 export async function confirmPage(name: string, action: Action, context: PageContext): Promise<Page> {
   const { fields } = context;
-  const count = await withUserInput(() => action.run(context, { dryRun: true }));
+  const { result: count, preview } = await Preview.take(
+    context.outbox,
+    (options) => withUserInput(() => action.run(context, options)),
+  );
   const label = `${action.verb} ${plural(count, action.noun)}`;
   const selection = selectionOf(fields);
   const isRequired = action.reason === "required";
@@ -38,6 +42,7 @@ export async function confirmPage(name: string, action: Action, context: PageCon
     body: html`
       <form class="card padded stack" method="post" action="${href(name, { ...selection, event: fields.event })}">
         <input type="hidden" name="count" value="${count}">
+        <input type="hidden" name="preview" value="${preview.encode()}">
         <p>${count > 0 ? action.explanation : "Nothing matches this selection any more."}</p>
         ${facts(selection)}
         ${count > 0 && [action.reason && reason, action.hasDuration && DURATION]}

@@ -1,7 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { DeliverySample, MessageSample } from "../../storage/samples.ts";
 import { fingerprintOf } from "../fingerprint.ts";
-import { pagesOf } from "../message_selection.ts";
 import { summarizeReceivers } from "./receivers.ts";
 import { type Count, requireSamples, SAMPLE_SIZE } from "./samples.ts";
 
@@ -32,15 +31,6 @@ export async function messageErrors(core: Core): Promise<ErrorGroup<MessageSampl
   const rows = await requireSamples(core).messages(SAMPLE_SIZE);
   const byStatus = Map.groupBy(rows, ({ status }) => status);
   return groupByError(rows, (row) => row.consumer, ({ status }) => byStatus.get(status)!.length >= SAMPLE_SIZE);
-}
-
-/** The ids of all dead messages in a group, including those outside the sample. */
-export async function deadMessageIds({ storage }: Core, consumer: string, fingerprint: string): Promise<string[]> {
-  const ids: string[] = [];
-  for await (const page of pagesOf({ consumers: [consumer] }, {}, (filter) => storage.inbox.dead(filter))) {
-    ids.push(...page.filter(({ error }) => fingerprintOf(error) === fingerprint).map(({ messageId }) => messageId));
-  }
-  return ids;
 }
 
 function groupByError<Row extends DeliverySample | MessageSample>(

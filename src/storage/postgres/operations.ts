@@ -11,6 +11,7 @@ import type {
   MissingRight,
   Prunable,
   PruneBatch,
+  PruneCandidate,
   PruneRequest,
   RelayNeeds,
   StorageOperations,
@@ -24,9 +25,9 @@ import { deliveriesToReopen } from "../shared/reopen.ts";
 import { deliveriesJson } from "./append.ts";
 import { cancellableOf, cancelledOf, cancelOwedOf } from "./cancel.ts";
 import type { Connections } from "./connection/connections.ts";
-import { endedOf, endedRecordOf, failedOf, failedRecordOf, requeue } from "./requeue.ts";
+import { endedOf, endedRecordOf, failedOf, failedRecordOf, idsText, requeue } from "./requeue.ts";
 import { postgresEventLog } from "./event_log.ts";
-import { countPrunable, prune } from "./prune.ts";
+import { candidatesOf, countPrunable, prune } from "./prune.ts";
 import { channelOf } from "./identifiers.ts";
 import { causedBy, inspect, latestEvents, receivesNotifications, unknownOf } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
@@ -34,7 +35,7 @@ import { blockedOf } from "./ordering.ts";
 import { missingRights } from "./privileges.ts";
 import { rowSecurity } from "./row_security.ts";
 import { laggingSequences } from "./sequences.ts";
-import { stampOrNull } from "./rows.ts";
+import { instant, stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { lastSuccesses, rememberSuccesses } from "./successes.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
@@ -112,6 +113,10 @@ export class PostgresOperations implements StorageOperations {
     return await prune(this.#connections, this.#statements, request, now);
   }
 
+  async pruneCandidates(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]> {
+    return await candidatesOf(this.#connections, this.#statements, request, now);
+  }
+
   async countPrunable(
     retentionMs: number,
     limit: number | null,
@@ -142,13 +147,16 @@ export class PostgresOperations implements StorageOperations {
   }
 
   async countBlocking(receiverKey: string, key: string): Promise<number> {
-    const { blocking } = this.#statements;
-    const [row] = await this.#connections.cold("find dead deliveries", blocking, [receiverKey, key]);
-    return Number(row![0]);
+    return (await this.blocking(receiverKey, key)).length;
   }
 
-  async unblock(receiverKey: string, key: string, now?: Instant): Promise<number> {
-    const parameters = [receiverKey, key, stampOrNull(now)];
+  async blocking(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]> {
+    const rows = await this.#connections.cold("find dead deliveries", this.#statements.blocking, [receiverKey, key]);
+    return rows.map(([id, at]) => ({ id: String(id), completedAt: instant(at) }));
+  }
+
+  async unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number> {
+    const parameters = [receiverKey, key, stampOrNull(now), deliveryIds ? idsText(deliveryIds) : null];
     return (await this.#connections.cold("unblock a key", this.#statements.unblock, parameters)).length;
   }
 

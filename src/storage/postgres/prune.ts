@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
-import type { Prunable, PruneBatch, PruneRequest } from "../operations.ts";
-import { type Candidate, type Choice, choose, stoppingText } from "../shared/prune_choice.ts";
+import type { Prunable, PruneBatch, PruneCandidate, PruneRequest } from "../operations.ts";
+import { type Choice, choose, stoppingText } from "../shared/prune_choice.ts";
 import type { Connections } from "./connection/connections.ts";
 import { stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
@@ -26,7 +26,7 @@ export async function candidatesOf(
   statements: Statements,
   { arm, after, maxEvents, maxRows, retentionMs, stopping }: PruneRequest,
   now: Instant | undefined,
-): Promise<Candidate[]> {
+): Promise<PruneCandidate[]> {
   const all = [
     after ?? "",
     maxEvents,

@@ -1,4 +1,4 @@
-import type { PruneRequest } from "../operations.ts";
+import type { PruneCandidate, PruneRequest } from "../operations.ts";
 
 /**
  * A sentinel retention that marks a partly pruned event. An event larger than a batch loses its deliveries first,
@@ -6,15 +6,6 @@ import type { PruneRequest } from "../operations.ts";
  * therefore treat a marked event as deleted, and the `own` rule finds it first, whatever the current retentions.
  */
 export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
-
-/** An event scanned by a prune batch. */
-export interface Candidate {
-  readonly id: string;
-  /** Its cursor in the scan order. */
-  readonly cursor: string;
-  /** Its number of deliveries, or null if it must be kept. */
-  readonly deliveries: number | null;
-}
 
 /** What a batch will delete, subject to a recheck once the events are locked. */
 export interface Choice {
@@ -29,15 +20,15 @@ export interface Choice {
 
 /** Selects, in order, as many candidates as fit in a batch. */
 export function choose(
-  candidates: readonly Candidate[],
-  { arm, maxRows, maxEvents, after }: Omit<PruneRequest, "retentionMs">,
+  candidates: readonly PruneCandidate[],
+  { arm, maxRows, maxEvents, only, after }: Omit<PruneRequest, "retentionMs">,
 ): Choice {
   const cursorAfter = (index: number): string | null =>
     index === candidates.length - 1 && candidates.length < maxEvents ? null : candidates[index]!.cursor;
   const ids: string[] = [];
   let remaining = maxRows;
   for (const [index, { id, deliveries }] of candidates.entries()) {
-    if (deliveries === null) continue;
+    if (deliveries === null || only?.(id) === false) continue;
     const rows = deliveries + 1;
     if (rows <= remaining) {
       ids.push(id);

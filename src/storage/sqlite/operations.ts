@@ -10,6 +10,7 @@ import type {
   MissingRight,
   Prunable,
   PruneBatch,
+  PruneCandidate,
   PruneRequest,
   RelayNeeds,
   StorageOperations,
@@ -23,7 +24,7 @@ import { cancellableOf } from "./cancel.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
 import { sqliteEventLog } from "./event_log.ts";
-import { countPrunable, prune } from "./prune.ts";
+import { candidatesOf, countPrunable, prune } from "./prune.ts";
 import { endedOf, endedRecordOf } from "./requeue.ts";
 import { arrayOf, jsonOf } from "./rows.ts";
 import { blockedOf } from "./ordering.ts";
@@ -93,6 +94,10 @@ export class SqliteOperations implements StorageOperations {
     return await prune(this.#database, request, now ?? null);
   }
 
+  async pruneCandidates(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]> {
+    return await candidatesOf(this.#database, request, now ?? null);
+  }
+
   async countPrunable(
     retentionMs: number,
     limit: number | null,
@@ -119,12 +124,16 @@ export class SqliteOperations implements StorageOperations {
   }
 
   async countBlocking(receiverKey: string, key: string): Promise<number> {
-    const [row] = await this.#database.read({ sql: this.#database.sql.blocking, args: [receiverKey, key] });
-    return Number(row!.row);
+    return (await this.blocking(receiverKey, key)).length;
   }
 
-  async unblock(receiverKey: string, key: string, now?: Instant): Promise<number> {
-    const args = [receiverKey, key, now ?? null];
+  async blocking(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]> {
+    const rows = await this.#database.read({ sql: this.#database.sql.blocking, args: [receiverKey, key] });
+    return rows.map(arrayOf).map(([id, at]) => ({ id: String(id), completedAt: BigInt(String(at)) }));
+  }
+
+  async unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number> {
+    const args = [receiverKey, key, now ?? null, deliveryIds ? idsText(deliveryIds) : null];
     const [rows] = await this.#database.write([{ sql: this.#database.sql.unblock, args }]);
     return rows!.length;
   }

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
-import type { Prunable, PruneBatch, PruneRequest } from "../operations.ts";
-import { type Candidate, type Choice, choose, stoppingText } from "../shared/prune_choice.ts";
+import type { Prunable, PruneBatch, PruneCandidate, PruneRequest } from "../operations.ts";
+import { type Choice, choose, stoppingText } from "../shared/prune_choice.ts";
 import type { Database } from "./connection/database.ts";
 import { arrayOf } from "./rows.ts";
 import { microseconds } from "./values.ts";
@@ -21,7 +21,7 @@ export async function candidatesOf<Tx>(
   database: Database<Tx>,
   { arm, after, maxEvents, retentionMs, stopping }: PruneRequest,
   now: Instant | null,
-): Promise<Candidate[]> {
+): Promise<PruneCandidate[]> {
   const [time = BEGINNING, rowid = 0n] = after ? after.split(" ").map(BigInt) : [];
   const all = [time, rowid, BigInt(maxEvents), stoppingText(stopping), now, microseconds(retentionMs)];
   const args = all.slice(0, { succeeded: 4, settled: 4, own: 5, ordinary: 6 }[arm]);

@@ -29,7 +29,7 @@ describe("libSQL: plans of ordered claims", () => {
         [sql.claimDeliveriesInOrder, ['["r"]', null, "[1]", '["r"]']],
         [sql.nextDueInOrder, ["r", null, 1n, 1024n, 64n]],
         [sql.blocked, ['["r"]']],
-        [sql.unblock, ["r", "k", null]],
+        [sql.unblock, ["r", "k", null, null]],
       ];
       for (const [text, args] of statements) {
         const { rows } = await client.execute({ sql: `explain query plan ${text}`, args });

@@ -133,7 +133,7 @@ describe("libSQL: plans", () => {
       assertTargeted("endedNamed", await plan(client, sql.endedNamed, namedEnded), [/ORDER BY/]);
       for (const by of ["receiverKeys", "eventIds", "deliveryIds"]) {
         const given = { receiverKeys: false, eventIds: false, eventName: true, deliveryIds: false, [by]: true };
-        const args = [null, null, 500n, '["r1"]', '["a"]', "orders.placed", "[1]"];
+        const args = [null, null, 500n, '["r1"]', '["a"]', "orders.placed", "[1]", null];
         assertTargeted("cancellable", await plan(client, sql.cancellable(given), args), [/ORDER BY/]);
       }
       const whole = [/deliveries USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];

@@ -1,5 +1,6 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import type { Statement } from "../drivers/client.ts";
+import { encodeInstant } from "../rows.ts";
 import { claimed, clock, isAbsent, isLapsed, LOW_ROW_ESTIMATE, type Schema, withinBytes } from "./shared.ts";
 
 /** Every claim considers rows that became due this recently, regardless of its key cursor. */
@@ -274,18 +275,19 @@ where x.keys > 0 order by k.k`,
     blocking: named(
       "blocking",
       `
-select count(*)::text from ${owed}.deliveries d
+select d.id::text, ${encodeInstant("d.completed_at")} from ${owed}.deliveries d
 where d.receiver_key = $1::text and d.status = 'dead' and d.passed_at is null and d.order_key is not null
   and d.order_key = $2::text || coalesce('#' || encode(d.target_digest, 'hex'), '')`,
     ),
 
-    // $3 now.
+    // $3 now, $4 JSON of ids, or null for all.
     unblock: named(
       "unblock",
       `
 update ${owed}.deliveries d set passed_at = ${clock(3)}
 where d.receiver_key = $1::text and d.status = 'dead' and d.passed_at is null and d.order_key is not null
   and d.order_key = $2::text || coalesce('#' || encode(d.target_digest, 'hex'), '')
+  and ($4::text is null or d.id in (select v::bigint from json_array_elements_text($4::text::json) v))
 returning 1`,
     ),
   };

@@ -184,10 +184,13 @@ export function orderedStatements(
     from blocked b cross join ${deliveries} d on d.id = b.id group by b.k order by b.k`,
 
     // ?1 receiver, ?2 key. Includes the rows of all fan-out targets.
-    blocking: `select count(*) as row from ${deliveries} indexed by ${blockingIndex} where ${isOfKey}`,
-    // ?3 now.
+    blocking: `
+    select json_array(cast(id as text), cast(completed_at as text)) as row
+    from ${deliveries} indexed by ${blockingIndex} where ${isOfKey}`,
+    // ?3 now, ?4 JSON of ids, or null for all.
     unblock: `
     update ${deliveries} indexed by ${blockingIndex} set passed_at = ${nowOr(3)} where ${isOfKey}
+      and (?4 is null or id in (select value from json_each(?4)))
     returning 1 as row`,
   };
 }
