@@ -21,8 +21,8 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
   /** How long the event is to be kept; stored on the event's row. See `pruneEvents`. */
   readonly retention?: Retention;
   /**
-   * Payload paths to redact in output and logs, such as `"card.number"` or `"lines[].name"`. Receivers still get the
-   * values.
+   * Payload paths to redact in output and logs, such as `"card.number"` or `"lines[].name"`. A path applies to every
+   * element of a list unless it gives an index; `*` matches any key and `**` any depth. Receivers still get the values.
    */
   readonly private?: readonly string[];
   /**

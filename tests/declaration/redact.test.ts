@@ -21,6 +21,39 @@ describe("private paths", () => {
     assert.deepEqual(shown({ lines: ["a", "b"] }, "lines.1"), { lines: ["a", REDACTED] });
   });
 
+  it("accept the common spellings, at any depth of lists", () => {
+    const guest = (passport: string) => ({ passport, name: "Ann" });
+    const trip = (passport: string) => ({ guests: [guest(passport), [guest(passport)], null] });
+    const lists = ["", "[]", ".[]", "[*]", "[ * ]", ".*", ".$[]", ".$", "[:]", "[i]", "[?(@.name)]", "?", ".", ".**"];
+    const paths = [
+      ...lists.flatMap((list) => [`guests${list}.passport`, `$.guests${list}.passport`]),
+      ...["$..passport", "**.passport", "*.passport", `$['guests'][*]["passport"]`, "guests[][passport]"],
+      ...["/guests/*/passport", "guests/passport", " guests.passport\n"],
+    ];
+    for (const path of paths) assert.deepEqual(shown(trip("X1"), path), trip(REDACTED), path);
+  });
+
+  it("select one element by index", () => {
+    for (const path of ["list[1].a", "list.1.a", "/list/1/a", "list[-1].a"]) {
+      assert.deepEqual(shown({ list: [{ a: 1 }, { a: 2 }] }, path), { list: [{ a: 1 }, { a: REDACTED }] }, path);
+    }
+    assert.deepEqual(shown([[1, 2], [3, 4]], "[0][1]"), [[1, REDACTED], [3, 4]]);
+    assert.deepEqual(shown({ pay: [{ 2026: 1 }] }, "pay.2026"), { pay: [{ 2026: REDACTED }] });
+  });
+
+  it("match keys that look like path syntax", () => {
+    for (const key of ["a[0]", "a[*]", "a[", "$", "$ref", "/", "a/b", " a", " ", "a?", "['a']", "user.email"]) {
+      assert.deepEqual(shown({ [key]: 1, other: 2 }, key), { [key]: REDACTED, other: 2 }, key);
+      assert.deepEqual(shown({ in: { [key]: 1, other: 2 } }, `in.${key}`), { in: { [key]: REDACTED, other: 2 } }, key);
+    }
+    assert.deepEqual(shown({ "a.b": 1, a: { b: 2 } }, '["a.b"]'), { "a.b": REDACTED, a: { b: 2 } });
+    assert.deepEqual(shown({ $: { id: 1 }, id: 2 }, "$.id"), { $: { id: REDACTED }, id: 2 });
+  });
+
+  it("leave values such as dates intact", () => {
+    assert.deepEqual(shown({ at: new Date(0), a: 1 }, "**.a", "at.b"), { at: new Date(0), a: REDACTED });
+  });
+
   it("hide whole parts, and the payload as a whole", () => {
     assert.deepEqual(shown({ card: { number: "4111" } }, "card"), { card: REDACTED });
     assert.deepEqual(shown({ lines: [1, 2] }, "lines"), { lines: REDACTED });
