@@ -8,6 +8,7 @@ import type { RetryContext } from "../retry/decide_settlement.ts";
 import type { Outcome } from "../retry/outcome.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import type { Answer, Settlement } from "../storage/settlement.ts";
+import { waitingSince } from "../storage/shared/claimed.ts";
 import type { Acknowledgement, AcknowledgementLimits, StorageTransaction } from "../storage/storage.ts";
 import type { Probe } from "./scheduler/circuit_breaker.ts";
 
@@ -182,7 +183,7 @@ export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
   const { delivery, receiver } = attempt;
   const { settings } = core;
   const baseMs = receiver?.policy.backoffBaseMs ?? settings.backoffBaseMs;
-  const owedSince = delivery.dueAt ?? delivery.owedSince;
+  const owedSince = waitingSince(delivery);
   return {
     receiverKey: delivery.receiverKey,
     who: `Receiver "${delivery.receiverKey}"`,

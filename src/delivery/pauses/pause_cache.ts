@@ -1,6 +1,7 @@
 import type { Registry } from "../../declaration/registry.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
+import { waitingSince } from "../../storage/shared/claimed.ts";
 import type { Storage, StorageTransaction } from "../../storage/storage.ts";
 import type { Clock } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -91,8 +92,9 @@ export class PauseCache {
   }
 
   /** How long the delivery was paused between becoming due and its claim, in milliseconds. */
-  pausedMs({ receiverKey, dueAt, owedSince, claimedNow }: ClaimedDelivery): number {
+  pausedMs(delivery: ClaimedDelivery): number {
+    const { receiverKey, claimedNow } = delivery;
     const records = this.#snapshot.records.filter((record) => covers(record, receiverKey, this.#source.registry));
-    return pausedBetween(records, Number((dueAt ?? owedSince) / 1000n), Number(claimedNow / 1000n));
+    return pausedBetween(records, Number(waitingSince(delivery) / 1000n), Number(claimedNow / 1000n));
   }
 }

@@ -98,3 +98,16 @@ const OWN_LEASE_MS = 60_000;
 export function ownClaims(acknowledged: readonly Fence[]): Renewal[] {
   return acknowledged.map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }));
 }
+
+/** In microseconds. SQLite reads its clock separately for an event and for its deliveries. */
+const SAME_FIRE = 1_000_000n;
+
+/**
+ * When `giveUpAfter` starts to count: at the due time, even if a fire chose one in the past. A delivery that is added
+ * after its event, as by a backfill, does not count the time before it existed.
+ */
+export function waitingSince({ dueAt, owedSince, event }: ClaimedDelivery): Instant {
+  if (dueAt === null) return owedSince;
+  const wasFiredOverdue = dueAt < event.occurredAt && owedSince - event.occurredAt < SAME_FIRE;
+  return dueAt > owedSince || wasFiredOverdue ? dueAt : owedSince;
+}
