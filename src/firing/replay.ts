@@ -3,7 +3,8 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag } from "../util/validation.ts";
 import type { Progress } from "../util/progress.ts";
 import { logger } from "../util/log.ts";
-import { ALL_EVENTS, eventLogOf } from "../storage/shared/event_log.ts";
+import { ALL_EVENTS, byWriteOrder, eventLogOf } from "../storage/shared/event_log.ts";
+import type { EventHeader } from "../storage/event_log.ts";
 import type { NewDelivery } from "../storage/records.ts";
 import type { Reopening } from "../storage/storage.ts";
 import { requireEventId } from "../util/uuid.ts";
@@ -118,15 +119,14 @@ async function reopeningsOf(
 ): Promise<Reopening[]> {
   const { receivers, respectDue, dryRun, signal } = options;
   const reopenings: Reopening[] = [];
+  const eventLog = respectDue ? eventLogOf(core.storage, "respect due") : core.storage.operations.eventLog;
+  const headers = new Map<string, EventHeader>();
   for (const ids of pagesOf(eventIds)) {
     signal?.throwIfAborted();
-    const events = await core.storage.findEvents({ ids });
-    const headers = respectDue
-      ? await eventLogOf(core.storage, "respect due").headers(ALL_EVENTS, { ids }, ids.length)
-      : [];
-    const firedTimes = new Map(headers.map(({ id, recordedAt }) => [id, recordedAt]));
-    for (const event of events) {
-      const firedAt = firedTimes.get(event.id);
+    for (const header of await eventLog?.headers(ALL_EVENTS, { ids }, ids.length) ?? []) headers.set(header.id, header);
+    for (const event of await core.storage.findEvents({ ids })) {
+      if (eventLog && !headers.has(event.id)) continue; // committed after the replay began
+      const firedAt = respectDue ? headers.get(event.id)!.recordedAt : undefined;
       let deliveries: NewDelivery[] = [];
       for (const receiver of receiversFor(core, event.name, receivers)) {
         deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun }));
@@ -134,6 +134,7 @@ async function reopeningsOf(
       if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
     }
   }
+  if (eventLog) reopenings.sort((a, b) => byWriteOrder(headers.get(a.eventId)!, headers.get(b.eventId)!));
   return reopenings;
 }
 
@@ -200,7 +201,7 @@ function receiversFor(core: Core, eventName: string, only: readonly string[] | u
 }
 
 function* pagesOf(eventIds: readonly string[]): Generator<string[]> {
-  // Event ids sort by firing time, so new deliveries are added in firing order.
+  // Id order approximates write order for a storage without an event log.
   const ids = [...new Set(eventIds)].sort();
   for (let from = 0; from < ids.length; from += EVENTS_PER_QUERY) yield ids.slice(from, from + EVENTS_PER_QUERY);
 }

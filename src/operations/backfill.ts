@@ -7,9 +7,11 @@ import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../st
 import type { Reopening } from "../storage/records.ts";
 import { eventLogOf } from "../storage/shared/event_log.ts";
 import { logger } from "../util/log.ts";
+import { requireEventId } from "../util/uuid.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, requireName } from "../util/validation.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
-import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanEvents } from "./event_scan.ts";
+import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanPages } from "./event_scan.ts";
+import { scanInWriteOrder } from "./write_order_scan.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -62,7 +64,8 @@ const log = logger(["firing"]);
 /**
  * Adds the deliveries that a receiver lacks for past events, oldest first. Existing deliveries are unchanged, so it is
  * safe to repeat. `due` applies as if the receiver had existed when each event was fired. To keep live events from
- * queueing behind it, the call waits for a relay whenever the receiver has `maxBacklog` due deliveries.
+ * queueing behind it, the call waits for a relay whenever the receiver has `maxBacklog` due deliveries. An ordered
+ * receiver gets the events in the order in which they were written, whatever the clocks of the firing processes.
  *
  * @param receiverKey the key of a durable receiver
  * @throws {RangeError} for an unregistered receiver, an event that it does not listen to, or a value out of range
@@ -91,13 +94,13 @@ export async function backfill(
   core.registry.requireDurable([receiverKey], OPERATION);
   validate(core, options);
   const names = eventNamesFor(core, receiverKey, options.events);
-  const { range, match } = resolvePeriod(options, "asc", OPERATION);
+  const receiver = core.registry.receivers.get(receiverKey)!;
+  // In write order, the events after the cursor can have lower ids than it.
+  const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
+  const { range, match } = resolvePeriod(period, "asc", OPERATION);
   options.signal?.throwIfAborted();
   rejectSelfDeadlock(core, OPERATION);
-  return await new BackfillRun(core, core.registry.receivers.get(receiverKey)!, options).run(range, {
-    ...match,
-    names,
-  });
+  return await new BackfillRun(core, receiver, options).run(range, { ...match, names });
 }
 
 function validate(core: Core, options: BackfillOptions): void {
@@ -105,6 +108,7 @@ function validate(core: Core, options: BackfillOptions): void {
   const { rate, maxBacklog = Infinity } = options;
   for (const flag of FLAGS) requireFlag(options[flag], OPERATION, flag);
   requireCallable(options.onProgress, OPERATION, "onProgress");
+  if (options.after !== undefined) requireEventId(options.after, `${OPERATION} after a cursor`);
   if (rate !== undefined) requireInteger(rate, 1, 1_000_000, "the option rate");
   if (maxBacklog !== Infinity) requireInteger(maxBacklog, 1, 1_000_000, "the option maxBacklog");
   if (core.settings.keepSettled || options.allowRepeats || options.dryRun) return;
@@ -137,7 +141,7 @@ export function eventNamesFor({ registry }: Core, receiverKey: string, events: B
   });
 }
 
-/** One pass over the selected events. Holds one page of events and one batch of deliveries at a time. */
+/** One pass over the selected events. Holds one page of payloads and one batch of deliveries at a time. */
 class BackfillRun {
   readonly #core: Core;
   readonly #eventLog: StorageEventLog;
@@ -159,14 +163,13 @@ class BackfillRun {
 
   async run(range: EventRange, match: EventMatch): Promise<Backfilled> {
     // The end is fixed now; otherwise a slow backfill could follow live events forever.
-    const [newest = range.above] = await this.#eventLog.windowEnd({ ...range, order: "desc" }, 1);
-    const size = { limit: EVENTS_PER_QUERY, window: SCAN_WINDOW };
-    for (let above: string | null = range.above; above !== null;) {
-      this.#options.signal?.throwIfAborted();
-      const { events, next } = await scanEvents(this.#eventLog, { ...range, above }, match, size);
-      await this.#addPage(events.filter(({ id }) => id <= newest));
-      above = next !== null && next < newest ? next : null;
-      this.#report(above);
+    const [last = range.above] = await this.#eventLog.windowEnd({ ...range, order: "desc" }, 1);
+    const { after, signal } = this.#options;
+    const options = { after, last, limit: EVENTS_PER_QUERY, window: SCAN_WINDOW, signal };
+    const scan = this.#receiver.policy.ordered ? scanInWriteOrder : scanPages;
+    for await (const { events, next } of scan(this.#eventLog, range, match, options)) {
+      await this.#addPage(events);
+      this.#report(next);
     }
     return this.#totals;
   }

@@ -44,17 +44,47 @@ export function resolvePeriod(
   return { range: { above, below, order }, match: byOccurredAt ? { occurredSince: since, occurredUntil: until } : {} };
 }
 
+/** Events, and the cursor that continues after them; null at the end. */
+export interface EventPage {
+  readonly events: EventHeader[];
+  readonly next: string | null;
+}
+
 /** Returns up to `limit` matches among the range's first `window` events, and a cursor unless the range is exhausted. */
 export async function scanEvents(
   eventLog: StorageEventLog,
   range: EventRange,
   match: EventMatch,
   { limit, window }: { readonly limit: number; readonly window: number },
-): Promise<{ events: EventHeader[]; next: string | null }> {
+): Promise<EventPage> {
   // The window is fixed by id first, so that a concurrent prune cannot shift it past unread events.
   const [last, beyond] = match.ids === undefined ? await eventLog.windowEnd(range, window) : [];
   const bounded = beyond === undefined ? range : { ...range, [range.order === "asc" ? "below" : "above"]: beyond };
   const events = await eventLog.headers(bounded, match, limit + 1);
   if (events.length > limit) return { events: events.slice(0, limit), next: events[limit - 1]!.id };
   return { events, next: beyond === undefined ? null : last! };
+}
+
+/** Options of `scanPages`. `limit` and `window` are those of `scanEvents`. */
+export interface ScanPagesOptions {
+  /** The highest id to include. */
+  readonly last: string;
+  readonly limit: number;
+  readonly window: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Yields all matches of an ascending range, in id order. */
+export async function* scanPages(
+  eventLog: StorageEventLog,
+  range: EventRange,
+  match: EventMatch,
+  { last, signal, ...size }: ScanPagesOptions,
+): AsyncGenerator<EventPage> {
+  for (let above: string | null = range.above; above !== null;) {
+    signal?.throwIfAborted();
+    const { events, next }: EventPage = await scanEvents(eventLog, { ...range, above }, match, size);
+    above = next !== null && next < last ? next : null;
+    yield { events: events.filter(({ id }) => id <= last), next: above };
+  }
 }

@@ -32,6 +32,8 @@ export interface EventMatch {
 export interface EventHeader extends Pick<EventRecord, "id" | "name" | "version" | "key" | "occurredAt"> {
   /** When it was written, by the database's clock. */
   readonly recordedAt: Instant;
+  /** Increases with each event written, on a backend that numbers its rows. */
+  readonly position?: bigint;
   /** Whether it was fired with its deliveries suppressed. */
   readonly isSuppressed: boolean;
 }

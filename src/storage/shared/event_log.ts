@@ -24,7 +24,7 @@ export function jsonOrNull(list: readonly string[] | undefined): string | null {
 
 /** Decodes a row of `eventHeaders`. */
 export function eventHeaderOf(row: readonly unknown[], instant: (column: unknown) => Instant): EventHeader {
-  const [id, name, version, key, occurredAt, recordedAt, isSuppressed] = row;
+  const [id, name, version, key, occurredAt, recordedAt, isSuppressed, position] = row;
   return {
     id: String(id),
     name: String(name),
@@ -33,5 +33,15 @@ export function eventHeaderOf(row: readonly unknown[], instant: (column: unknown
     occurredAt: instant(occurredAt),
     recordedAt: instant(recordedAt),
     isSuppressed: Number(isSuppressed) === 1,
+    ...position !== undefined && { position: BigInt(String(position)) },
   };
+}
+
+/**
+ * Compares events by when they were written, which is commit order for writers that share a lock. Ids only break ties
+ * within a statement: they come from the firing process's clock, and are made before `serialize` takes its lock.
+ */
+export function byWriteOrder(a: EventHeader, b: EventHeader): number {
+  return Number((a.position ?? a.recordedAt) - (b.position ?? b.recordedAt)) ||
+    (a.id < b.id ? -1 : a.id > b.id ? 1 : 0);
 }

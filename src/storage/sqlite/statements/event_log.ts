@@ -19,10 +19,11 @@ export function eventLogStatements({ events, deliveries, owedIndex }: Tables): E
     select id as row from ${events} where id > ?1 and id < ?2 order by id ${order} limit 2 offset ?3`,
     correlatedIds: `select id as row from ${events} where correlation_id = ?1 limit ?2`,
     // ?1 and ?2 bounds, ?3 JSON of ids, ?4 JSON of names, ?5 key, ?6 correlation id, ?7 since, ?8 until, ?9 limit. The
-    // unary plus rules out a range scan when ids are given.
+    // unary plus rules out a range scan when ids are given. The rowid gives the write order, for which the clock's
+    // milliseconds are too coarse.
     eventHeaders: (order, byIds) => `
     select json_array(id, name, version, key, cast(occurred_at as text), cast(recorded_at as text),
-      suppressed_reason is not null) as row
+      suppressed_reason is not null, cast(rowid as text)) as row
     from ${events}
     where ${byIds ? `+id > ?1 and +id < ?2 and ${listed("id", 3)}` : "id > ?1 and id < ?2 and ?3 is null"}
       and (?4 is null or ${listed("name", 4)}) and (?5 is null or key = ?5)

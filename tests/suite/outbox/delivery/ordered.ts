@@ -11,6 +11,7 @@ import {
   NotYet,
   type Outbox,
   outboxHealth,
+  pause,
   PermanentFailure,
   pruneEvents,
   type Receiver,
@@ -18,6 +19,7 @@ import {
   type ReceiverOptions,
   replayEvents,
   requeueDead,
+  resume,
   RetryAfter,
   type TaskMessage,
   unblockKey,
@@ -65,6 +67,28 @@ async function aBlockedKey(given: Given, ran: string[] = []): Promise<Outbox> {
 }
 
 export const orderedCases: Cases = {
+  "a rename keeps the order if the new key is paused until the old release has drained": async (given) => {
+    const ran: string[] = [];
+    const old = await aBlockedKey(given, ran);
+    const renamed = given.outbox([noting(ran, () => {}, { ...blocking, eager: true }, "stroll")]);
+    await pause(renamed, { receiver: "stroll" });
+    await using oldRelay = await given.relay(old);
+    await using _newRelay = await given.relay(renamed);
+    await given.fire(old, ...of("a", 7));
+    await given.fire(renamed, ...of("a", 8, 9));
+    assert.deepEqual(await deliverPending(renamed), {});
+    ran.length = 0;
+
+    await requeueDead(old, { receivers: ["walk"] });
+    const isDrained = async (receiverKey: string) =>
+      (await given.storage.findDeliveries({ receiverKey })).every(({ status }) => status === "succeeded");
+    await waitFor(() => isDrained("walk"), { what: "the old key's backlog" });
+    await oldRelay.stop();
+    await resume(renamed, { receiver: "stroll" });
+    await waitFor(() => isDrained("stroll"), { what: "the new key's backlog" });
+    assert.deepEqual(ran, ["a1", "a2", "a3", "a7", "a8", "a9"]);
+  },
+
   "delivering inside a receiver's transaction skips the next row of its key": async (given) => {
     const ran: string[] = [];
     const walk = receiver(Keyed, "walk", async ({ key, n }, ctx) => {

@@ -4,12 +4,18 @@ import {
   type BackfillProgress,
   cancelDeliveries,
   deliverPending,
+  event,
   fire,
+  pause,
   receiver,
   replayEvents,
+  resume,
+  RetryAfter,
   suppressed,
 } from "../../../../mod.ts";
+import { lowestIdAt } from "../../../../src/util/uuid.ts";
 import { waitFor } from "../../../support/wait_for.ts";
+import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 
@@ -24,7 +30,101 @@ async function deliveredIds(given: Given): Promise<string[]> {
   return (await given.rows()).map(({ eventId }) => eventId);
 }
 
+const Changed = event<number>("account.changed", { key: () => "one" });
+const ordered = receiver(Changed, "new", () => {}, { ordered: true });
+
+/** Fires `count` events in each of several transactions, with the ids of processes whose clocks are off by `hours`. */
+async function skewedEvents(given: Given, hours: readonly number[], count = 1): Promise<string[]> {
+  const ids: string[] = [];
+  for (const skew of hours) {
+    const time = lowestIdAt(later({ hours: skew }).getTime()).slice(0, 24);
+    const own = upTo(count).map((n) => time + String(ids.length + n).padStart(12, "0"));
+    const storage = given.changed({
+      append: (tx, events, ...rest) =>
+        given.storage.append(tx, events.map((one, i) => ({ ...one, id: own[i]! })), ...rest),
+    });
+    await given.fire(given.outbox([], { storage, events: [Changed] }), ...own.map(() => Changed(skew)));
+    ids.push(...own);
+  }
+  return ids;
+}
+
 export const backfillCases: Cases = {
+  "ordered receivers get serialized events in commit order, also by replay": async (given) => {
+    const seen = { live: [] as number[], backfilled: [] as number[], replayed: [] as number[] };
+    const receivers = Object.entries(seen).map(([key, list]) =>
+      receiver(Changed, key, (n) => list.push(n), { ordered: true })
+    );
+    const before = given.outbox(receivers.slice(0, 1));
+    const ids = await Promise.all(
+      upTo(20).map((n) => before.transaction((tx) => fire(tx, Changed(n), { serialize: true }))),
+    );
+    const outbox = given.outbox(receivers);
+    await backfill(outbox, "backfilled");
+    await replayEvents(outbox, ids as string[], { receivers: ["replayed"] });
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 60 });
+    assert.deepEqual([seen.backfilled, seen.replayed], [seen.live, seen.live]);
+  },
+
+  "keeps write order across skewed clocks, pages and a resumption": async (given) => {
+    const ids = await skewedEvents(given, [9000, 0, -5, 1, 0, 9000, -9000], 300);
+    const outbox = given.outbox([ordered]);
+    let after: string | undefined;
+    const onProgress = ({ next }: BackfillProgress) => {
+      after = next!;
+      throw new Error("stopped");
+    };
+    await assert.rejects(backfill(outbox, "new", { onProgress }), /stopped/);
+    const rest = ids.length - (await given.rows()).length;
+    assert.deepEqual(
+      await backfill(outbox, "new", { after, maxBacklog: Infinity }),
+      { events: rest, added: rest, suppressed: 0 },
+    );
+    assert.deepEqual(await deliveredIds(given), ids);
+  },
+
+  "replay keeps write order across skewed clocks and batches": async (given) => {
+    const ids = await skewedEvents(given, [1, -1, 0], 180);
+    await replayEvents(given.outbox([ordered]), ids.toReversed());
+    assert.deepEqual(await deliveredIds(given), ids);
+  },
+
+  "skips failing events in write order": async (given) => {
+    const [a, b, c, d] = await skewedEvents(given, [4, 3, 2, 1]);
+    const targets = (n: number) => n === 2 || n === 3 ? [""] : ["x"];
+    const outbox = given.outbox([receiver(Changed, "new", () => {}, { ordered: true, targets })]);
+    await assert.rejects(backfill(outbox, "new"), new RegExp(`of event ${b}`));
+    await assert.rejects(backfill(outbox, "new", { after: b }), new RegExp(`of event ${c}`));
+    await backfill(outbox, "new", { after: c });
+    assert.deepEqual(await deliveredIds(given), [a, d]);
+  },
+
+  "resumes in write order after an event that was pruned": async (given) => {
+    const [after, ...rest] = await skewedEvents(given, [-1, 0, -2]);
+    await given.storage.transaction((tx) => given.storage.retract(tx, [after!]));
+    await backfill(given.outbox([ordered]), "new", { after });
+    assert.deepEqual(await deliveredIds(given), rest);
+  },
+
+  "giveUpAfter counts from when an overdue delivery was added, ignoring earlier pauses": async (given) => {
+    const ids = await pastOrders(given, 1);
+    const deferral = new RetryAfter({ seconds: 1 }, { counts: false });
+    const options = { due: { minutes: 1 }, giveUpAfter: { hours: 1 } };
+    const { outbox, clock } = clocked(
+      given,
+      ["a", "b"].map((key) => failing(key, { ...options, lane: key }, deferral)),
+    );
+    await pause(outbox, { receiver: "a" });
+    clock.advance({ hours: 10 });
+    await resume(outbox, { receiver: "a" });
+    clock.advance({ hours: 10 });
+    await backfill(outbox, "a");
+    await replayEvents(outbox, ids, { receivers: ["b"], respectDue: true });
+    assert.equal((await deliverPending(outbox)).dead, undefined);
+    clock.advance({ minutes: 61 });
+    assert.deepEqual(await deliverPending(outbox), { dead: 2 });
+  },
+
   "adds only missing deliveries, whatever the status of the others": async (given) => {
     await pastOrders(given, 1);
     const outbox = given.outbox([onOrder("new")]);
