@@ -22,6 +22,7 @@ import {
 } from "./decide_inbox_settlement.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readIncoming } from "./stored_message.ts";
+import { isolate } from "../util/async_context.ts";
 import type { Worker } from "./worker.ts";
 
 /**
@@ -31,7 +32,11 @@ import type { Worker } from "./worker.ts";
  * A crash before the commit leaves no row, so the redelivered message is processed. A crash after it leaves the row, so
  * the redelivered message is a duplicate.
  */
-export async function receive(
+export function receive(consumer: BoundConsumer, message: IncomingMessage, worker: Worker): Promise<ConsumeOutcome> {
+  return isolate(processIncoming, consumer, message, worker);
+}
+
+async function processIncoming(
   consumer: BoundConsumer,
   message: IncomingMessage,
   worker: Worker,

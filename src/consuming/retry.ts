@@ -17,10 +17,19 @@ import type { ConsumeOutcome } from "./report.ts";
 import { lapsedTooOften, type SettlementContext, unreadable } from "./decide_inbox_settlement.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readStored } from "./stored_message.ts";
+import { isolate } from "../util/async_context.ts";
 import type { Worker } from "./worker.ts";
 
 /** Retries a claimed, parked message. Follows the steps of `receive`, but locks the row instead of inserting it. */
-export async function retry(consumer: BoundConsumer, claimed: ClaimedMessage, worker: Worker): Promise<ConsumeOutcome> {
+export function retry(consumer: BoundConsumer, claimed: ClaimedMessage, worker: Worker): Promise<ConsumeOutcome> {
+  return isolate(processParked, consumer, claimed, worker);
+}
+
+async function processParked(
+  consumer: BoundConsumer,
+  claimed: ClaimedMessage,
+  worker: Worker,
+): Promise<ConsumeOutcome> {
   const { attempts, maxAttempts, lapses, ageMs } = claimed;
   if (lapses > consumer.settings.maxLapses) return await record(consumer, claimed, lapsedTooOften(consumer, lapses));
   const { read, message } = readStored(consumer, claimed);

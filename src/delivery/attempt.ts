@@ -10,6 +10,7 @@ import type { ClaimedDelivery } from "../storage/records.ts";
 import type { Answer, Settlement } from "../storage/settlement.ts";
 import { waitingSince } from "../storage/shared/claimed.ts";
 import type { Acknowledgement, AcknowledgementLimits, StorageTransaction } from "../storage/storage.ts";
+import { type Isolate, isolate } from "../util/async_context.ts";
 import type { Probe } from "./scheduler/circuit_breaker.ts";
 
 /** Why an attempt was ended before its handler returned. */
@@ -29,6 +30,8 @@ export class Attempt {
   readonly timeoutMs: number | null;
   /** How long the row may wait for a process that can run it. */
   readonly graceMs: number;
+  /** Enters the async context in which the attempt's callbacks start. */
+  readonly isolate: Isolate;
   /** Set only while the outbox has observers. */
   timing: Timing | undefined;
 
@@ -78,10 +81,16 @@ export class Attempt {
   /** Paused time that does not count towards `giveUpAfter`, in milliseconds. */
   pausedMs = 0;
 
-  constructor(core: Core, delivery: ClaimedDelivery, graceMs: number = core.settings.orphanAfterMs) {
+  constructor(
+    core: Core,
+    delivery: ClaimedDelivery,
+    graceMs: number = core.settings.orphanAfterMs,
+    inContext: Isolate = isolate,
+  ) {
     this.delivery = delivery;
     this.receiver = core.registry.receivers.get(delivery.receiverKey);
     this.graceMs = graceMs;
+    this.isolate = inContext;
     this.leaseMs = leaseOf(core, this.receiver);
     this.timeoutMs = timeoutOf(core, this.receiver);
   }
@@ -100,7 +109,8 @@ export class Attempt {
   interrupt(interruption: Interruption): void {
     if (this.interruption || this.outcome) return;
     this.interruption = interruption;
-    this.onInterrupt?.(interruption, this);
+    // One timer interrupts many attempts, and this runs their abort listeners and failure hooks.
+    if (this.onInterrupt) this.isolate(this.onInterrupt, interruption, this);
   }
 
   /** A queued attempt often reaches V8's old generation, where it would retain these until a full collection. */

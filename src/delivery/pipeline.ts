@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
+import { captureContext } from "../util/async_context.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { Attempt, Timing } from "./attempt.ts";
@@ -44,6 +45,8 @@ export class DeliveryPipeline implements Disposable {
   readonly #options: DeliveryPipelineOptions;
   readonly #serial: boolean;
   readonly #logThrottle = new LogThrottle();
+  /** The creator's async context. An attempt is often started by the end of another, whose context it must not inherit. */
+  readonly #isolate = captureContext();
 
   constructor(core: Core, options: DeliveryPipelineOptions) {
     const within = options.within?.storageTx;
@@ -62,7 +65,7 @@ export class DeliveryPipeline implements Disposable {
     this.completer = new Completer(core, options);
     this.scheduler = new Scheduler(core, { ...options, concurrency, serial }, this.fetcher, {
       batches: this.executor.batches,
-      start: (attempt) => this.completer.hasFailed ? this.#finish(attempt) : this.#execute(attempt),
+      start: (attempt) => this.completer.hasFailed ? this.#finish(attempt) : this.#isolate(this.#execute, attempt),
       release: (attempt, delayMs) => this.#release(attempt, delayMs),
     });
   }
@@ -87,7 +90,7 @@ export class DeliveryPipeline implements Disposable {
    */
   submit({ rows, sentAt }: ClaimResult, limits: WaitLimits = {}): Promise<number> {
     const core = this.#core;
-    const attempts = groupForBatches(rows.map((row) => new Attempt(core, row, this.#options.graceMs)));
+    const attempts = groupForBatches(rows.map((row) => new Attempt(core, row, this.#options.graceMs, this.#isolate)));
     if (core.observers.current) {
       for (const attempt of attempts) attempt.timing = new Timing(sentAt);
     }
@@ -97,12 +100,12 @@ export class DeliveryPipeline implements Disposable {
   }
 
   /** Runs an attempt to which the scheduler has given a slot. */
-  #execute(attempt: Attempt): void {
+  readonly #execute = (attempt: Attempt): void => {
     if (attempt.receiver?.policy.giveUpAfterMs) attempt.pausedMs = this.fetcher.pauses.pausedMs(attempt.delivery);
     if (!this.#serial && this.executor.tryFastPath(attempt, this.#completeFast)) return;
     // Completion is a callback because `aroundDelivery` middleware wraps it together with the handler.
     this.#finishAfter(attempt, this.executor.execute(attempt, () => this.#complete(attempt)));
-  }
+  };
 
   /** Records the outcome of an attempt whose handler has ended. */
   async #complete(attempt: Attempt): Promise<void> {
@@ -126,7 +129,12 @@ export class DeliveryPipeline implements Disposable {
   };
 
   readonly #reportFast = (attempt: Attempt): void => {
-    if (attempt.probe || !attempt.wasRecorded) return this.#finishAfter(attempt, this.#report(attempt));
+    if (attempt.probe || !attempt.wasRecorded) {
+      return this.#finishAfter(
+        attempt,
+        this.#isolate(() => this.#report(attempt)),
+      );
+    }
     if (this.fetcher.onSettled(attempt)) this.#options.onClaimable?.();
     this.completer.count(attempt);
     this.#finish(attempt);

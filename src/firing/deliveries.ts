@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { show } from "../util/validation.ts";
+import { isolate } from "../util/async_context.ts";
 import { longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/shared/order_key.ts";
@@ -84,7 +85,7 @@ export async function dueOf(receiver: Receiver, decoded: unknown, context: Inlin
   const { due } = receiver.policy;
   if (due === undefined) return DUE_NOW;
   if (typeof due === "number") return { dueAt: null, dueInMs: due };
-  const result = await due(decoded as never, context);
+  const result = await isolate(due, decoded as never, context);
   const what = `what due of receiver "${receiver.key}" returned`;
   if (isInstant(result)) return { dueAt: instantOf(result, what), dueInMs: null };
   return { dueAt: null, dueInMs: longDuration(result, 0, what) };
@@ -111,7 +112,7 @@ export async function targetsOf(
   const { targets } = receiver.policy;
   if (targets === undefined) return [""];
   const what = `what targets of receiver "${receiver.key}" returned`;
-  const returned: unknown = await targets(decoded as never, context);
+  const returned: unknown = await isolate(targets, decoded as never, context);
   // A string is iterable too: each of its letters would be a target.
   if (typeof returned === "string" || typeof (returned as Iterable<string> | null)?.[Symbol.iterator] !== "function") {
     throw new TypeError(`Cannot use ${what}: expected a list of strings, got ${show(returned)}`);

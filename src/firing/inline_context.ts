@@ -2,6 +2,7 @@ import { type Logger, logger } from "../util/log.ts";
 import { type Core, inside } from "../core.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { Receiver } from "../declaration/receiver.ts";
+import { isolate } from "../util/async_context.ts";
 import { dateOf } from "../util/instant.ts";
 import type { NewEvent } from "../storage/records.ts";
 import { type Ambient, ambient, ambientTransaction, type Cause, NO_SCOPE, runWithAmbient } from "./ambient.ts";
@@ -84,7 +85,7 @@ export class InlineContext implements DeliveryContext {
       scope: ambient()?.scope ?? NO_SCOPE,
       transaction: this.#scope ? ambientTransaction(this.#core, true) : ambient()?.transaction,
     };
-    await runWithAmbient(context, () => receiver.handler(payload as never, this));
+    await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
   }
 
   transaction(): Promise<Tx> {

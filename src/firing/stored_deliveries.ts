@@ -2,6 +2,7 @@ import type { Core } from "../core.ts";
 import { decodePayload } from "../declaration/codec.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import type { EventRecord, NewDelivery } from "../storage/records.ts";
+import { isolate } from "../util/async_context.ts";
 import type { Instant } from "../util/instant.ts";
 import { deliveryRow, type Due, DUE_NOW, dueOf, targetsOf } from "./deliveries.ts";
 import { InlineContext } from "./inline_context.ts";
@@ -25,7 +26,7 @@ export async function deliveriesOfStored(
   let targets: Iterable<string> = [""];
   // For other receivers, decoding errors surface at delivery.
   if (callsDue || policy.targets !== undefined) {
-    const decoded = await decodePayload(core.registry.events.get(event.name)!, event.payload, event.version);
+    const decoded = await isolate(decodePayload, core.registry.events.get(event.name)!, event.payload, event.version);
     const row = { ...event, dedupeKey: null, suppressedReason: null, retentionSeconds: null, deleteWhen: null };
     await ownTransaction(core, async (scope) => {
       const context = new InlineContext(core, row, receiver.key, scope);

@@ -35,7 +35,6 @@ export class Batch implements AttemptBatch {
     this.#timeouts = timeouts;
     this.#lingerMs = lingerMs;
     this.#onClose = onClose;
-    // Started here so that the handler does not inherit the async context of the last member's middleware.
     void this.#run();
   }
 
@@ -139,7 +138,8 @@ export class Batch implements AttemptBatch {
     const ambient = { cause: undefined, scope: NO_SCOPE, transaction: first.context!.ambient.transaction };
     const handler = first.receiver!.handler as unknown as BatchHandler;
     try {
-      await runWithAmbient(ambient, handler, attempts.map(({ payload }) => payload), context);
+      // The handler serves all members, so it must not inherit the async context of any one's middleware.
+      await first.isolate(() => runWithAmbient(ambient, handler, attempts.map(({ payload }) => payload), context));
       const failures = context.end();
       for (const [index, result] of results.entries()) {
         if (failures.has(index)) result.reject(failures.get(index));

@@ -1,6 +1,7 @@
 import { abortedCases, abortedReadCases } from "./operations/aborted_operations.ts";
 import { acknowledgeCases } from "./delivery/acknowledge.ts";
 import { afterCommitCases } from "./firing/after_commit.ts";
+import { asyncContextCases } from "./delivery/async_context.ts";
 import { batchCases } from "./delivery/batches.ts";
 import { cancelCases } from "./operations/cancel.ts";
 import { checkCases } from "./operations/check.ts";
@@ -176,6 +177,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "relay lifecycle": lifecycleCases,
   "the failure log": failureLogCases,
   onFailure: onFailureCases,
+  "async context": asyncContextCases,
   aroundDelivery: aroundCases,
   "ordered receivers": orderedCases,
   "site task": taskSiteCases,

@@ -1,0 +1,16 @@
+// `AsyncLocalStorage.enterWith` changes the context for the rest of the synchronous call stack, including its callers.
+// Without these boundaries, one callback's value would reach whatever the library starts next. `AsyncLocalStorage.run`
+// is no such boundary: on Bun and Node it restores only its own store.
+import { AsyncResource } from "node:async_hooks";
+
+/** Calls `work` in a fixed async context. Values that it enters reach neither the caller nor later calls. */
+export type Isolate = <R, Arguments extends unknown[]>(work: (...args: Arguments) => R, ...args: Arguments) => R;
+
+/** Captures the current async context for any number of isolated calls. */
+export function captureContext(): Isolate {
+  const resource = new AsyncResource("owed");
+  return (work, ...args) => resource.runInAsyncScope(work, undefined, ...args);
+}
+
+/** Makes one isolated call in the current async context. */
+export const isolate: Isolate = (work, ...args) => captureContext()(work, ...args);
