@@ -45,7 +45,7 @@ export function resolvePeriod(
 }
 
 /** Events, and the cursor that continues after them; null at the end. */
-export interface EventPage {
+export interface HeaderPage {
   readonly events: EventHeader[];
   readonly next: string | null;
 }
@@ -56,7 +56,7 @@ export async function scanEvents(
   range: EventRange,
   match: EventMatch,
   { limit, window }: { readonly limit: number; readonly window: number },
-): Promise<EventPage> {
+): Promise<HeaderPage> {
   // The window is fixed by id first, so that a concurrent prune cannot shift it past unread events.
   const [last, beyond] = match.ids === undefined ? await eventLog.windowEnd(range, window) : [];
   const bounded = beyond === undefined ? range : { ...range, [range.order === "asc" ? "below" : "above"]: beyond };
@@ -65,8 +65,8 @@ export async function scanEvents(
   return { events, next: beyond === undefined ? null : last! };
 }
 
-/** Options of `scanPages`. `limit` and `window` are those of `scanEvents`. */
-export interface ScanPagesOptions {
+/** Bounds a scan of many pages. `limit` and `window` are those of `scanEvents`. */
+export interface ScanLimits {
   /** The highest id to include. */
   readonly last: string;
   readonly limit: number;
@@ -79,11 +79,11 @@ export async function* scanPages(
   eventLog: StorageEventLog,
   range: EventRange,
   match: EventMatch,
-  { last, signal, ...size }: ScanPagesOptions,
-): AsyncGenerator<EventPage> {
+  { last, signal, ...size }: ScanLimits,
+): AsyncGenerator<HeaderPage> {
   for (let above: string | null = range.above; above !== null;) {
     signal?.throwIfAborted();
-    const { events, next }: EventPage = await scanEvents(eventLog, { ...range, above }, match, size);
+    const { events, next }: HeaderPage = await scanEvents(eventLog, { ...range, above }, match, size);
     above = next !== null && next < last ? next : null;
     yield { events: events.filter(({ id }) => id <= last), next: above };
   }

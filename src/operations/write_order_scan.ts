@@ -3,17 +3,17 @@
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
 import { ALL_EVENTS, byWriteOrder } from "../storage/shared/event_log.ts";
 import { timeOfId } from "../util/uuid.ts";
-import { type EventPage, scanPages, type ScanPagesOptions } from "./event_scan.ts";
+import { type HeaderPage, type ScanLimits, scanPages } from "./event_scan.ts";
 
 /** Like `scanPages`, but in the order in which the events were written, starting after the event `after`. */
 export async function* scanInWriteOrder(
   eventLog: StorageEventLog,
   range: EventRange,
   match: EventMatch,
-  options: ScanPagesOptions & { readonly after: string | undefined },
-): AsyncGenerator<EventPage> {
+  options: ScanLimits & { readonly after: string | undefined },
+): AsyncGenerator<HeaderPage> {
   const isWanted = await writtenAfter(eventLog, options.after);
-  const read = (above: string, last: string): AsyncGenerator<EventPage> =>
+  const read = (above: string, last: string): AsyncGenerator<HeaderPage> =>
     scanPages(eventLog, { ...range, above }, match, { ...options, last, limit: options.window });
 
   const pages: { above: string; last: string; earliest: EventHeader }[] = [];
