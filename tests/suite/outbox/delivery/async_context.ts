@@ -175,7 +175,7 @@ export const asyncContextCases: Cases = {
         // Tracing instrumentation sets a context around the subscription's callback in this way.
         const run: Subscription["run"] = async (_, receive) =>
           void await Promise.all(messages.map((message) => tenants.storage.run(tenants.caller, receive, message)));
-        await tenants.storage.run("runner", () => runConsumer(billing, { run }));
+        await tenants.storage.run("runner", () => runConsumer(billing, { name: "traced", run }));
       } else {
         await Promise.all(messages.map((message) => receiveMessage(billing, message)));
         await retryParked(billing);
