@@ -13,4 +13,15 @@ describe("libSQL: schema inspection", () => {
     const drawn = rows.map(({ row }) => String(row)).filter((part) => !/owed_migrations| sqlite_/.test(part));
     assert.deepEqual(expectedSchemaObjects(given.storage(client).migrations).toSorted(), drawn.toSorted());
   });
+
+  it("ignores the application's virtual table whose extension is not loaded", async () => {
+    await using given = await GivenFile.migrated();
+    await given.client().executeMultiple(`pragma writable_schema = on;
+      insert into sqlite_master values ('table', 'vectors', 'vectors', 0, 'create virtual table vectors using vec0(v)')`);
+    const client = given.client();
+    await assert.rejects(client.execute("select * from vectors"), /no such module/);
+    const storage = given.storage(client);
+    assert.deepEqual(await storage.migrate(), []);
+    assert.deepEqual((await storage.operations.inspect()).missing, []);
+  });
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { MigrationsDiffer } from "../../../mod.ts";
+import { createOutbox, deliverPending, event, fire, MigrationsDiffer, receiver } from "../../../mod.ts";
+import { tableOfMigration } from "../../../src/storage/shared/migration_tables.ts";
 import type { Migration } from "../../../src/storage/storage.ts";
 import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";
@@ -127,6 +128,59 @@ export const migrateCases: Cases = {
     assert.deepEqual(await database.storage.migrate(), []);
     await database.query(`update ${table} set checksum = 'differs' where version = 3`);
     await assert.rejects(database.storage.migrate(), MigrationsDiffer);
+  },
+
+  "migrate restores lost records, at every version of the schema": async (given) => {
+    for (const { version } of given.storage.migrations) {
+      await using database = await open(given);
+      const { storage } = database;
+      const [script, rest] = storage.migrationScript().split(`-- Migration ${version + 1} `);
+      await runScript(database, rest === undefined ? script! : `${script}\ncommit;\n`);
+      for (const emptied of [["migrations", "migrations_additive"], ["migrations"], ["migrations_additive"]]) {
+        for (const table of emptied) await database.query(`delete from ${database.table(table)}`);
+        const lost = storage.migrations.filter(({ version }) => emptied.includes(tableOfMigration(version)));
+        assert.deepEqual(steps(await storage.migrate()), steps(lost));
+        assert.deepEqual(await storage.pendingMigrations(), []);
+      }
+      assert.deepEqual((await storage.operations.inspect()).missing, []);
+    }
+  },
+
+  "migrate keeps the rows of a database that lost its records": async (given) => {
+    await using database = await open(given);
+    await database.storage.migrate();
+    const Placed = event<null>("orders.placed");
+    const receivers = [receiver(Placed, "note", () => {})];
+    await using outbox = createOutbox({ storage: database.storage, receivers });
+    await outbox.transaction((tx) => fire(tx, Placed(null)));
+    await database.query(`drop table ${database.table("migrations")}`);
+    await database.storage.migrate();
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+  },
+
+  "migrate names what a partial schema lacks, and records nothing": async (given) => {
+    await using database = await open(given);
+    await database.storage.migrate();
+    await database.query(`delete from ${database.table("migrations")}`);
+    await database.query(`drop index ${database.table("deliveries_blocking")}`);
+    await assert.rejects(database.storage.migrate(), {
+      name: "MigrationsDiffer",
+      message: /migration 2 "ordered" is not recorded.* lacks index \w*deliveries_blocking\. After a partial restore/,
+    });
+    assert.equal((await database.query(`select version from ${database.table("migrations")}`)).length, 0);
+  },
+
+  "migrate does not take over the application's table of the same name": async (given) => {
+    for (const table of ["events", "pauses", "migrations"]) {
+      await using database = await open(given);
+      await database.query(`create table ${database.table(table)} (id int, name text)`);
+      await assert.rejects(database.storage.migrate(), {
+        name: "MigrationsDiffer",
+        message: new RegExp(`table \\w*${table} .*give the storage another "(schema|prefix)" option`),
+      });
+      await database.query(`drop table ${database.table(table)}`);
+      assert.equal((await database.storage.migrate()).length, database.storage.migrations.length);
+    }
   },
 
   "a migration whose text differs is refused": async (given) => {

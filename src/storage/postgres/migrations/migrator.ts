@@ -2,11 +2,13 @@ import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { MIGRATION_DEADLINE_MS, withDeadline } from "../../shared/deadline.ts";
 import { MIGRATION_TABLES, tableOfMigration, withoutNewerAdditive } from "../../shared/migration_tables.ts";
+import { type ExistingSchema, isAlreadyApplied, requireOwnRecords } from "../../shared/unrecorded_migrations.ts";
 import type { Migration } from "../../storage.ts";
 import type { Connections } from "../connection/connections.ts";
 import type { Joined, Session, Statement } from "../drivers/client.ts";
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";
 import { lockOf, quoted } from "../identifiers.ts";
+import { expectedOf } from "../inspect.ts";
 import { type Applied, migrationsOf, missingFrom, type Step } from "./migrations.ts";
 import type { Statements } from "../statements/statements.ts";
 
@@ -82,14 +84,21 @@ export class Migrator {
       false,
     );
     if (known.length === 0) await execute(tx, `create schema ${quoted(this.schema)}`);
+    const existing = await this.#existing(tx);
+    requireOwnRecords("migrations", existing);
     await execute(tx, this.statements.createMigrations);
     const missing = await this.pending(tx);
     for (const step of missing) {
-      await this.#step(tx, step);
+      if (!isAlreadyApplied(step, existing, expectedOf([step]))) await this.#step(tx, step);
       const record = this.statements.recordMigration[tableOfMigration(step.version)];
       await tx.run(record, [step.version, step.name, step.checksum], false);
     }
     return missing.map(({ version, name, sql }) => ({ version, name, sql }));
+  }
+
+  async #existing(on: Session): Promise<ExistingSchema> {
+    const rows = await on.run(this.statements.drawn, [this.schema], false);
+    return { label: `schema "${this.schema}"`, option: "schema", objects: new Set(rows.map(([name]) => String(name))) };
   }
 
   /** Takes the advisory lock. Logs before waiting, so that a hung holder does not block it silently. */

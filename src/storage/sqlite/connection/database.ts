@@ -284,7 +284,7 @@ export class Database<Tx> {
       log.warn("waiting for the lock of {address}, to migrate it", { address: this.address });
     });
     try {
-      const missing = await applyMissing(tx.open, this.sql, this.migrations, this.#options.storage);
+      const missing = await applyMissing(tx.open, this.sql, this.migrations, this.#options);
       await tx.commit();
       return missing;
     } catch (error) {

@@ -6,6 +6,7 @@ import {
   tableOfMigration,
   withoutNewerAdditive,
 } from "../../shared/migration_tables.ts";
+import { type ExistingSchema, isAlreadyApplied, requireOwnRecords } from "../../shared/unrecorded_migrations.ts";
 import type { Migration } from "../../storage.ts";
 import type { Names } from "../identifiers.ts";
 import { tables } from "./001_tables.ts";
@@ -101,13 +102,17 @@ export async function applyMissing(
   open: OpenTransaction,
   sql: Statements,
   migrations: readonly Migration[],
-  storage: string,
+  { storage, prefix }: { readonly storage: string; readonly prefix: string },
 ): Promise<Migration[]> {
+  const [rows] = await open.run([{ sql: sql.drawn, args: [] }]);
+  const objects = new Set(rows!.map(({ row }) => String(row)));
+  const existing: ExistingSchema = { label: `the ${storage} database`, option: "prefix", objects };
+  requireOwnRecords(`${prefix}migrations`, existing);
   const read = async (table: MigrationTable) => (await open.run([{ sql: sql.appliedMigrations[table], args: [] }]))[0]!;
   const missing = await readPending(read, migrations, storage);
   for (const migration of missing) {
     const { version, name } = migration;
-    await open.script(migration.sql);
+    if (!isAlreadyApplied(migration, existing)) await open.script(migration.sql);
     const args = [BigInt(version), name, checksumOf(migration)];
     await open.run([{ sql: sql.recordMigration[tableOfMigration(version)], args }]);
   }

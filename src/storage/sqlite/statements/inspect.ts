@@ -28,10 +28,12 @@ export function inspectStatements({ events, deliveries, receivers, owedIndex }: 
     where not exists (select 1 from ${deliveries} where id = cast(value as integer)) order by key`,
     currentTime: `select cast(${nowOr(1)} as text) as row`,
     // Lists all schema objects. The caller ignores the application's.
+    // Skips the columns of virtual tables, which cannot be read unless their extension is loaded.
     drawn: `
     select type || ' ' || name as row from sqlite_master where type in ('table', 'index', 'view')
     union all
-    select 'column ' || m.name || '.' || c.name from sqlite_master m, pragma_table_xinfo(m.name) c where m.type = 'table'`,
+    select 'column ' || m.name || '.' || c.name from sqlite_master m, pragma_table_xinfo(m.name) c
+    where m.type = 'table' and m.rootpage > 0`,
     // Reads only owed rows, and their events by primary key.
     owing: `
     select json_array(receiver_key, name, count(*)) as row from (
