@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { inside, type Outbox } from "../core.ts";
+import { coreOf, inside, type Outbox } from "../core.ts";
 import { anyEvent } from "../declaration/event.ts";
 import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
@@ -13,6 +13,7 @@ import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
 import process from "node:process";
+import { checkDatabase } from "../delivery/startup_check.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
@@ -157,6 +158,8 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
   if (migratesItself) await storage.migrate();
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {
+    // Row-level security may be hiding the records, and migrating would not help then.
+    await checkDatabase(coreOf(outbox, "check the database"));
     throw new MigrationsMissing(storage, missing);
   }
 }

@@ -11,6 +11,7 @@ import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
 import { clampedConcurrency } from "./scheduler/slot_pool.ts";
+import { checkDatabaseOnce } from "./startup_check.ts";
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
 
@@ -47,6 +48,7 @@ export interface DeliverPendingOptions {
  * @returns counts by resulting status; empty if nothing was due
  * @throws {RangeError | TypeError} for an option out of range, or limit together with batchSize
  * @throws {MigrationsMissing} if the schema is too old to record outcomes; no receiver has run
+ * @throws {Error} with the SQL that repairs it, if row-level security hides work or a sequence lags
  * @throws the database's error if a claim fails, or if a missing privilege, constraint or trigger rejects an outcome
  *
  * @example In a test
@@ -124,6 +126,8 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   requireInteger(request.concurrency, 1, 1000, "the option concurrency");
   const { lane, limit, once, stop } = request;
   requireLane(core, lane);
+  // The check needs a connection, and the caller's transaction may hold the only one.
+  if (!within && !stop?.aborted) await checkDatabaseOnce(core);
   using pipeline = new DeliveryPipeline(core, {
     ...request,
     within,

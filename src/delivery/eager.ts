@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import { workerName } from "../util/worker_name.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
+import { checkDatabaseOnce } from "./startup_check.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
@@ -14,6 +15,8 @@ export async function claimEager(
   eventIds: readonly string[],
   receiverKeys: readonly string[],
 ): Promise<() => Promise<void>> {
+  // Only order is at risk here: rows that this role cannot see are left to the relay.
+  if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) await checkDatabaseOnce(core);
   const pipeline = new DeliveryPipeline(core, {
     worker: workerName("eager"),
     concurrency: Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency),

@@ -1,13 +1,13 @@
-import { coreOf, type Outbox } from "../core.ts";
+import { type Core, coreOf, type Outbox } from "../core.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { DatabaseUnreachable, MigrationsDiffer } from "../errors.ts";
-import { type InstantLike, instantOf } from "../util/instant.ts";
+import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import type { DatabaseFault, MissingRight } from "../storage/operations.ts";
 import { type Finding, LEVELS } from "./checks/finding.ts";
 import { databaseFindings } from "./checks/database.ts";
 import { receiverFindings } from "./checks/receivers.ts";
 import { backlogFindings } from "./checks/backlog.ts";
-import { needsOf } from "./privileges.ts";
+import { needsOf } from "../delivery/startup_check.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -48,7 +48,7 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
   rejectUnknownOptions(options, ["now", "signal"], "check the outbox");
   const { signal } = options;
   const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
-  const { storage, settings } = core;
+  const { storage } = core;
   signal?.throwIfAborted();
   const needs = needsOf(core);
   const rights = await storage.operations.missingRights(needs);
@@ -57,8 +57,26 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
   const policies = faultFindings("P002", await storage.operations.rowSecurity?.(needs));
   const migrations = await missingMigrations(core.storage);
   // Row-level security can hide the migration records too.
-  if (migrations.length > 0) return [...policies.filter(({ level }) => level === "error"), ...migrations];
+  if (migrations.length > 0) return sorted([...policies, ...migrations]);
   signal?.throwIfAborted();
+  const access = [...rights.map(privilegeFinding), ...policies];
+  try {
+    return sorted([...access, ...await stateFindings(core, now, signal)]);
+  } catch (error) {
+    // A policy can raise an error in every query of its table.
+    const isRestricted = policies.some(({ level }) => level !== "info");
+    if (!isRestricted || error instanceof DatabaseUnreachable || signal?.aborted) throw error;
+    return sorted(access);
+  }
+}
+
+/** The checks that read the outbox's tables. */
+async function stateFindings(
+  core: Core,
+  now: Instant | undefined,
+  signal: AbortSignal | undefined,
+): Promise<Finding[]> {
+  const { storage, settings } = core;
   const startedAt = Date.now();
   const inspection = await storage.operations.inspect(now);
   const finishedAt = Date.now();
@@ -66,13 +84,17 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
   const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
   signal?.throwIfAborted();
   return [
-    ...rights.map(privilegeFinding),
-    ...policies,
-    ...faultFindings("S004", await storage.operations.laggingSequences?.(needs)),
+    ...faultFindings("S004", await storage.operations.laggingSequences?.(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
     ...await backlogFindings(core, now),
-  ].sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
+  ];
+}
+
+function sorted(findings: Finding[]): Finding[] {
+  return findings.sort((a, b) =>
+    LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+  );
 }
 
 function privilegeFinding({ what, remedy }: MissingRight): Finding {

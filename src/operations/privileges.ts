@@ -1,19 +1,18 @@
 import type { Core } from "../core.ts";
 import { logger } from "../util/log.ts";
-import { isGlobal } from "../declaration/receiver_limits.ts";
-import type { MissingRight, RelayNeeds } from "../storage/operations.ts";
+import { needsOf } from "../delivery/startup_check.ts";
+import type { MissingRight } from "../storage/operations.ts";
 
 const log = logger(["relay"]);
 
-/** The relay features that need extra database privileges. */
-export function needsOf({ settings, registry }: Core): RelayNeeds {
-  const limited = [...registry.receivers.values()].some(({ policy }) => isGlobal(policy.limits));
-  return { limited, prunes: settings.prune, ordered: registry.orderedKeys.length > 0 };
-}
-
 /** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
 export async function missingRights(core: Core): Promise<MissingRight[]> {
-  const missing = await core.storage.operations.missingRights(needsOf(core));
+  const { operations } = core.storage;
+  const needs = needsOf(core);
+  const missing = [...await operations.missingRights(needs)];
+  for (const { level, what, repair } of await operations.rowSecurity?.(needs) ?? []) {
+    if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair}`, hides: true });
+  }
   const now = missing.map(({ what }) => what).join("; ");
   const before = core.logged.missingPrivileges;
   core.logged.missingPrivileges = now;

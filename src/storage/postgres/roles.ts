@@ -14,6 +14,8 @@ export const PRODUCER: Grants = [
   ["receivers", ["select", "insert", "update", "delete"]],
 ];
 
+const TO_RETRACT: Grants = [["events", ["delete"]], ["deliveries", ["select (event_id)", "delete"]]];
+
 /** For relays, consumers and operator commands: everything except migrating. */
 export const RELAY: Grants = [
   ["migrations", ["select"]],
@@ -55,8 +57,9 @@ ${created(relay)}
 grant usage on schema ${quoted(schema)} to ${producer}, ${relay};
 ${granted(schema, READ_BY_ALL, `${producer}, ${relay}`)}
 
--- For processes that only fire. One that gives fireAll a dedupeKey also needs delete on events and deliveries: it removes
--- what it has written beside a duplicate.
+-- For processes that only fire. If fireAll finds a duplicate dedupeKey, it removes the other events that it has
+-- written, unless onDuplicate is "ignore". A process that relies on this also needs:
+-- ${commented(granted(schema, TO_RETRACT, producer))}
 ${granted(schema, PRODUCER, producer)}
 
 -- For relays, consumers and operators.

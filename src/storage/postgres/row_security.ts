@@ -38,8 +38,9 @@ interface Restriction extends Guard {
 
 const LEVELS: readonly DatabaseFault["level"][] = ["fatal", "error", "warning", "info"];
 
-/** Commands for announcing and pruning. Deliveries succeed without them, so a denial does not stop the process. */
-const MAINTENANCE = /^(receivers |receiver_successes |history (select|delete)|events (update|delete))/;
+/** Commands for starting, announcing and pruning. One-shot runs succeed without them, so a denial is not fatal. */
+const MAINTENANCE =
+  /^(migrations|receivers |receiver_successes|consumers_seen|history (select|delete)|events (update|delete))/;
 
 /** Finds the tables whose row-level security hides rows from the current role, or rejects its writes. */
 export async function rowSecurity(
