@@ -473,4 +473,7 @@ export const postgresMutants: readonly Mutant[] = [
       ],
     ],
   ),
+  ...mutantsOf("src/storage/postgres/sequences.ts", "tests/storage/postgres/sequences.test.ts", [
+    ["Postgres: a sequence's repair excludes inserts", "in exclusive mode", "in access share mode", "waits for a fire"],
+  ]),
 ];
