@@ -80,6 +80,7 @@ export async function runConsumer(
   const missing = await bound.storage.pendingMigrations();
   if (missing.length > 0) throw new MigrationsMissing(bound.storage, missing);
   await announce(bound);
+  if (bound.core) bound.core.liveness.isWriter = true;
 
   const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true));
   return await runner.run(subscription, signal, graceMs, onReady);

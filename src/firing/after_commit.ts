@@ -29,6 +29,7 @@ export interface OnCommitCall {
  */
 export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   if (fired.length === 0) return;
+  core.liveness.isWriter = true;
   core.announceIfDue();
   if (fired.every(needsOnlyWake)) {
     reportFired(core, fired);

@@ -1,7 +1,7 @@
 import { type Context, Hono } from "hono";
 import { coreOf, type Outbox } from "../core.ts";
 import { errorType, logger } from "../util/log.ts";
-import { backlogSnapshot, inboxSnapshot, pendingMigrations } from "../operations/monitoring.ts";
+import { backlogSnapshot, inboxSnapshot, isReadOnly, pendingMigrations } from "../operations/monitoring.ts";
 import { missingRights } from "../operations/privileges.ts";
 import { deliver } from "./deliver.ts";
 import { CachedQuery } from "./cached_query.ts";
@@ -23,7 +23,8 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *
  * - `GET /livez`: 503 if a relay loop in this process has stalled, otherwise 200. Does not query the database.
  * - `GET /readyz` (alias `/healthz`): 200 if the database is reachable, fully migrated, and grants the privileges that
- *   a relay in this process needs. 503 otherwise, and during shutdown.
+ *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503 otherwise,
+ *   and during shutdown.
  * - `GET /metrics`: Prometheus text. Counters start when the outbox's first app is created.
  * - `POST /deliver`, only with a `token`: runs due deliveries within a deadline (`?deadline=25s`), for use with an
  *   external scheduler. Returns a {@linkcode DeliverAnswer} as JSON, or 401 without the token. Returns 503 if the outbox
@@ -56,6 +57,7 @@ export function createHealthApp(outbox: Outbox, options: CreateHealthAppOptions 
   const metrics = metricsOf(core);
   const queries = {
     schema: new CachedQuery(() => pendingMigrations(core), { timeoutMs, maxAgeMs: 0 }),
+    readOnly: new CachedQuery(() => isReadOnly(core), { timeoutMs, maxAgeMs: 0 }),
     rights: new CachedQuery(() => missingRights(core), { timeoutMs, maxAgeMs: PRIVILEGES_MAX_AGE_MS }),
   };
   const health = new CachedQuery(() => backlogSnapshot(core), { timeoutMs, maxAgeMs });

@@ -31,6 +31,7 @@ export function checkLiveness({ liveness }: Core, heartbeatTimeoutMs: number): P
 /** The cached queries behind the readiness probe. */
 export interface ReadinessQueries {
   readonly schema: CachedQuery<Migration[]>;
+  readonly readOnly: CachedQuery<boolean>;
   readonly rights: CachedQuery<MissingRight[]>;
 }
 
@@ -44,20 +45,25 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = await findDatabaseProblem(queries, core.liveness.relays.length > 0);
+  const problem = await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter);
   return problem === undefined
     ? { ok: true, body: { status: "ready" } }
     : { ok: false, body: { status: "unavailable", problem } };
 }
 
-/** Describes why the database is unusable, or returns undefined. `delivers` adds the relay's privilege check. */
+/**
+ * Describes why the database is unusable, or returns undefined. `delivers` adds the relay's privilege check; either flag
+ * requires a writable server.
+ */
 export async function findDatabaseProblem(
-  { schema, rights }: ReadinessQueries,
+  { schema, readOnly, rights }: ReadinessQueries,
   delivers: boolean,
+  writes = false,
 ): Promise<string | undefined> {
   try {
     const missing = await schema.get();
     if (missing.length === 0) {
+      if ((delivers || writes) && await readOnly.get()) return "this process may not write: the database is read-only";
       const lacking = delivers ? await rights.get() : [];
       if (lacking.length === 0) return undefined;
       return `this process may not ${lacking.map(({ what }) => what).join("; nor ")}`;

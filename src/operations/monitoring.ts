@@ -41,3 +41,8 @@ export async function inboxSnapshot({ storage: { inbox }, clock }: Core): Promis
 export function pendingMigrations({ storage }: Core): Promise<Migration[]> {
   return storage.pendingMigrations();
 }
+
+/** Whether the storage's connections are on a read-only server. */
+export async function isReadOnly({ storage }: Core): Promise<boolean> {
+  return await storage.failover?.isReadOnly() ?? false;
+}

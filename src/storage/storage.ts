@@ -362,6 +362,8 @@ export interface Storage<Client = unknown> {
   readonly pauses?: StoragePauses;
   /** Required to report failing deliveries, and those behind their ordering key. */
   readonly backlog?: StorageBacklog;
+  /** Present if the database can have read-only standbys. */
+  readonly failover?: StorageFailover;
 
   /** Notifies listening relays of new work. Best effort: never fails, and takes no lock that a commit needs. */
   wake(): Promise<void>;
@@ -393,4 +395,16 @@ export interface Storage<Client = unknown> {
 
   /** Closes the connections that this storage opened. The caller's client stays open. */
   close(): Promise<void>;
+}
+
+/** Recovery from a switchover or failover, which can leave connections on a read-only server. */
+export interface StorageFailover {
+  /**
+   * Whether the storage's connections are on a read-only server. If so, starts replacing them.
+   *
+   * @throws {DatabaseUnreachable} if the database does not respond
+   */
+  isReadOnly(): Promise<boolean>;
+  /** Checks the connections in the background if the error may have come from a read-only server. Never throws. */
+  onError(error: unknown): void;
 }

@@ -81,6 +81,8 @@ export class RelayLiveness {
 /** Relay state that health probes read without querying the database. A process without relays counts as alive. */
 export class Liveness {
   readonly clock: Clock;
+  /** Whether this process has fired events or run a consumer. Otherwise it may be on a replica by design. */
+  isWriter = false;
   readonly #relays = new Set<RelayLiveness>();
   readonly #ticks = new Map<string, number>();
   #lastSuccess: Date | undefined;

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process, { env } from "node:process";
@@ -17,6 +17,12 @@ export interface PostgresServer extends AsyncDisposable {
   stop(how?: "fast" | "immediate"): Promise<void>;
   /** Starts a stopped server, on the same port. */
   start(): Promise<void>;
+  /** Starts a stopped server as a streaming standby of another. */
+  follow(primary: PostgresServer): Promise<void>;
+  /** Makes a standby the primary. */
+  promote(): Promise<void>;
+  /** Runs a client program of this version, such as `pg_dump`, in the server's private directory. */
+  run(program: string, ...args: string[]): Promise<void>;
 }
 
 // A supervising shell. However the parent exits (even by SIGKILL), stdin closes, and the shell stops the server and
@@ -32,26 +38,51 @@ rm -rf "$folder"
 
 /**
  * Starts a private server of the major version, which must be one that {@link postgresBinaries} finds.
- * @param how Durable commits and the server's own defaults, or the settings that are fastest for tests.
+ * @param how The fastest settings, fast ones that allow replication, or the server's own durable defaults.
  */
-export async function startPostgres(version: number, how: "fast" | "durable" = "fast"): Promise<PostgresServer> {
+export function startPostgres(version: number, how: keyof typeof profiles = "fast"): Promise<PostgresServer> {
+  return startServer(version, how, "initdb", ["-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C"]);
+}
+
+/** Starts a streaming standby of a `"replicated"` server. */
+export function startStandby({ version, url }: PostgresServer): Promise<PostgresServer> {
+  return startServer(version, "replicated", "pg_basebackup", ["-d", url, "--write-recovery-conf", "--checkpoint=fast"]);
+}
+
+/** Swaps the roles of two servers. A clean shutdown sends all WAL to the standby, so nothing is lost. */
+export async function switchOver(primary: PostgresServer, standby: PostgresServer): Promise<void> {
+  const streaming = "do $$ begin assert exists (select from pg_stat_replication where state = 'streaming'); end $$";
+  const isStreaming = () => primary.run("psql", "-Xc", streaming, primary.url).then(() => true, () => false);
+  await waitFor(isStreaming, { what: "the standby to stream", timeoutMs: 60_000, everyMs: 100 });
+  await primary.stop();
+  await standby.promote();
+  await primary.follow(standby);
+}
+
+/** Starts a server on the data directory that `creator` makes. */
+async function startServer(
+  version: number,
+  how: keyof typeof profiles,
+  creator: string,
+  creatorArgs: string[],
+): Promise<PostgresServer> {
   const user = otherUser();
   const binaries = postgresBinaries(version, user !== undefined);
   const folder = mkdtempSync(join(tmpdir(), `owed-postgres-${version}-`));
   const port = await freePort();
+  const runProgram = (program: string, ...args: string[]) =>
+    run(join(binaries, program), args, { ...user, cwd: folder });
 
   try {
     chmodSync(folder, 0o700);
     if (user) execFileSync("chown", ["-R", `${user.uid}:${user.gid}`, folder]);
-    const options = ["-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"];
-    const initdb = ["-D", join(folder, "data"), "-U", "postgres", ...options];
-    await run(join(binaries, "initdb"), initdb, { ...user, cwd: folder });
+    await runProgram(creator, "-D", "data", "--no-sync", ...creatorArgs);
   } catch (error) {
     rmSync(folder, { recursive: true, force: true });
     throw error;
   }
 
-  const settings = how === "fast" ? [...common, ...fast] : common;
+  const settings = [...common, ...profiles[how]];
   const args = [binaries, folder, "-p", `${port}`, ...settings.flatMap((setting) => ["-c", setting])];
   const shell = spawn("/bin/sh", ["-c", holder, "sh", ...args], {
     ...user,
@@ -78,6 +109,12 @@ export async function startPostgres(version: number, how: "fast" | "durable" = "
     await waitFor(() => log().includes("holder: stopped"), { what: `Postgres ${version} to stop`, timeoutMs: 60_000 });
   }
 
+  async function follow(primary: PostgresServer): Promise<void> {
+    writeFileSync(join(folder, "data/postgresql.auto.conf"), `primary_conninfo = '${primary.url}'\n`);
+    writeFileSync(join(folder, "data/standby.signal"), "");
+    await start();
+  }
+
   async function remove(): Promise<void> {
     shell.stdin.end();
     await exited;
@@ -96,7 +133,8 @@ export async function startPostgres(version: number, how: "fast" | "durable" = "
     throw error;
   }
   const url = `postgres://postgres@127.0.0.1:${port}/postgres`;
-  return { version, port, url, start, stop, [Symbol.asyncDispose]: remove };
+  const promote = () => runProgram("pg_ctl", "promote", "-D", "data");
+  return { version, port, url, start, stop, follow, promote, run: runProgram, [Symbol.asyncDispose]: remove };
 }
 
 const common = [
@@ -106,7 +144,11 @@ const common = [
   "timezone=UTC",
 ];
 // Without fsync a crash of the server loses nothing; only a crash of the machine would.
-const fast = ["fsync=off", "full_page_writes=off", "wal_level=minimal", "max_wal_senders=0"];
+const profiles = {
+  fast: ["fsync=off", "full_page_writes=off", "wal_level=minimal", "max_wal_senders=0"],
+  replicated: ["fsync=off", "wal_level=logical", "wal_keep_size=64MB", "wal_retrieve_retry_interval=100ms"],
+  durable: [],
+};
 
 // Postgres refuses to run as root.
 function otherUser(): { uid: number; gid: number } | undefined {

@@ -21,6 +21,8 @@ export interface TcpProxy extends AsyncDisposable {
   refuse(beyond?: number): void;
   /** Lets new connections work again. Silenced connections stay silent. */
   heal(): void;
+  /** Sends new connections to another server, as a DNS change does. Current connections stay. */
+  moveTo(url: string): void;
   /** Ends the server sessions of silenced connections whose clients have disconnected. */
   closeAbandoned(): void;
   /** How many connections are open. */
@@ -38,7 +40,7 @@ interface Connection {
 
 /** Starts a proxy to the host and port of a URL. */
 export async function tcpProxy(url: string): Promise<TcpProxy> {
-  const target = new URL(url);
+  let target = new URL(url);
   const open = new Set<Connection>();
   /** The server session of a silenced connection outlives its client and keeps its locks. */
   const sessions = new Set<Socket>();
@@ -100,6 +102,7 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
       mode = "pass";
       room = Infinity;
     },
+    moveTo: (url) => void (target = new URL(url)),
     closeAbandoned: () => {
       const inUse = new Set([...open].map(({ ends }) => ends[1]));
       for (const session of sessions) if (!inUse.has(session)) session.destroy();

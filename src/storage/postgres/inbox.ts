@@ -19,6 +19,7 @@ import { columnsOfMessage } from "../shared/settle.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
+import { isReadOnly } from "./drivers/errors.ts";
 import type { Connections } from "./connection/connections.ts";
 import { storable } from "./connection/encoding.ts";
 import {
@@ -52,7 +53,7 @@ export class PostgresInbox implements StorageInbox {
 
   async begin(tx: StorageTransaction, message: InboxMessage, timeoutMs: number, now?: Instant): Promise<boolean> {
     const parameters = [...messageParameters(message), String(Math.ceil(timeoutMs)), stampOrNull(now)];
-    return (await this.#in(tx, this.#statements.beginMessage, parameters)).length > 0;
+    return (await this.#beforeHandler(tx, this.#statements.beginMessage, parameters)).length > 0;
   }
 
   async hold(
@@ -62,14 +63,14 @@ export class PostgresInbox implements StorageInbox {
     now?: Instant,
   ): Promise<Fence | null> {
     const parameters = [...storedMessageParameters(message), worker, String(leaseMs), maxAttempts, stampOrNull(now)];
-    const [row] = await this.#in(tx, this.#statements.holdMessage, parameters);
+    const [row] = await this.#beforeHandler(tx, this.#statements.holdMessage, parameters);
     return row === undefined ? null : { id: String(row[0]), claimedBy: worker, claimedAt: instant(row[1]) };
   }
 
   async rank(tx: StorageTransaction, message: InboxMessage, rank: bigint, now?: Instant): Promise<boolean> {
     const { consumer, key, messageId } = message;
     const parameters = [consumer, key, String(rank), messageId, stampOrNull(now)];
-    return (await this.#in(tx, this.#statements.rankMessage, parameters)).length > 0;
+    return (await this.#beforeHandler(tx, this.#statements.rankMessage, parameters)).length > 0;
   }
 
   async outrank(tx: StorageTransaction, { consumer, messageId }: InboxMessage, now?: Instant): Promise<void> {
@@ -123,7 +124,7 @@ export class PostgresInbox implements StorageInbox {
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
     const parameters = [...fenceParameters(fence), String(Math.ceil(timeoutMs))];
-    const [row] = await this.#in(tx, this.#statements.openMessage, parameters);
+    const [row] = await this.#beforeHandler(tx, this.#statements.openMessage, parameters);
     if (row !== undefined) this.#roles.set(tx, String(row[0]));
     return row !== undefined;
   }
@@ -245,6 +246,19 @@ export class PostgresInbox implements StorageInbox {
 
   async #in(tx: StorageTransaction, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]> {
     return await asPostgres(tx).joined.run(statement, parameters, this.#connections.prepare);
+  }
+
+  /** No handler has run that could have made the transaction read-only, so a rejected write is an outage. */
+  async #beforeHandler(
+    tx: StorageTransaction,
+    statement: Statement,
+    parameters: readonly Parameter[],
+  ): Promise<readonly Row[]> {
+    try {
+      return await this.#in(tx, statement, parameters);
+    } catch (error) {
+      throw isReadOnly(error) ? this.#connections.translateError("process a message", error) : error;
+    }
   }
 
   async #hot(what: string, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]> {

@@ -8,7 +8,7 @@ import { PostgresTransaction } from "./transaction.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
 import { DatabaseUnavailable } from "../shared/unavailable.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
-import { codeOf } from "./drivers/errors.ts";
+import { codeOf, isReadOnly } from "./drivers/errors.ts";
 import { statementLimit } from "./statements/shared.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
@@ -55,6 +55,9 @@ export async function runTransaction<Tx, R>(
     const error = tracker.reasonOf(reason);
     // After a connection loss the work may still be running; its statements must fail instead of hanging.
     state.refusal = ENDED;
+    for (const failure of [error, ...tracker.errors]) connections.failover.onError(failure);
+    // The caller may have made the transaction read-only, so this need not be an outage.
+    if (tracker.isOwnError(error) && isReadOnly(error)) throw error;
     // The caller must learn that the commit's outcome is unknown.
     if (error instanceof CommitUnanswered) throw connections.translateError("commit the transaction", error);
     if (error instanceof NoAnswer) throw connections.translateError("use the transaction", error);

@@ -22,6 +22,7 @@ import type {
   Reopened,
   Reopening,
   Storage,
+  StorageFailover,
   StorageTransaction,
   TakeRequest,
 } from "../storage.ts";
@@ -68,6 +69,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
   readonly limits: StorageLimits;
   readonly pauses: StoragePauses;
   readonly backlog: StorageBacklog;
+  readonly failover: StorageFailover;
   readonly inbox: PostgresInbox;
   readonly #connections: Connections<Tx>;
   readonly #statements: Statements;
@@ -85,6 +87,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.limits = postgresLimits(this.#statements, (within) => this.#running("apply limits", within));
     this.pauses = postgresPauses(this.#statements, (what, within) => this.#running(what, within));
     this.backlog = postgresBacklog(this.#statements, (sql, values) => this.#cold("read the backlog", sql, values));
+    this.failover = connections.failover;
     this.inbox = new PostgresInbox(connections, this.#statements);
     this.#backend = { connections, statements: this.#statements };
     this.capabilities = { singleWriter: false, maxConcurrency: 1_000, maxTransactions: connections.maxTransactions };
@@ -121,6 +124,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     try {
       return await append(asPostgres(tx), this.#statements, events, deliveries, now, this.#connections.prepare);
     } catch (error) {
+      this.failover.onError(error);
       throw await this.#translateError("write the events", error, false);
     }
   }
@@ -199,6 +203,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
       return await acknowledge(this.#backend, fences, limits, outer);
     } catch (error) {
       if (within === undefined && isTransient(error) && !isConnectionLoss(error)) {
+        this.failover.onError(error);
         // The receiver has not run, so the attempt must not count.
         const { address } = this.#connections;
         throw new DatabaseUnavailable(

@@ -6,7 +6,9 @@ import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
 import type { Begun, Client, Parameter, Row, Session, Statement } from "../drivers/client.ts";
 import { adaptClient, configureClient, type Factory, type Source } from "../drivers/detect.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
-import { isConnectionBroken, isConnectionLimit, isConnectionLoss } from "../drivers/errors.ts";
+import { isConnectionBroken, isConnectionLimit, isConnectionLoss, isReadOnly } from "../drivers/errors.ts";
+import { DatabaseUnavailable } from "../../shared/unavailable.ts";
+import { Failover } from "./failover.ts";
 import { HungSessions } from "./hung_sessions.ts";
 import { LimitedClient } from "./limited_client.ts";
 import { DEFAULT_CONNECTIONS, type PoolSizes, poolSizes } from "./pool_sizes.ts";
@@ -36,6 +38,7 @@ const log = logger(["storage", "postgres"]);
 export class Connections<Tx> {
   /** The response timeout. */
   readonly deadlineMs: number;
+  readonly failover: Failover = new Failover(this);
   readonly #factory: Factory<Tx> | null;
   readonly #prepare: boolean | null;
   readonly #address: string | null;
@@ -123,6 +126,11 @@ export class Connections<Tx> {
   /** The pool on which users' statements run. */
   get work(): Client<Tx> {
     return this.#work;
+  }
+
+  /** Every pool that takes new statements. */
+  get pools(): readonly Client<Tx>[] {
+    return [this.#work, ...this.#relayPools?.clients ?? []];
   }
 
   /** Runs a hot-path statement (claim, settle, renew) on the relay pools, if there are any. */
@@ -223,8 +231,14 @@ export class Connections<Tx> {
     }
   }
 
-  /** Translates connection errors and timeouts into public error classes. */
+  /** Translates outages into public error classes. A rejected write also starts the move off a read-only server. */
   translateError(what: string, error: unknown): unknown {
+    if (isReadOnly(error)) {
+      this.failover.onError(error);
+      const message = `Cannot ${what}: the database at ${this.address} is read-only (25006); ` +
+        `connect to the primary, or retry after the switchover`;
+      return new DatabaseUnavailable(message, this.address, error);
+    }
     if (error instanceof CommitUnanswered) return new OutcomeUnknown(what, this.address, error.cause ?? error);
     if (isConnectionLimit(error)) return new TooManyConnections(what, this.address, error);
     if (error instanceof NoAnswer) {
@@ -236,6 +250,7 @@ export class Connections<Tx> {
   /** Closes what this storage opened. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.failover.close();
     if (this.#factory === null) return;
     for (const pool of this.#draining) pool.end(1).catch(() => {});
     this.#draining.clear();

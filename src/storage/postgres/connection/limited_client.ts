@@ -17,6 +17,7 @@ const RETRY_DELAY_MS = 200;
 export class LimitedClient<Tx> implements Client<Tx> {
   readonly address: string;
   readonly listen: Client<Tx>["listen"];
+  readonly evict: Client<Tx>["evict"];
   readonly #client: Client<Tx>;
   readonly #timeoutMs: number;
   readonly #onRefused: () => void;
@@ -32,6 +33,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
   constructor(client: Client<Tx>, timeoutMs: number, onRefused: () => void) {
     this.address = client.address;
     this.listen = client.listen;
+    this.evict = client.evict;
     this.#client = client;
     this.#timeoutMs = timeoutMs;
     this.#onRefused = onRefused;

@@ -76,6 +76,8 @@ class Listener {
       const round = new AbortController();
       const stop = () => round.abort();
       this.#signal.addEventListener("abort", stop);
+      // The connection may still be on the old server. Subscribing again also ends the relay's backoff.
+      const ignoreRecovery = this.#connections.failover.onRecovery(stop);
       let watching: Promise<void> | undefined;
       const listening = (): void => {
         tried();
@@ -94,8 +96,10 @@ class Listener {
           round.signal,
         );
       } catch (error) {
+        this.#connections.failover.onError(error);
         this.#logFailure(error);
       }
+      ignoreRecovery();
       round.abort();
       this.#signal.removeEventListener("abort", stop);
       tried();

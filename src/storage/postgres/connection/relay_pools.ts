@@ -75,10 +75,15 @@ export class RelayPools<Tx> {
     return this.#isPinned;
   }
 
+  /** The pools that have been opened. */
+  get clients(): readonly Client<Tx>[] {
+    return [...this.#pools.values()].map(({ client }) => client);
+  }
+
   /** Prevents new pools and returns the clients for the caller to close. */
   close(): readonly Client<Tx>[] {
     this.#isClosed = true;
-    return [...this.#pools.values()].map(({ client }) => client);
+    return this.clients;
   }
 
   /** @throws the server's refusal (53300) if no suitable pool has a connection */

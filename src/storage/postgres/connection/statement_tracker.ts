@@ -116,6 +116,11 @@ export class StatementTracker implements StatementObserver {
     return this.#errors?.has(error) ?? false;
   }
 
+  /** The errors of this transaction's statements, including those that the caller caught. */
+  get errors(): readonly unknown[] {
+    return [...this.#errors ?? []];
+  }
+
   /** Rejects queued queries after a connection loss; postgres.js 3 would never settle them. */
   lost(reason: unknown): void {
     for (const query of this.#queries ?? []) if (query.executed) query.reject?.(reason);

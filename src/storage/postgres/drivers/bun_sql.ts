@@ -4,6 +4,7 @@ import { settlesWithin } from "../connection/timers.ts";
 import {
   type Begun,
   type Client,
+  evictEach,
   type Joined,
   type Parameter,
   type Row,
@@ -40,7 +41,7 @@ interface Transaction extends Queryable {
   savepoint(...args: unknown[]): Promise<unknown>;
 }
 
-interface Reservation extends Pick<BunSqlClient<Transaction>, "begin" | "end"> {
+interface Reservation extends Pick<BunSqlClient<Transaction>, "begin" | "end" | "unsafe"> {
   release(): unknown;
 }
 
@@ -92,12 +93,14 @@ export function adaptBunSql<Tx>(sql: BunSqlClient<Tx>): Client<Tx> {
     );
   }
   const options = sql.options as Options;
+  const max = Number(options.max ?? 10);
   return {
-    max: Number(options.max ?? 10),
+    max,
     address: addressOf(options),
     run: (statement, parameters) => run(sql, statement, parameters),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotify, onListen, signal) => listen(sql, channel, onNotify, onListen, signal),
+    evict: (test) => evictEach(max, () => evictOne(sql, test)),
     end: (timeout) => sql.end(timeout === undefined ? {} : { timeout }),
   };
 }
@@ -164,6 +167,17 @@ async function begin<Tx, R>(pool: BunSqlClient<Tx>, work: (tx: Begun<Tx>) => Pro
     return done!.result;
   } catch (error) {
     throw done !== undefined && codeOf(error) === "ERR_POSTGRES_COMMIT_ROLLED_BACK" ? new Uncommitted() : error;
+  } finally {
+    connection.release();
+  }
+}
+
+async function evictOne(pool: BunSqlClient<unknown>, test: Statement): Promise<boolean> {
+  const connection = await pool.reserve() as Reservation;
+  try {
+    const evicts = (await run(connection, test, [])).length > 0;
+    if (evicts) await connection.end();
+    return evicts;
   } finally {
     connection.release();
   }

@@ -94,6 +94,11 @@ export interface Client<Tx> extends Session {
     listening: () => void,
     signal: AbortSignal,
   ): Promise<void>;
+  /**
+   * Closes the idle connections on which `test` returns a row, and returns whether there were any. Tests at least one
+   * connection, and interrupts no query or transaction.
+   */
+  evict(test: Statement): Promise<boolean>;
   /** Closes each connection when its transaction ends, or forcibly after `cutAfterSeconds`. */
   end(cutAfterSeconds?: number): Promise<void>;
 }
@@ -104,4 +109,9 @@ export interface Client<Tx> extends Session {
  */
 export function withoutSecret(path: string): string {
   return `postgres://${path.slice(path.lastIndexOf("@") + 1)}`;
+}
+
+/** Runs `evictOne` for `count` connections, at least one. The calls are concurrent, so each gets its own connection. */
+export async function evictEach(count: number, evictOne: () => Promise<boolean>): Promise<boolean> {
+  return (await Promise.all(Array.from({ length: Math.max(1, count) }, evictOne))).includes(true);
 }

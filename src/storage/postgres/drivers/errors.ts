@@ -82,7 +82,24 @@ export function isStatementError(error: unknown): boolean {
  */
 export function isTransient(error: unknown): boolean {
   const code = codeOf(error);
-  return code === "25006" || code.startsWith("53") || code === "55P03" || code === "57014";
+  return isReadOnly(error) || code.startsWith("53") || code === "55P03" || code === "57014";
+}
+
+/** Whether a write was rejected because the server or the transaction is read-only. */
+export function isReadOnly(error: unknown): boolean {
+  return codeOf(error) === "25006";
+}
+
+/** Like `isReadOnly`, but also guesses from the causes and message of an ORM's or application's error. */
+export function mentionsReadOnly(error: unknown, depth = 5): boolean {
+  try {
+    if (depth === 0 || !(error instanceof Error)) return false;
+    return isReadOnly(error) || /\b25006\b|read-only transaction/.test(error.message) ||
+      mentionsReadOnly(error.cause, depth - 1);
+  } catch {
+    // An application's error may have getters that throw.
+    return false;
+  }
 }
 
 /** Whether a table, a column or the schema itself is missing. */

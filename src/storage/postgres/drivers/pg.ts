@@ -5,6 +5,7 @@ import { settlesWithin } from "../connection/timers.ts";
 import {
   type Begun,
   type Client,
+  evictEach,
   type Joined,
   type Parameter,
   type Prepare,
@@ -178,8 +179,21 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
     run: (statement, parameters, prepare) => run(pool, statement, parameters, prepare),
     transaction: (work) => begin(pool, work),
     listen: (channel, onNotification, listening, signal) => listen(pool, channel, onNotification, listening, signal),
+    evict: (test) => evictEach(pool.totalCount, () => evictOne(pool, test)),
     end: (cutAfterSeconds) => end(pool, cutAfterSeconds),
   };
+}
+
+async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement): Promise<boolean> {
+  const connection = await pool.connect() as PgPoolConnection;
+  const use = useOf(connection);
+  let evicts = true;
+  try {
+    evicts = (await run(connection, test, [], false)).length > 0;
+    return evicts;
+  } finally {
+    use.end(evicts);
+  }
 }
 
 /** The socket below a connection. */

@@ -5,6 +5,7 @@ import { ConnectionState, watchCloses } from "./connection_state.ts";
 import {
   type Begun,
   type Client,
+  evictEach,
   type Joined,
   type Parameter,
   type Prepare,
@@ -61,11 +62,13 @@ interface Options {
   backoff?: (retries: number) => number;
   prepare?: boolean;
   fetch_types?: boolean;
+  target_session_attrs?: string | undefined;
   connect_timeout?: number | undefined;
 }
 
-/** Methods used only with version 4: `reserve` on a client, the others on a transaction. */
+/** Members used only with version 4: `stats` and `reserve` on a client, the others on a transaction. */
 interface Version4 {
+  readonly stats: { readonly connections: number };
   reserve(): Promise<Pick<PostgresJsTransaction, "unsafe"> & { release(): void }>;
   rollback(): unknown;
   prepare(name: string): unknown;
@@ -287,8 +290,39 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
         : run(sql, statement, parameters, prepare, UNPIPELINED),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotification, listening, signal) => listen(sql, channel, onNotification, listening, signal),
+    evict: (test) => isOfVersion4(sql) ? evictVersion4(sql, test) : evictVersion3(sql, test),
     end: (cutAfterSeconds) => sql.end(cutAfterSeconds === undefined ? {} : { timeout: cutAfterSeconds }),
   };
+}
+
+/** Version 3's `close()` loses the pool's unopened slots, so this ends single connections, as `max_lifetime` does. */
+async function evictVersion3<Tx>(sql: PostgresJsClient<Tx>, test: Statement): Promise<boolean> {
+  let hasEvicted = false;
+  // The pool rotates through its open connections. Concurrent tests would open all the others.
+  for (let left = Number((sql.options as Options).max); left > 0; left--) {
+    let connection: { end(): unknown } | undefined;
+    const options = { prepare: false, onexecute: (used: typeof connection) => void (connection = used) };
+    if ((await run(sql, test, [], false, options)).length === 0) continue;
+    connection?.end();
+    hasEvicted = true;
+  }
+  // LISTEN has a client of its own, which subscribes again when its connection closes.
+  const listener = (sql.listen as { sql?: PostgresJsClient<Tx> }).sql;
+  return listener !== undefined && await evictVersion3(listener, test) || hasEvicted;
+}
+
+async function evictVersion4(sql: Version4, test: Statement): Promise<boolean> {
+  return await evictEach(sql.stats.connections, async () => {
+    const connection = await sql.reserve();
+    try {
+      const evicts = (await run(connection, test, [], false)).length > 0;
+      // The pool closes a connection that is released inside a transaction.
+      if (evicts) await connection.unsafe("begin");
+      return evicts;
+    } finally {
+      connection.release();
+    }
+  });
 }
 
 async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<Tx>) => Promise<R>): Promise<R> {
@@ -355,11 +389,30 @@ async function listen<Tx>(
   });
   const subscribed = () => (times++, listening());
   type Subscription = { unlisten(): Promise<unknown> };
-  const subscribing = Promise.resolve(sql.listen(channel, onNotification, subscribed)) as Promise<Subscription>;
+  const subscribe = () => Promise.resolve(sql.listen(channel, onNotification, subscribed)) as Promise<Subscription>;
+  const subscribing = isOfVersion4(sql) ? onPrimary(sql.options, subscribe) : subscribe();
   const unlisten = async () => void await (await subscribing).unlisten();
   await Promise.race([subscribing.then(() => aborted), aborted, lost.promise]);
   closeListeners.delete(sql);
   await settlesWithin(unlisten(), CLOSE_TIMEOUT_MS);
+}
+
+/**
+ * Keeps version 4's LISTEN connection off standbys, which reject LISTEN. The driver would retry there forever, and that
+ * connection cannot be closed. The client's first `listen` copies the options.
+ */
+function onPrimary<R>(options: Options, subscribe: () => Promise<R>): Promise<R> {
+  const given = options.target_session_attrs;
+  options.target_session_attrs ||= "primary";
+  try {
+    return subscribe().catch((cause) => {
+      // This code is how the driver reports that no host had the requested role.
+      if (given || codeOf(cause) !== "CONNECTION_DESTROYED") throw cause;
+      throw Object.assign(new Error("Cannot LISTEN on a standby", { cause }), { code: "25006" });
+    });
+  } finally {
+    options.target_session_attrs = given;
+  }
 }
 
 function addressOf(options: Options): string {
