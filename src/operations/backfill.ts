@@ -4,7 +4,7 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
-import type { Reopening } from "../storage/records.ts";
+import type { NewDelivery, Reopening } from "../storage/records.ts";
 import { eventLogOf } from "../storage/shared/event_log.ts";
 import { logger } from "../util/log.ts";
 import { requireEventId } from "../util/uuid.ts";
@@ -12,6 +12,7 @@ import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, req
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanPages } from "./event_scan.ts";
 import { scanInWriteOrder } from "./write_order_scan.ts";
+import { scopeOf } from "./preview.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -141,6 +142,10 @@ export function eventNamesFor({ registry }: Core, receiverKey: string, events: B
   });
 }
 
+function previewKeyOf({ eventId, target }: NewDelivery): string {
+  return `${eventId} ${target}`;
+}
+
 /** One pass over the selected events. Holds one page of payloads and one batch of deliveries at a time. */
 class BackfillRun {
   readonly #core: Core;
@@ -177,6 +182,7 @@ class BackfillRun {
   async #addPage(headers: readonly EventHeader[]): Promise<void> {
     if (headers.length === 0) return;
     const { includeSuppressed, dryRun } = this.#options;
+    const { confirmed } = scopeOf(this.#options);
     const records = await this.#core.storage.findEvents({ ids: headers.map(({ id }) => id) });
     const byId = new Map(records.map((event) => [event.id, event]));
     const batch: Reopening[] = [];
@@ -190,7 +196,8 @@ class BackfillRun {
         continue;
       }
       try {
-        const deliveries = await deliveriesOfStored(this.#core, event, this.#receiver, { firedAt, dryRun });
+        const all = await deliveriesOfStored(this.#core, event, this.#receiver, { firedAt, dryRun });
+        const deliveries = all.filter((delivery) => confirmed?.includes(previewKeyOf(delivery)) ?? true);
         batch.push({ eventId: id, deliveries });
         rows += deliveries.length;
       } catch (cause) {
@@ -211,15 +218,32 @@ class BackfillRun {
     const { dryRun, signal } = this.#options;
     // Counting first lets a repeated run pass over finished batches without locking or waiting.
     let { added } = await this.#core.storage.operations.countReopen(batch);
+    const deliveries = batch.flatMap(({ deliveries }) => deliveries);
+    await this.#recordPreview(deliveries, added);
     if (added > 0 && !dryRun) {
       await this.#waitForCapacity();
-      const deliveries = batch.flatMap(({ deliveries }) => deliveries);
       added = await this.#limiter.next(() => this.#eventLog.addMissing(deliveries, this.#core.clock.now()), signal);
       this.#core.wake();
     }
     this.#totals.events += batch.length;
     this.#totals.added += added;
     this.#report(batch.at(-1)!.eventId);
+  }
+
+  /**
+   * Records deliveries, of which `missing` do not exist yet. Recording the others is harmless while their rows are
+   * kept. With `keepSettled: false` they could finish and be added again, so a bisection leaves them out.
+   */
+  async #recordPreview(deliveries: readonly NewDelivery[], missing: number): Promise<void> {
+    const { record } = scopeOf(this.#options);
+    const { settings, storage } = this.#core;
+    if (record === undefined || missing <= 0) return;
+    if (settings.keepSettled || missing >= deliveries.length) return deliveries.map(previewKeyOf).forEach(record);
+    const half = deliveries.slice(0, deliveries.length >> 1);
+    const reopenings = half.map((delivery) => ({ eventId: delivery.eventId, deliveries: [delivery] }));
+    const { added } = await storage.operations.countReopen(reopenings);
+    await this.#recordPreview(half, added);
+    await this.#recordPreview(deliveries.slice(half.length), missing - added);
   }
 
   async #waitForCapacity(): Promise<void> {

@@ -22,8 +22,8 @@ export interface PreviewScope {
 }
 
 /** Returns the scope in an operation's options. It is empty unless the call belongs to a preview. */
-export function scopeOf(options: PreviewOptions): PreviewScope {
-  return options[SCOPE] ?? {};
+export function scopeOf(options: object): PreviewScope {
+  return (options as PreviewOptions)[SCOPE] ?? {};
 }
 
 /** The rows that an operator was asked about. */

@@ -3,6 +3,7 @@ import { PermanentFailure, receiveMessage, reconcileMessages, retryParked } from
 import { waitFor } from "../../support/wait_for.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, rejection, states } from "./given.ts";
 import { message } from "./samples.ts";
+import { Preview } from "../../../src/operations/preview.ts";
 
 const outside = { site: "outside" } as const;
 
@@ -67,6 +68,20 @@ export const outsideCases: Cases = {
     assert.deepEqual(await retryParked(mailing), ["processed"]);
     assert.deepEqual(runs, ["order 88 attempt 1", "order 88 attempt 1"]);
     assert.deepEqual((await reconcileMessages(outbox, { dryRun: true })).gaps, []);
+  },
+
+  "a confirmed reconcile retries and lists only the previewed gaps": async (given) => {
+    const outbox = given.outbox([]);
+    const mailing = billing(given, async () => {
+      await given.database.query(`update ${given.database.table("inbox")} set claimed_by = 'nobody'`);
+    }, outside);
+    await receiveMessage(mailing, message());
+    await lapse(given);
+    const { result, preview } = await Preview.take(outbox, (dryRun) => reconcileMessages(outbox, dryRun));
+    await receiveMessage(mailing, message());
+    await lapse(given);
+    assert.deepEqual(await reconcileMessages(outbox, preview.options), result);
+    assert.deepEqual((await given.storage.inbox.health()).map(({ gaps, parked }) => [gaps, parked]), [[1, 1]]);
   },
 
   "a crash during a retry also leaves a gap": async (given) => {
