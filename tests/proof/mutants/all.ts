@@ -3,6 +3,7 @@ import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
 import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
+import { previewMutants } from "./previews.ts";
 import { ruleMutants } from "./rules.ts";
 import { sqliteMutants } from "./sqlite.ts";
 
@@ -14,4 +15,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...connectionMutants,
   ...limitMutants,
   ...pauseMutants,
+  ...previewMutants,
 ];

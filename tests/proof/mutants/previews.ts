@@ -1,0 +1,21 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const FORMS = "tests/dashboard/confirm.test.ts";
+const REPLAYED = "fired or replayed after the preview";
+
+/** The checks that keep a confirmed action to its preview. */
+export const previewMutants: readonly Mutant[] = [
+  ...mutantsOf("src/operations/preview.ts", FORMS, [
+    ["a preview includes only its own rows", "this.#rows.has(key)", "true", "a lower id that commits"],
+    ["a preview excludes a second death", "since > this.takenAt", "false", "died after the preview"],
+  ]),
+  ...mutantsOf("src/operations/cancel.ts", FORMS, [
+    ["a confirmed cancel skips reopened rows", "confirmed?.takenAt", "undefined", REPLAYED],
+  ]),
+  ...mutantsOf("src/operations/unblock.ts", FORMS, [
+    ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
+  ]),
+  ...mutantsOf("src/storage/shared/prune_choice.ts", "tests/operations/preview.test.ts", [
+    ["a confirmed prune keeps other events", " || only?.(id) === false", "", "events that expire later"],
+  ]),
+];
