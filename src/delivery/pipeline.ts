@@ -6,7 +6,7 @@ import type { Instant } from "../util/instant.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { Attempt, Timing } from "./attempt.ts";
 import { Completer, type DeliveryCounts } from "./completer/completer.ts";
-import type { SettleRetryOptions } from "./completer/settlement_batcher.ts";
+import type { SettlementBatcherOptions } from "./completer/settlement_batcher.ts";
 import { Executor } from "./executor/executor.ts";
 import { groupForBatches } from "./executor/open_batches.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
@@ -16,7 +16,7 @@ const log = logger(["delivery"]);
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions
-  extends Omit<FetcherOptions, "within">, Omit<SchedulerOptions, "serial">, SettleRetryOptions {
+  extends Omit<FetcherOptions, "within">, Omit<SchedulerOptions, "serial">, SettlementBatcherOptions {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
   /** The time recorded with outcomes, for tests. Default: the outbox's clock. */

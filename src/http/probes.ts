@@ -45,10 +45,16 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter);
+  const problem = await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
+    findPermanentError(core);
   return problem === undefined
     ? { ok: true, body: { status: "ready" } }
     : { ok: false, body: { status: "unavailable", problem } };
+}
+
+function findPermanentError({ liveness }: Core): string | undefined {
+  const loop = liveness.relays.flatMap(({ loops }) => loops).find(({ permanentError }) => permanentError);
+  return loop && `the database rejects the relay's statements with ${loop.permanentError}`;
 }
 
 /**

@@ -113,6 +113,7 @@ export class ClaimLoop {
           }
         } catch (error) {
           const isPermanent = rejectionScope(error) !== undefined;
+          this.#heartbeat.permanentError = isPermanent ? errorType(error) : undefined;
           await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
         }
       }
@@ -136,6 +137,7 @@ export class ClaimLoop {
     this.#prefetched = undefined;
     const claim = await claiming;
     this.#core.liveness.succeeded();
+    this.#heartbeat.permanentError = undefined;
     try {
       if (this.#errorBackoff.over()) await this.pipeline.releaseLostClaims(claim.rows);
     } catch (error) {

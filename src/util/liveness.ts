@@ -3,6 +3,8 @@ import type { Clock } from "./clock.ts";
 /** Tracks whether one loop is making progress. */
 export class LoopHeartbeat {
   readonly name: string;
+  /** The class and code of a database error that stops the loop until an operator repairs it. */
+  permanentError: string | undefined;
   readonly #liveness: Liveness;
   #tickedAt: number;
   #nextWithinMs = 0;

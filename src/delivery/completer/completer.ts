@@ -10,7 +10,7 @@ import type { Attempt } from "../attempt.ts";
 import { reportOf } from "./attempt_report.ts";
 import { commitReceiverWork, decide } from "./commit.ts";
 import { reportFailure } from "./failure_reporter.ts";
-import { SettlementBatcher, type SettleRetryOptions, type WriteResult } from "./settlement_batcher.ts";
+import { SettlementBatcher, type SettlementBatcherOptions, type WriteResult } from "./settlement_batcher.ts";
 
 /** How many attempts ended in each status. Statuses with a count of zero are omitted. */
 export interface DeliveryCounts {
@@ -27,7 +27,7 @@ export interface DeliveryCounts {
 }
 
 /** Options of {@linkcode Completer}; see `DeliveryPipelineOptions`. */
-export interface CompleterOptions extends SettleRetryOptions {
+export interface CompleterOptions extends SettlementBatcherOptions {
   readonly within?: TxScope | undefined;
   readonly settleNow?: Instant | undefined;
 }

@@ -14,7 +14,7 @@ const BUSY_WAIT_MS = 100;
 export type WriteResult = Answer | undefined;
 
 /** How long {@linkcode SettlementBatcher} retries. */
-export interface SettleRetryOptions {
+export interface SettlementBatcherOptions {
   /** How long a write is retried during an outage, in milliseconds. Default: until it succeeds. */
   readonly settleTimeoutMs?: number;
   /** Until this aborts, outcomes wait for a missing table, column or privilege. Default: they do not wait. */
@@ -47,7 +47,7 @@ export class SettlementBatcher {
   firstRejection: unknown;
   readonly #send: (group: readonly FencedSettlement[]) => Promise<Answer[]>;
   readonly #sleep: (ms: number) => Promise<void>;
-  readonly #options: SettleRetryOptions;
+  readonly #options: SettlementBatcherOptions;
   readonly #failure = new AbortController();
   readonly #logThrottle = new LogThrottle();
   #waiting: PendingSettlement[] = [];
@@ -57,7 +57,7 @@ export class SettlementBatcher {
   constructor(
     send: (group: readonly FencedSettlement[]) => Promise<Answer[]>,
     sleep: (ms: number) => Promise<void>,
-    options: SettleRetryOptions = {},
+    options: SettlementBatcherOptions = {},
   ) {
     this.#options = options;
     this.#send = send;

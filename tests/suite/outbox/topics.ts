@@ -35,6 +35,7 @@ import { orderCases } from "./delivery/order.ts";
 import { orderedCases } from "./delivery/ordered.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
+import { rejectedOutcomeCases } from "./delivery/rejected_outcomes.ts";
 import { outsideCases } from "./firing/outside.ts";
 import { ownTransactionCases } from "./firing/own_transaction.ts";
 import { pauseCases } from "./delivery/circuit_breaker.ts";
@@ -138,6 +139,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "eager receivers": eagerCases,
   "after the commit": afterCommitCases,
   outcomes: outcomeCases,
+  "rejected outcomes": rejectedOutcomeCases,
   "control errors": thrownCases,
   deferrals: deferralCases,
   pauses: pauseCases,

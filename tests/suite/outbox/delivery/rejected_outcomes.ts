@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { deliverPending } from "../../../../mod.ts";
+import { createHealthApp } from "../../../../src/http/mod.ts";
+import { waitFor } from "../../../support/wait_for.ts";
+import type { OpenDatabase } from "../../storage/harness.ts";
+import type { Cases } from "../given.ts";
+import { onOrder, order } from "../samples.ts";
+
+/** Makes the database reject the successes of the receiver "rejected". */
+async function addConstraint({ storage, query, table }: OpenDatabase) {
+  await query(
+    storage.name === "Postgres"
+      ? `alter table ${table("history")} add check (receiver_key <> 'rejected')`
+      : `create trigger reject before update on ${table("deliveries")}
+         when new.status = 'succeeded' and new.receiver_key = 'rejected' begin select raise(abort, 'constraint'); end`,
+  );
+}
+
+/** Breaks the statement that records successes, but not claims. Returns the repair. */
+async function breakSettlement({ storage, query, table }: OpenDatabase) {
+  if (storage.name === "Postgres") {
+    await query(`alter table ${table("history")} rename last_error to renamed`);
+    return () => query(`alter table ${table("history")} rename renamed to last_error`);
+  }
+  await query(
+    `create trigger audit after update of completed_at on ${table("deliveries")} begin delete from absent; end`,
+  );
+  return () => query("drop trigger audit");
+}
+
+async function statuses({ storage }: OpenDatabase) {
+  return (await storage.findDeliveries({})).map((row) => `${row.receiverKey} ${row.status}`).sort();
+}
+
+export const rejectedOutcomeCases: Cases = {
+  "deliverPending records the other outcomes and throws a constraint's error": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    await addConstraint(database);
+    await using outbox = given.outbox([onOrder("mail"), onOrder("rejected")], { storage: database.storage });
+    await given.fire(outbox, order());
+    await assert.rejects(deliverPending(outbox), /constraint/);
+    assert.deepEqual(await statuses(database), ["mail succeeded", "rejected claimed"]);
+    assert.match(given.logs.lines("error").join(), /the database rejected 1 outcomes/);
+  },
+
+  "a relay delivers past a rejected outcome, whose delivery ends dead": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    await addConstraint(database);
+    const rejected = onOrder("rejected", () => {}, { lease: { milliseconds: 100 } });
+    await using outbox = given.outbox([rejected, onOrder("mail")], { storage: database.storage });
+    await given.fire(outbox, order());
+    await using relay = await given.relay(outbox);
+    await waitFor(async () => (await statuses(database)).includes("rejected dead"), { what: "the delivery to die" });
+    assert.deepEqual(await relay.stop(), { succeeded: 1, dead: 1 });
+  },
+
+  "deliverPending stops and throws when no outcome can be recorded": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    const ran: number[] = [];
+    const mail = onOrder("mail", async ({ orderId }) => {
+      if (ran.push(orderId) > 1) {
+        await waitFor(() => given.logs.lines("error").length > 0, { what: "the first rejection" });
+      }
+    });
+    await using outbox = given.outbox([mail], { storage: database.storage });
+    await given.fire(outbox, order(1), order(2), order(3));
+    await breakSettlement(database);
+    await assert.rejects(deliverPending(outbox), /last_error|absent/);
+    assert.ok(ran.includes(1) && !ran.includes(3), `ran ${ran}`);
+  },
+
+  "a relay that can record no outcome is unready and claims nothing until the repair": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    const ran: number[] = [];
+    await using outbox = given.outbox([onOrder("mail", ({ orderId }) => void ran.push(orderId))], {
+      storage: database.storage,
+      settings: { poll: { milliseconds: 20 } },
+    });
+    const http = createHealthApp(outbox);
+    const isUnready = async () => /rejects the relay's statements/.test(await (await http.request("/readyz")).text());
+    const refusals = () => given.logs.everything.split("until the database is repaired").length;
+    await using relay = await given.relay(outbox);
+    const repair = await breakSettlement(database);
+    await given.fire(outbox, order(1));
+    await waitFor(isUnready, { what: "the probe to fail" });
+    await given.fire(outbox, order(2));
+    const before = refusals();
+    await waitFor(() => refusals() > before, { what: "another pass" });
+    assert.deepEqual(ran, [1]);
+
+    await repair();
+    await waitFor(async () => (await database.storage.health()).owed === 0, { what: "both deliveries" });
+    assert.deepEqual([ran, (await http.request("/readyz")).status], [[1, 2], 200]);
+
+    // A shutdown does not wait for the repair.
+    await breakSettlement(database);
+    await given.fire(outbox, order(3));
+    await waitFor(isUnready, { what: "the probe to fail" });
+    assert.deepEqual(await relay.stop(), { succeeded: 2 });
+  },
+};
