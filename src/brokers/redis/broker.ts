@@ -49,7 +49,7 @@ export const DEFAULT_PREFIX = "facts:";
 export const BASE64_BODY = "body-base64";
 
 /** Without a reply in this time, the connection is assumed to be half-open or down. */
-const REPLY_TIMEOUT_MS = 8000;
+export const REPLY_TIMEOUT_MS = 8000;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 

@@ -4,6 +4,7 @@ import { BASE64_BODY, callWithTimeout, describeRedisError, type RedisClient } fr
 import { fieldText } from "../../messaging/content.ts";
 import { quoteInexactNumbers } from "../../messaging/exact_json.ts";
 import type { IncomingMessage, Queue } from "../../messaging/subscription.ts";
+import { withByteReplies } from "./ioredis.ts";
 import { TrimMonitor } from "./trim_monitor.ts";
 
 const log = logger(["consuming"]);
@@ -46,8 +47,10 @@ export class ConsumerGroup {
   #cursor = "0-0";
 
   constructor(member: GroupMember) {
-    this.#member = member;
-    this.#trims = new TrimMonitor(member.reading, member.stream, member.queue.name);
+    // The trim check shares the wrapper, or a read could overtake an automatically pipelined check.
+    const reading = withByteReplies(member.reading);
+    this.#member = { ...member, reading };
+    this.#trims = new TrimMonitor(reading, member.stream, member.queue.name);
   }
 
   /** Creates the stream and group if missing. A new group starts at the beginning of the stream. */
@@ -80,15 +83,7 @@ export class ConsumerGroup {
     const group = ["GROUP", queue.name, worker];
     const wait = ["COUNT", `${count}`, "BLOCK", `${BLOCK_MS}`];
     const checked = this.#trims.check();
-    const reply = await callWithTimeout(
-      withByteReplies(reading),
-      "XREADGROUP",
-      ...group,
-      ...wait,
-      "STREAMS",
-      stream,
-      ">",
-    );
+    const reply = await callWithTimeout(reading, "XREADGROUP", ...group, ...wait, "STREAMS", stream, ">");
     await checked;
     return await this.#entriesOf(onlyStreamOf(reply), false);
   }
@@ -155,11 +150,6 @@ export class ConsumerGroup {
       },
     );
   }
-}
-
-/** Prefers ioredis's `callBuffer`: its `call` replaces bytes that are not UTF-8, which would corrupt a message. */
-function withByteReplies(client: RedisClient & { callBuffer?: RedisClient["call"] }): RedisClient {
-  return typeof client.callBuffer === "function" ? { call: client.callBuffer.bind(client) } : client;
 }
 
 // Extracts the entries of a single-stream reply. RESP2 returns an array of pairs; clients represent RESP3's map as a

@@ -5,6 +5,7 @@ import { type Duration, positive } from "../../util/duration.ts";
 import { DEFAULT_PREFIX, describeRedisError, type RedisClient, requirePrefix } from "./broker.ts";
 import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
 import { ConsumerGroup, type Entry } from "./consumer_group.ts";
+import { untilWritable } from "./ioredis.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 /**
@@ -99,6 +100,7 @@ async function consumeUntilClosed(
     // An unhandled error event could crash the process. The next command reports the failure.
     connection.on?.("error", () => {});
     connections.push(connection);
+    await untilWritable(connection);
     return connection;
   };
   const failed = new AbortController();

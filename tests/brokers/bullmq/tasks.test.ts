@@ -72,6 +72,26 @@ describe("BullMQ on a real Redis", () => {
     await waitFor(async () => await bench.jobs() === 0, { what: "the job to go" });
   });
 
+  it("works with a prefix, default job options and automatic pipelining", async () => {
+    await using place = await Fixture.new();
+    await using cleanup = new AsyncDisposableStack();
+    const connection = new Redis(url, { maxRetriesPerRequest: null, enableAutoPipelining: true, lazyConnect: true });
+    cleanup.defer(() => connection.disconnect());
+    const options = { connection, prefix: "{shop}" };
+    const defaultJobOptions = { attempts: 5, backoff: 10, priority: 3, delay: 10, removeOnComplete: 100 };
+    const queue = new Queue(randomUUID(), { ...options, defaultJobOptions });
+    cleanup.defer(() => queue.obliterate({ force: true }).then(() => queue.close()));
+    const ran: number[] = [];
+    const outbox = place.outbox(bullmqTasks(queue), { run: (orderId) => ran.push(orderId) });
+    const worker = new Worker(queue.name, (job) => deliverTask(outbox, job.data), options);
+    cleanup.defer(() => worker.close());
+    await place.fire(outbox, 3);
+    await deliverPending(outbox);
+    assert.deepEqual(await place.all(outbox, "succeeded"), [1, 1, 1]);
+    assertOnce(ran, 3);
+    assert.equal(await queue.getCompletedCount(), 0);
+  });
+
   it("uses the message as job data and the claim as job id", async () => {
     await using bench = new Bench();
     await bench.tasks.enqueue(message, notAborted);

@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { describe, it } from "node:test";
 import { connect, type Socket } from "node:net";
-import { type ISocketFactoryArgs, Kafka, logLevel, Partitioners } from "kafkajs";
+import {
+  type ConsumerConfig,
+  type ISocketFactoryArgs,
+  Kafka,
+  logLevel,
+  Partitioners,
+  type ProducerConfig,
+} from "kafkajs";
 import { type Broker, BrokerUnavailable, PermanentFailure, TopicUnavailable } from "../../../mod.ts";
 import { kafkaBroker, type KafkaProducer, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
 import { brokerUrl } from "../../support/brokers.ts";
@@ -23,7 +30,8 @@ function client(address = new URL(url).host, sockets = new Set<Socket>()): Kafka
   return new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry, connectionTimeout: 3000, socketFactory });
 }
 
-const producerOf = (kafka: Kafka) => kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+const producerOf = (kafka: Kafka, options?: ProducerConfig) =>
+  kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...options });
 
 /** What a producer is given. */
 interface Sent {
@@ -32,14 +40,26 @@ interface Sent {
   readonly messages: readonly { readonly value: Uint8Array; readonly headers: Record<string, string> }[];
 }
 
+interface ClientOptions {
+  readonly producer?: ProducerConfig;
+  readonly consumer?: Partial<ConsumerConfig>;
+}
+
 class Fixture implements BrokerFixture {
   readonly prefix = `${crypto.randomUUID()}.`;
   readonly #sockets = new Set<Socket>();
   readonly kafka = client(undefined, this.#sockets);
-  readonly producer = producerOf(this.kafka);
-  readonly broker = kafkaBroker(this.producer, { prefix: this.prefix });
+  readonly producer;
+  readonly broker;
+  readonly #options: ClientOptions;
 
   heartbeats = 0;
+
+  constructor(options: ClientOptions = {}) {
+    this.#options = options;
+    this.producer = producerOf(this.kafka, options.producer);
+    this.broker = kafkaBroker(this.producer, { prefix: this.prefix });
+  }
 
   subscription() {
     const open = (groupId: string) => {
@@ -48,6 +68,7 @@ class Fixture implements BrokerFixture {
         sessionTimeout: 3000,
         heartbeatInterval: 500,
         maxWaitTimeInMs: 100,
+        ...this.#options.consumer,
       });
       consumer.on("consumer.heartbeat", () => this.heartbeats++);
       return consumer;
@@ -84,13 +105,24 @@ class Fixture implements BrokerFixture {
   }
 }
 
-brokerSuite({
-  name: "Kafka's mock",
-  marksRedelivery: false,
-  rebalances: true,
-  open: () => Promise.resolve(new Fixture()),
-  away: () => kafkaBroker(producerOf(client("127.0.0.1:1"))),
-});
+const CLIENT_OPTIONS: Record<string, ClientOptions> = {
+  "Kafka's mock": {},
+  "Kafka's mock with the legacy partitioner and small fetches": {
+    // The mock has no controller, which the idempotent producer of kafkajs needs.
+    producer: { maxInFlightRequests: 1, createPartitioner: Partitioners.LegacyPartitioner },
+    consumer: { readUncommitted: true, maxBytesPerPartition: 16_384, maxInFlightRequests: 1, rackId: "a" },
+  },
+};
+
+for (const [name, options] of Object.entries(CLIENT_OPTIONS)) {
+  brokerSuite({
+    name,
+    marksRedelivery: false,
+    rebalances: true,
+    open: () => Promise.resolve(new Fixture(options)),
+    away: () => kafkaBroker(producerOf(client("127.0.0.1:1"))),
+  });
+}
 
 /** A server error as the client reports it, optionally wrapped. */
 function refusal(type: string, isWrapped = false): Error {

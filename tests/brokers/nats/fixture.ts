@@ -1,5 +1,5 @@
 import { jetstream, type JetStreamManager, type StreamConfig } from "@nats-io/jetstream";
-import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
+import { connect, type ConnectionOptions, headers, type NatsConnection } from "@nats-io/transport-node";
 import {
   natsBroker,
   type NatsBrokerOptions,
@@ -14,6 +14,7 @@ const url = brokerUrl("NATS_URL");
 
 export interface NatsFixtureOptions {
   readonly server?: string;
+  readonly connection?: ConnectionOptions;
   readonly subscribing?: NatsSubscriptionOptions;
 }
 
@@ -30,7 +31,12 @@ export class NatsFixture implements BrokerFixture {
 
   async client() {
     const { server = url } = this.#options;
-    const connection = await connect({ servers: server, maxReconnectAttempts: -1, reconnectTimeWait: 100 });
+    const connection = await connect({
+      servers: server,
+      maxReconnectAttempts: -1,
+      reconnectTimeWait: 100,
+      ...this.#options.connection,
+    });
     this.#connections.push(connection);
     return jetstream(connection, { timeout: 2000 });
   }

@@ -8,15 +8,26 @@ import { waitFor } from "../../support/wait_for.ts";
 import { NatsFixture } from "./fixture.ts";
 import { brokerSuite, message, send, worker } from "../suite.ts";
 
-brokerSuite({
-  name: "NATS",
-  marksRedelivery: true,
-  open: () => Promise.resolve(new NatsFixture()),
-  away: () => {
-    const nobody = { servers: "nats://127.0.0.1:1", user: "guest", pass: "s3cret", reconnect: false };
-    return natsBroker(async () => jetstream(await connect(nobody)), { headers });
-  },
-});
+const CLIENT_OPTIONS = [{}, {
+  name: "shop",
+  noEcho: true,
+  inboxPrefix: "_shop",
+  pedantic: true,
+  noAsyncTraces: true,
+  waitOnFirstConnect: true,
+}];
+
+for (const connection of CLIENT_OPTIONS) {
+  brokerSuite({
+    name: `NATS with ${JSON.stringify(connection)}`,
+    marksRedelivery: true,
+    open: () => Promise.resolve(new NatsFixture({ connection })),
+    away: () => {
+      const nobody = { servers: "nats://127.0.0.1:1", user: "guest", pass: "s3cret", reconnect: false };
+      return natsBroker(async () => jetstream(await connect(nobody)), { headers });
+    },
+  });
+}
 
 describe("NATS topics", () => {
   it("deduplicates messages within the duplicate window", async () => {

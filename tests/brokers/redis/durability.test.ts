@@ -24,8 +24,8 @@ async function startRedis(program: string, ...args: string[]) {
   const server = spawn(program, ["--bind", "127.0.0.1", "--port", `${port}`, ...args], { cwd, stdio: "ignore" });
   const exited = once(server, "exit");
   const clients: Redis[] = [];
-  const connect = () => {
-    clients.push(new Redis(port, "127.0.0.1").on("error", () => {}));
+  const connect = (options: { enableAutoPipelining?: boolean; stringNumbers?: boolean } = {}) => {
+    clients.push(new Redis(port, "127.0.0.1", options).on("error", () => {}));
     return clients.at(-1)!;
   };
   const client = connect();
@@ -78,6 +78,19 @@ it("wait with fsync confirms only with an append-only file", { skip: !REDIS_8 },
   assert.match(await server.client.info("commandstats"), /cmdstat_waitaof:calls=1,/);
   await server.client.config("SET", "appendonly", "no");
   await assert.rejects(send(broker, message(1)), /^BrokerUnavailable: .*appendonly is disabled/);
+});
+
+it("wait and the trim check work with automatic pipelining", { skip: !REDIS_8 }, async () => {
+  await using server = await startRedis(REDIS_8!, "--appendonly", "yes");
+  const logs = await recordLogs();
+  const connect = () => server.connect({ enableAutoPipelining: true, stringNumbers: true });
+  const place = { subscription: () => Promise.resolve(redisSubscription(connect)) };
+  await (await worker(place, "search")).stop();
+  await send(redisBroker(connect(), { wait: { fsync: true } }), ...messages(8));
+  await server.client.xtrim(STREAM, "MAXLEN", 5);
+  await using one = await worker(place, "search");
+  await waitFor(() => one.taken.length === 5, { what: "the retained messages" });
+  assert.match(logs.lines("error").join(), /dropped 3 messages/);
 });
 
 it("rejects a wait that guarantees nothing", () => {

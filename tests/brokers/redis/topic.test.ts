@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import { describe, it } from "node:test";
-import { Redis } from "ioredis";
+import { Redis, type RedisOptions } from "ioredis";
 import { BrokerUnavailable, PermanentFailure } from "../../../mod.ts";
 import { redisBroker, type RedisClient, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -17,16 +18,18 @@ class Fixture implements BrokerFixture {
   readonly client: Redis;
   readonly broker;
   readonly #url: string;
+  readonly #options: RedisOptions;
   readonly #open: Redis[] = [];
 
-  constructor(address = url) {
+  constructor(address = url, options: RedisOptions = {}) {
+    this.#options = options;
     this.#url = address;
     this.client = this.connect();
     this.broker = redisBroker(this.client, { prefix: this.prefix });
   }
 
   connect(options: { enableOfflineQueue?: boolean } = {}): Redis {
-    const client = new Redis(this.#url, { maxRetriesPerRequest: 1, ...options });
+    const client = new Redis(this.#url, { maxRetriesPerRequest: 1, ...this.#options as object, ...options });
     client.on("error", () => {});
     this.#open.push(client);
     return client;
@@ -52,7 +55,7 @@ class Fixture implements BrokerFixture {
 
   async [Symbol.asyncDispose]() {
     const client = new Redis(this.#url);
-    for (const key of await client.keys(`${this.prefix}*`)) await client.del(key);
+    for (const key of await client.keys(`*${this.prefix}*`)) await client.del(key);
     for (const each of [client, ...this.#open]) each.disconnect();
   }
 }
@@ -63,11 +66,42 @@ function nowhere(address: string): Redis {
   return client;
 }
 
-brokerSuite({
-  name: "Redis",
-  marksRedelivery: true,
-  open: () => Promise.resolve(new Fixture()),
-  away: () => redisBroker(nowhere("redis://:s3cret@127.0.0.1:1")),
+const CLIENT_OPTIONS: RedisOptions[] = [
+  {},
+  { enableAutoPipelining: true, keyPrefix: "app:", lazyConnect: true, stringNumbers: true, protocol: 2 },
+  { enableAutoPipelining: true, enableOfflineQueue: false, protocol: 3, replyMapping: "resp3" },
+  { enableOfflineQueue: false, lazyConnect: true, keyPrefix: "app:", enableReadyCheck: false, commandTimeout: 20_000 },
+];
+
+for (const options of CLIENT_OPTIONS) {
+  brokerSuite({
+    name: `Redis with ${JSON.stringify(options)}`,
+    marksRedelivery: true,
+    async open() {
+      const place = new Fixture(url, options);
+      // Without an offline queue, an earlier send is an outage.
+      if (options.enableOfflineQueue === false) {
+        await (options.lazyConnect ? place.client.connect() : once(place.client, "ready"));
+      }
+      return place;
+    },
+    away: () => redisBroker(nowhere("redis://:s3cret@127.0.0.1:1")),
+  });
+
+  it(`Redis preserves another producer's bytes with ${JSON.stringify(options)}`, async () => {
+    await using place = new Fixture(url, options);
+    await using one = await worker(place, "search");
+    const bytes = Buffer.from([0xff, 0]);
+    await place.connect({ enableOfflineQueue: true }).xadd(place.stream, "*", "body", bytes);
+    await waitFor(() => one.taken.length === 1, { what: "the message" });
+    assert.deepEqual(one.taken[0]!.body, bytes);
+  });
+}
+
+it("a Redis subscription without an offline queue reports why it cannot connect", async () => {
+  const connect = () => new Redis(url, { enableOfflineQueue: false, username: "nobody", password: "wrong" });
+  const subscription = () => Promise.resolve(redisSubscription(connect));
+  await assert.rejects(worker({ subscription }, "search"), /Cannot subscribe to Redis: .*WRONGPASS/);
 });
 
 /** A client whose answer is this error. */
