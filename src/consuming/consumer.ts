@@ -22,6 +22,7 @@ const OPTIONS = [
   "window",
   "site",
   "decode",
+  "exactDecimals",
   "maxStoredBytes",
 ];
 

@@ -3,7 +3,8 @@ import type { DeliveryLog, Tx } from "../declaration/context.ts";
 import { type Ambient, ambient, type Cause, NO_SCOPE } from "../firing/ambient.ts";
 import type { FiringSource, TxScope } from "../firing/transaction.ts";
 import { logger } from "../util/log.ts";
-import type { Envelope } from "../messaging/decode_envelope.ts";
+import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
+import { PermanentFailure } from "../retry/control_errors.ts";
 
 const log = logger(["consumer"]);
 
@@ -98,6 +99,7 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     return this.#received.envelope.version;
   }
   get key(): string | undefined {
+    if (this.#received.envelope.isKeyInexact) throw new PermanentFailure(inexactHeader().message);
     return this.#received.envelope.key ?? undefined;
   }
   get occurredAt(): Date | undefined {

@@ -9,8 +9,7 @@ import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { HandlerContext, type MessageAttempt } from "./context.ts";
 import type { MessageHandler } from "./handler.ts";
-import { decodeJson } from "../declaration/codec.ts";
-import type { Json } from "../declaration/json.ts";
+import { payloadFor } from "./payload.ts";
 import { columnsOf } from "./stored_message.ts";
 import {
   awaitOtherRelease,
@@ -140,7 +139,7 @@ export async function prepare(
   info: SettlementContext,
   stop: AbortSignal | undefined,
 ): Promise<PrepareResult> {
-  const { topic, version, payload } = received.envelope;
+  const { topic, version } = received.envelope;
   const handler = consumer.handlers.get(topic);
   if (handler === undefined) {
     return { decision: awaitOtherRelease(consumer, `topic "${topic}"`, info), details: UNKNOWN };
@@ -149,7 +148,7 @@ export async function prepare(
     return { decision: awaitOtherRelease(consumer, `version ${version} of topic "${topic}"`, info), details: UNKNOWN };
   }
   try {
-    const decoded = decodeJson(handler.event, payload as Json, version);
+    const decoded = payloadFor(handler.event, received.envelope, consumer.policy.exactDecimals);
     if (!(decoded instanceof Promise)) return { work: { received, handler, payload: decoded } };
     // An async schema can hang. Its rejection after the timeout must not go unhandled.
     decoded.catch(() => {});

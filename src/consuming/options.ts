@@ -121,6 +121,11 @@ export interface ConsumerOptions<Client = unknown> {
   /** Reads envelopes other than owed's, CloudEvents and Standard Webhooks. */
   readonly decode?: MessageDecoder;
   /**
+   * Never rounds a decimal: one with more digits than a number holds, such as `33.3333333333333333`, arrives as text.
+   * Default false: it is a number, unless the event's schema accepts the text. Large integers are never rounded.
+   */
+  readonly exactDecimals?: boolean;
+  /**
    * The largest oversized message that is stored whole for a replay, 0 to 128 MiB, in bytes. A larger one is truncated
    * to at most 64 KiB and cannot be replayed. Bodies within `maxPayloadBytes` are never truncated. Default 8 MiB.
    */
@@ -141,6 +146,7 @@ export interface ConsumerPolicy {
   readonly isOutside: boolean;
   /** Throws only `DecodeError`. */
   readonly decode: MessageDecoder | undefined;
+  readonly exactDecimals: boolean;
   readonly maxStoredBytes: number;
 }
 
@@ -152,11 +158,16 @@ export interface ConsumerPolicy {
 export function policyOf(name: string, options: ConsumerOptions, settings: ResolvedSettings): ConsumerPolicy {
   const of = (option: string): string => `${option} of consumer "${name}"`;
   const { retry = {}, rank, current, onDead, site = "transaction", timeout, window, lease } = options;
-  const { decode, maxStoredBytes = 8 * 1024 * 1024 } = options;
+  const { decode, exactDecimals = false, maxStoredBytes = 8 * 1024 * 1024 } = options;
   requireInteger(maxStoredBytes, 0, 128 * 1024 * 1024, of("maxStoredBytes"));
   for (const [option, value] of Object.entries({ rank, current, onDead, decode })) {
     if (value === undefined || typeof value === "function") continue;
     throw new TypeError(`Cannot make consumer "${name}": ${option} must be a function, got ${show(value)}`);
+  }
+  if (typeof exactDecimals !== "boolean") {
+    throw new TypeError(
+      `Cannot make consumer "${name}": exactDecimals must be true or false, got ${show(exactDecimals)}`,
+    );
   }
   if (current !== undefined && rank === undefined) {
     throw new TypeError(`Cannot make consumer "${name}": current requires rank`);
@@ -188,6 +199,7 @@ export function policyOf(name: string, options: ConsumerOptions, settings: Resol
     windowMs: window === undefined ? settings.retentionMs : longDuration(window, 1, of("window")),
     isOutside: site === "outside",
     decode: decode && withDecodeErrors(decode, of("decode")),
+    exactDecimals,
     maxStoredBytes,
   });
 }

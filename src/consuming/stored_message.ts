@@ -4,6 +4,7 @@ import { DecodeError } from "../messaging/content.ts";
 import {
   decodeEnvelope,
   type Envelope,
+  inexactHeader,
   isUnreadable,
   maxBodyBytes,
   toUnreadable,
@@ -36,7 +37,7 @@ export function readIncoming(
     const read = truncated(message, size);
     return { read, row: { consumer, ...read.row, ...prefixOf(message, size, policy.maxStoredBytes) } };
   }
-  const read = decodeEnvelope(message, settings.payload, policy.decode);
+  const read = decode({ settings, policy }, message);
   const columns = isUnreadable(read) ? read.row : columnsOf(read);
   const { topic, id, key, headers, body } = message;
   const differs = topic !== columns.topic || id !== columns.messageId || key !== columns.key;
@@ -48,14 +49,25 @@ export function readIncoming(
 
 /** Restores and decodes a stored message. A truncated one is always unreadable. */
 export function readStored(
-  { settings, policy }: BoundConsumer,
+  consumer: BoundConsumer,
   row: KeptMessage,
 ): { readonly read: Envelope | Unreadable; readonly message: IncomingMessage } {
   const { [ARRIVAL_HEADER]: arrival = "{}", ...headers } = row.headers;
   const { topic = row.topic, id = row.messageId, key = row.key, truncatedFrom } = parseArrival(arrival);
   const message = { topic, id, key, headers, body: row.body };
   if (truncatedFrom !== undefined) return { message, read: truncated(message, truncatedFrom) };
-  return { message, read: decodeEnvelope(message, settings.payload, policy.decode, row.messageId) };
+  return { message, read: decode(consumer, message, row.messageId) };
+}
+
+function decode(
+  { settings, policy }: Pick<BoundConsumer, "settings" | "policy">,
+  message: IncomingMessage,
+  fallbackId?: string,
+): Envelope | Unreadable {
+  const read = decodeEnvelope(message, settings.payload, policy.decode, fallbackId);
+  // Processing a message without its key would bypass ranking.
+  const lacksKey = policy.rank !== undefined && !isUnreadable(read) && read.isKeyInexact;
+  return lacksKey ? toUnreadable(message, inexactHeader()) : read;
 }
 
 /** The inbox columns of a decoded message. */

@@ -73,7 +73,8 @@ function parse(eventName: string, text: string): Json {
   }
 }
 
-function applyUpgrade(definition: AnyEventDefinition, payload: Json, version: number): unknown {
+/** Converts a payload of an older version with the declaration's `upgrade`. */
+export function applyUpgrade(definition: AnyEventDefinition, payload: Json, version: number): unknown {
   if (definition.upgrade === undefined || version >= definition.version) return payload;
   const step = `event "${definition.name}" from version ${version} to ${definition.version}`;
   let result: unknown;

@@ -1,5 +1,5 @@
 import { isEventId } from "../util/uuid.ts";
-import { parseJson } from "./content.ts";
+import { mediaTypeOf, parseJson } from "./content.ts";
 import type { IncomingMessage } from "./subscription.ts";
 
 /** An envelope's fields other than the payload, not yet validated. */
@@ -45,13 +45,22 @@ export function isStructured({ headers }: IncomingMessage, body: object): boolea
   return Object.hasOwn(body, "specversion") && !Object.hasOwn(body, "event_id");
 }
 
-/** Whether the body is the same CloudEvent that the headers describe. Decides the mode when there is no media type. */
-export function repeatsHeaders(body: Uint8Array, attributes: Readonly<Record<string, string>>): boolean {
+/** Whether a message with attributes in its headers is a structured CloudEvent that repeats them there. */
+export function hasEventInBody(
+  { headers, body }: IncomingMessage,
+  attributes: Readonly<Record<string, string>>,
+): boolean {
+  const mediaType = mediaTypeOf(headers["content-type"]);
+  if (mediaType !== "" && mediaType !== "application/cloudevents+json") {
+    return mediaType.startsWith("application/cloudevents");
+  }
   try {
-    const { specversion, id, type } = Object(parseJson(body).value);
-    return specversion === attributes.specversion && id === attributes.id && type === attributes.type;
+    const fields = Object(parseJson(body).value);
+    if (mediaType === "") return ["specversion", "id", "type"].every((name) => fields[name] === attributes[name]);
+    // A producer in binary mode may put this media type on bare data.
+    return ["specversion", "data", "data_base64"].some((name) => name in fields);
   } catch {
-    return false;
+    return mediaType !== "";
   }
 }
 

@@ -1,7 +1,7 @@
 // Decodes bytes without loss: each function returns what was sent, or throws.
 import { Buffer, isUtf8 } from "node:buffer";
 import type { DeadReason } from "../storage/inbox.ts";
-import { quoteInexactNumbers } from "./exact_json.ts";
+import { type Decimals, quoteInexactNumbers } from "./exact_json.ts";
 
 /** Why a message is dead-lettered before it reaches a handler. Only a custom decoder's error may quote the message. */
 export class DecodeError extends Error {
@@ -22,6 +22,24 @@ export interface JsonDocument {
   readonly value: unknown;
   /** The value with no number rounded; see {@linkcode quoteInexactNumbers}. */
   exact(fromDoubles: boolean): unknown;
+  /** Parses the text again, into a value that shares nothing with earlier ones. */
+  reparse(fromDoubles: boolean, decimals: Decimals): unknown;
+}
+
+/** A message's data. */
+export interface MessageData {
+  /** Exactly what was sent: JSON with no number rounded, text, bytes, or the result of a custom decoder. */
+  readonly payload: unknown;
+  /** Present if the data may have another reading. */
+  readonly alternative?: Alternative | undefined;
+}
+
+/** Another reading of data that has long numbers, or that may be JSON despite its content type. */
+export interface Alternative {
+  /** Whether only a schema can select it. Otherwise, a handler without a schema gets rounded decimals. */
+  readonly needsSchema: boolean;
+  /** Returns a new copy of the data as JSON. Throws if it is not JSON. */
+  read(decimals: Decimals): unknown;
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
@@ -47,7 +65,17 @@ export function parseJson(json: Uint8Array | string): JsonDocument {
       const quoted = quoteInexactNumbers(text, fromDoubles);
       return quoted === text ? value : JSON.parse(quoted);
     },
+    reparse: (fromDoubles, decimals) => JSON.parse(quoteInexactNumbers(text, fromDoubles, decimals)),
   };
+}
+
+/** The data of a JSON document, or of one of its fields. */
+export function jsonData(json: JsonDocument, fromDoubles: boolean, field?: string): MessageData {
+  const select = (root: unknown): unknown => field === undefined ? root : Object(root)[field];
+  const exact = json.exact(fromDoubles);
+  if (exact === json.value) return { payload: select(exact) };
+  const read = (decimals: Decimals): unknown => select(json.reparse(fromDoubles, decimals));
+  return { payload: select(exact), alternative: { needsSchema: false, read } };
 }
 
 /** A content type in lower case, without parameters. Empty if there is none. */
@@ -56,20 +84,25 @@ export function mediaTypeOf(contentType: unknown): string {
 }
 
 /** Decodes an event's data as JSON, text or bytes, according to its content type. Absent data is null. */
-export function decodeData(bytes: Uint8Array, contentType: unknown, fromDoubles: boolean): unknown {
+export function decodeData(bytes: Uint8Array, contentType: unknown, fromDoubles: boolean): MessageData {
   const type = mediaTypeOf(contentType);
   if (type === "" || /(?:^|[/+]|\/x-)json$/.test(type)) {
-    if (bytes.length === 0) return null;
+    if (bytes.length === 0) return { payload: null };
     try {
-      return parseJson(bytes).exact(fromDoubles);
+      return jsonData(parseJson(bytes), fromDoubles);
     } catch (error) {
       // Without a content type, data that is not JSON is binary.
       if (type !== "") throw error;
     }
   }
   const charset = /;\s*charset\s*=\s*"?([^";\s]+)/i.exec(String(contentType))?.[1];
-  if (charset !== undefined || /^text\/|[/+]xml$/.test(type)) return decodeText(bytes, charset ?? "utf-8");
-  return bytes;
+  // file(1) and libmagic label bytes with "charset=binary".
+  const isText = charset === undefined ? /^text\/|[/+]xml$/.test(type) : charset.toLowerCase() !== "binary";
+  const payload = isText ? decodeText(bytes, charset ?? "utf-8") : bytes;
+  // HTTP clients label a JSON string text/plain by default, often with a charset that they did not use.
+  const read = (decimals: Decimals): unknown =>
+    parseJson(isUtf8(bytes) ? bytes : payload).reparse(fromDoubles, decimals);
+  return { payload, alternative: { needsSchema: true, read } };
 }
 
 function decodeText(bytes: Uint8Array, charset: string): string {

@@ -1,34 +1,43 @@
 import { createHash } from "node:crypto";
 import type { PayloadLimits } from "../declaration/payload.ts";
-import { parseTimestamp } from "../util/instant.ts";
 import type { DeadReason, InboxMessage } from "../storage/inbox.ts";
 import { isEventId } from "../util/uuid.ts";
 import {
   binaryAttributes,
+  hasEventInBody,
   isAttribute,
   isStructured,
   type Metadata,
   metadataOfCloudEvent,
-  repeatsHeaders,
 } from "./cloud_event.ts";
-import { decodeBase64, decodeData, DecodeError, type JsonDocument, mediaTypeOf, parseJson } from "./content.ts";
+import {
+  decodeBase64,
+  decodeData,
+  DecodeError,
+  jsonData,
+  type JsonDocument,
+  type MessageData,
+  parseJson,
+} from "./content.ts";
 import { INEXACT_PREFIX } from "./amqp_headers.ts";
-import type { DecodeContext, DecodedMessage, MessageDecoder } from "./decoder.ts";
+import type { MessageDecoder } from "./decoder.ts";
+import { parseEventTime } from "./event_time.ts";
+import type { Decimals } from "./exact_json.ts";
 import { isName, storedName } from "./names.ts";
 import type { IncomingMessage } from "./subscription.ts";
 
 /** A decoded and validated envelope. */
-export interface Envelope {
+export interface Envelope extends MessageData {
   readonly messageId: string;
   readonly topic: string;
   readonly version: number;
   readonly key: string | null;
+  /** Whether `key` is null because the broker's client rounded it. */
+  readonly isKeyInexact: boolean;
   readonly occurredAt: Date | undefined;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
   readonly trace: Readonly<Record<string, string>>;
-  /** JSON, unless it is binary data or comes from a custom decoder. */
-  readonly payload: unknown;
 }
 
 /** A message that cannot be decoded. */
@@ -42,12 +51,9 @@ export interface Unreadable {
 const ENVELOPE_BYTES = 16 * 1024;
 /** Headers that may change between deliveries of one message. */
 const VOLATILE_HEADER = /^(?:x-(?:delivery-count|acquired-count|(?:first|last)-death-.*)|trace(?:parent|state))$/;
-const DECODE_CONTEXT: DecodeContext = Object.freeze(
-  { parseJson: (json) => parseJson(json).exact(false) } satisfies DecodeContext,
-);
 
 /** What each envelope format is decoded to, before validation. */
-type Parts = Metadata & { readonly payload: unknown };
+type Parts = Metadata & MessageData & { readonly isKeyInexact?: boolean };
 
 /**
  * Decodes a custom envelope, owed's own, a CloudEvent 1.0 (structured or binary) or a Standard Webhooks body.
@@ -65,8 +71,7 @@ export function decodeEnvelope(
     if (size > maxBytes) {
       throw new DecodeError("unparseable", `it takes ${size} bytes, expected at most ${maxBytes}`, true);
     }
-    const decoded = decode?.(message, DECODE_CONTEXT);
-    const parts = decoded === undefined ? partsOf(message) : partsOfDecoded(decoded);
+    const parts = (decode && partsOfCustom(message, decode)) ?? partsOf(message);
     return validateEnvelope(message, parts, limits, fallbackId);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
@@ -115,7 +120,17 @@ export function isUnreadable(read: Envelope | Unreadable): read is Unreadable {
   return "reason" in read;
 }
 
-function partsOfDecoded(decoded: DecodedMessage): Parts {
+/** Runs a custom decoder. Returns undefined if it leaves the message to the built-in formats. */
+function partsOfCustom(message: IncomingMessage, decode: MessageDecoder): Parts | undefined {
+  let hasLongNumbers = false;
+  const decoded = decode(message, {
+    parseJson(json) {
+      const { payload, alternative } = jsonData(parseJson(json), false);
+      hasLongNumbers ||= alternative !== undefined;
+      return payload;
+    },
+  });
+  if (decoded === undefined) return undefined;
   if (decoded instanceof Promise) {
     decoded.catch(() => {});
     throw new DecodeError("unparseable", "decode returned a promise; make it synchronous");
@@ -128,7 +143,10 @@ function partsOfDecoded(decoded: DecodedMessage): Parts {
     throw new DecodeError("unparseable", "decode returned an id or key that is not a safe integer; return a string");
   }
   const time = occurredAt instanceof Date ? occurredAt.toJSON() : occurredAt;
-  return { ...decoded, id: numberAsText(id), occurredAt: time };
+  const read = (decimals: Decimals): unknown =>
+    decode(message, { parseJson: (json) => parseJson(json).reparse(false, decimals) })?.payload;
+  const alternative = hasLongNumbers ? { needsSchema: true, read } : undefined;
+  return { ...decoded, id: numberAsText(id), occurredAt: time, alternative };
 }
 
 function numberAsText(value: unknown): unknown {
@@ -138,18 +156,15 @@ function numberAsText(value: unknown): unknown {
 function partsOf(message: IncomingMessage): Parts {
   const attributes = binaryAttributes(message);
   const contentType = message.headers["content-type"];
-  const mediaType = mediaTypeOf(contentType);
-  // The media type decides the mode: a structured CloudEvent may repeat its attributes in headers.
-  if (attributes === undefined || mediaType.startsWith("application/cloudevents")) {
+  if (attributes === undefined || hasEventInBody(message, attributes)) {
     return partsOfBody(message, parseJson(message.body));
   }
-  if (mediaType === "" && repeatsHeaders(message.body, attributes)) {
-    return partsOfBody(message, parseJson(message.body));
-  }
-  rejectInexactHeader(message, (name) => isAttribute(name) && /[-_:](?:id|subject|partitionkey)$/.test(name));
+  if (hasInexactHeader(message, (name) => isAttribute(name) && /[-_:]id$/.test(name))) throw inexactHeader();
   const metadata = metadataOfCloudEvent(attributes);
   const dataType = contentType || attributes.datacontenttype;
-  return { ...metadata, payload: decodeData(message.body, dataType, isFromOwed(metadata)) };
+  const isKeyInexact = attributes.partitionkey === undefined &&
+    hasInexactHeader(message, (name) => isAttribute(name) && /[-_:](?:subject|partitionkey)$/.test(name));
+  return { ...metadata, isKeyInexact, ...decodeData(message.body, dataType, isFromOwed(metadata)) };
 }
 
 /** Decodes an envelope that is all in the body: a structured CloudEvent, a Standard Webhook or our own format. */
@@ -164,24 +179,32 @@ function partsOfBody(message: IncomingMessage, json: JsonDocument): Parts {
   const fields: Readonly<Record<string, unknown>> = Object.assign(Object.create(null), body);
   const isCloudEvent = isStructured(message, fields);
   if (!isCloudEvent && typeof fields.type === "string" && "data" in fields && !("payload" in fields)) {
-    const { id, event_id, type, timestamp, data } = json.exact(false) as typeof fields;
     // The standard identifies a webhook by its `webhook-id` header.
-    return { id: message.id ?? numberAsText(event_id ?? id), topic: type, occurredAt: timestamp, payload: data };
+    const idOf = ({ event_id, id }: typeof fields): unknown => numberAsText(event_id ?? id);
+    const id = message.id ?? idOf(json.exact(false) as typeof fields);
+    return { id, topic: fields.type, occurredAt: fields.timestamp, ...jsonData(json, false, "data") };
   }
   const metadataOf = isCloudEvent ? metadataOfCloudEvent : metadataOfOwnFormat;
   const metadata = metadataOf(fields);
   const fromDoubles = isFromOwed(metadata);
-  const exact = json.exact(fromDoubles) as typeof fields;
-  const key = typeof metadata.key === "number" ? metadataOf(exact).key : metadata.key;
-  return { ...metadata, key, payload: isCloudEvent ? dataOf(exact, fromDoubles) : exact.payload };
+  const key = typeof metadata.key === "number"
+    ? metadataOf(json.exact(fromDoubles) as typeof fields).key
+    : metadata.key;
+  return {
+    ...metadata,
+    key,
+    ...(isCloudEvent ? dataOf(json, fromDoubles) : jsonData(json, fromDoubles, "payload")),
+  };
 }
 
-function dataOf(event: Readonly<Record<string, unknown>>, fromDoubles: boolean): unknown {
+function dataOf(json: JsonDocument, fromDoubles: boolean): MessageData {
+  const event = json.value as Readonly<Record<string, unknown>>;
   // CloudEvents 0.3 has datacontentencoding instead of data_base64.
   const encoded = event.data_base64 ?? (event.datacontentencoding === "base64" ? event.data : undefined);
   if (encoded !== undefined) return decodeData(decodeBase64(encoded), event.datacontenttype, fromDoubles);
   // Data is optional, but another envelope with the wrong media type must not pass as an event without data.
-  return event.specversion === undefined ? event.data : event.data ?? null;
+  if (event.specversion !== undefined && event.data === undefined) return { payload: null };
+  return jsonData(json, fromDoubles, "data");
 }
 
 function metadataOfOwnFormat(fields: Readonly<Record<string, unknown>>): Metadata {
@@ -213,15 +236,15 @@ function validateEnvelope(
   { maxDepth }: PayloadLimits,
   fallbackId: string | undefined,
 ): Envelope {
-  const { payload, version = 1 } = parts;
+  const { payload, alternative, version = 1 } = parts;
   if (payload === undefined) throw new DecodeError("unparseable", "it has no payload");
-  if (isDeeperThan(payload, maxDepth)) {
-    throw new DecodeError("unparseable", `its payload nests deeper than ${maxDepth}`, true);
-  }
+  withinDepth(payload, maxDepth);
   if (typeof version !== "number" || !Number.isInteger(version) || version < 1 || version > 32767) {
     throw new DecodeError("unparseable", "its version is no whole number from 1 to 32767");
   }
-  const key = keyOf(message, parts);
+  const isKeyInexact = parts.isKeyInexact === true ||
+    ((parts.key ?? message.key) === null && hasInexactHeader(message, (name) => name === "key"));
+  const key = isKeyInexact ? null : keyOf(message, parts);
   const messageId = storedName(parts.id ?? (message.id || fallbackId));
   if (messageId === undefined) {
     const found = parts.id == null ? "it has no id" : "its id is no text of 1 to 255 characters";
@@ -237,18 +260,20 @@ function validateEnvelope(
     topic,
     version,
     key,
-    occurredAt: typeof parts.occurredAt === "string" ? parseTimestamp(parts.occurredAt) : undefined,
+    isKeyInexact,
+    occurredAt: typeof parts.occurredAt === "string" ? parseEventTime(parts.occurredAt) : undefined,
     correlationId: storedName(parts.correlationId),
     causationId: storedName(parts.causationId),
     trace: traceOf(message, parts),
     // Bytes cannot be frozen. Copy them, so that a handler cannot change the body that is stored for a retry.
     payload: payload instanceof Uint8Array ? new Uint8Array(payload) : payload,
+    alternative: alternative &&
+      { ...alternative, read: (decimals) => withinDepth(alternative.read(decimals), maxDepth) },
   };
 }
 
 function keyOf(message: IncomingMessage, parts: Parts): string | null {
   const key = numberAsText(parts.key ?? message.key);
-  if (key === null) rejectInexactHeader(message, (name) => name === "key");
   if (key === null || key === "") return null;
   if (typeof key !== "string") {
     throw new DecodeError("unparseable", `its aggregate id is ${typeof key}, expected a string`);
@@ -257,18 +282,27 @@ function keyOf(message: IncomingMessage, parts: Parts): string | null {
   return key;
 }
 
-/** Processing a message without its id or key would bypass deduplication or ranking. */
-function rejectInexactHeader({ headers }: IncomingMessage, isNeeded: (name: string) => boolean): void {
+/** The error for a message whose id or key is needed, but was rounded by the broker's client. */
+export function inexactHeader(): DecodeError {
+  return new DecodeError("unparseable", "its id or key header is an integer beyond 2^53; send it as a string");
+}
+
+function hasInexactHeader({ headers }: IncomingMessage, matches: (name: string) => boolean): boolean {
   for (const name in headers) {
-    if (!name.startsWith(INEXACT_PREFIX) || !isNeeded(name.slice(INEXACT_PREFIX.length))) continue;
-    throw new DecodeError("unparseable", "its id or key header is an integer beyond 2^53; send it as a string");
+    if (name.startsWith(INEXACT_PREFIX) && matches(name.slice(INEXACT_PREFIX.length))) return true;
   }
+  return false;
 }
 
 function traceOf({ headers }: IncomingMessage, parts: Parts): Record<string, string> {
   const { traceparent = headers.traceparent, tracestate = headers.tracestate } = parts;
   if (typeof traceparent !== "string") return {};
   return { traceparent, ...(typeof tracestate === "string" ? { tracestate } : {}) };
+}
+
+function withinDepth(payload: unknown, maxDepth: number): unknown {
+  if (!isDeeperThan(payload, maxDepth)) return payload;
+  throw new DecodeError("unparseable", `its payload nests deeper than ${maxDepth}`, true);
 }
 
 function isDeeperThan(value: unknown, maxDepth: number): boolean {

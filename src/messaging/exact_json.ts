@@ -2,6 +2,9 @@
 const MAY_ROUND = /\d[\d.]{15}|\d[eE][+-]?\d{3,}(?![\w"-])/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 
+/** How to read a decimal that has more digits than a double holds: as its source text, or as the nearest number. */
+export type Decimals = "exact" | "rounded";
+
 /**
  * Quotes the numbers of a valid JSON text that `JSON.parse` would change, so that they parse as their source text.
  * Strings rather than bigints keep the payload JSON, which a handler can still stringify or fire.
@@ -9,14 +12,22 @@ const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
  * @param fromDoubles whether the producer is known to have serialized JavaScript numbers. `1152921504606847000` is then
  * the short form of 2^60; from another producer it may be an id, which differs from that double by 24.
  */
-export function quoteInexactNumbers(json: string, fromDoubles = false): string {
+export function quoteInexactNumbers(json: string, fromDoubles = false, decimals: Decimals = "exact"): string {
   if (!MAY_ROUND.test(json)) return json;
   let inString = false;
   return json.replace(TOKEN, (token) => {
     if (token === '"') inString = !inString;
-    else if (!inString && MAY_ROUND.test(token) && !fitsDouble(token, fromDoubles)) return `"${token}"`;
-    return token;
+    if (inString || !MAY_ROUND.test(token) || fitsDouble(token, fromDoubles)) return token;
+    return decimals === "rounded" && isRoundable(token) ? token : `"${token}"`;
   });
+}
+
+// An integer with all its digits written out may be an id, even as 9007199254740993.0 or 9.007199254740993e15.
+function isRoundable(literal: string): boolean {
+  if (!Number.isFinite(Number(literal))) return false;
+  const [, whole = "", fraction = "", exponent = "0"] = /(\d+)(?:\.(\d+))?(?:e(.+))?/i.exec(literal)!;
+  const places = fraction.length - Number(exponent);
+  return places < 0 || (places > 0 && /[1-9]/.test((whole + fraction).slice(-places)));
 }
 
 function fitsDouble(literal: string, fromDoubles: boolean): boolean {

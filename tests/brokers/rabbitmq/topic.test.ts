@@ -13,18 +13,20 @@ const url = brokerUrl("AMQP_URL");
 
 class Fixture implements BrokerFixture {
   readonly #url: string;
+  readonly #options: object;
   readonly exchange = `facts-${crypto.randomUUID()}`;
   readonly #connections: ChannelModel[] = [];
   readonly broker = rabbitmqBroker(async () => await (await this.connection()).createConfirmChannel(), {
     exchange: this.exchange,
   });
 
-  constructor(address = url) {
+  constructor(address = url, options: object = {}) {
+    this.#options = options;
     this.#url = address;
   }
 
   async connection(): Promise<ChannelModel> {
-    const connection = await connect(this.#url);
+    const connection = await connect(this.#url, this.#options);
     this.#connections.push(connection);
     return connection;
   }
@@ -50,13 +52,27 @@ class Fixture implements BrokerFixture {
   }
 }
 
-brokerSuite({
-  name: "RabbitMQ",
-  marksRedelivery: true,
-  open: () => Promise.resolve(new Fixture()),
-  away: () =>
-    rabbitmqBroker(async () => await (await connect("amqp://guest:s3cret@127.0.0.1:1")).createConfirmChannel()),
-});
+const CLIENTS = {
+  "RabbitMQ": () => new Fixture(),
+  "RabbitMQ with recovery and connection options": () =>
+    new Fixture(`${url}?heartbeat=30&frameMax=8192&channelMax=16`, {
+      recovery: true,
+      noDelay: true,
+      keepAlive: true,
+      timeout: 20_000,
+      clientProperties: { connection_name: "shop" },
+    }),
+};
+
+for (const [name, create] of Object.entries(CLIENTS)) {
+  brokerSuite({
+    name,
+    marksRedelivery: true,
+    open: () => Promise.resolve(create()),
+    away: () =>
+      rabbitmqBroker(async () => await (await connect("amqp://guest:s3cret@127.0.0.1:1")).createConfirmChannel()),
+  });
+}
 
 crashSuite("RabbitMQ", "AMQP_URL", (address) => new Fixture(address));
 
@@ -95,7 +111,7 @@ describe("RabbitMQ topics", () => {
       [key, headers.key, headers.safe, headers.time, headers.bytes],
       [null, undefined, "9007199254740991", "1970-01-01T00:00:01.000Z", "Zoë"],
     );
-    assert.match(Object(decodeEnvelope(one.taken[0]!, { maxBytes: 100, maxDepth: 1 })).error, /send it as a string/);
+    assert.equal(Object(decodeEnvelope(one.taken[0]!, { maxBytes: 100, maxDepth: 1 })).isKeyInexact, true);
   });
 
   it("reports an unroutable message only to the attempt that published it", async () => {

@@ -1,0 +1,108 @@
+// Chooses how a handler reads data that has several readings: long decimals, and JSON labelled as text or bytes.
+import { applyUpgrade, decodeJson, PayloadUndecodable } from "../declaration/codec.ts";
+import type { AnyEventDefinition } from "../declaration/event.ts";
+import type { Json } from "../declaration/json.ts";
+import type { Envelope } from "../messaging/decode_envelope.ts";
+import type { Decimals } from "../messaging/exact_json.ts";
+
+/** Bounds the validations that each search for a mix of exact and rounded fields may use. */
+const MAX_TRIES = 16;
+
+type Path = readonly PropertyKey[];
+
+/**
+ * Upgrades and validates a message's payload. A schema gets the exact data first, and other readings only if it rejects
+ * that. Returns a promise if the schema is asynchronous or other readings are tried.
+ *
+ * @throws the error of the reading that came closest to the schema
+ */
+export function payloadFor(
+  event: AnyEventDefinition,
+  { payload, alternative, version }: Envelope,
+  exactDecimals: boolean,
+): unknown | Promise<unknown> {
+  if (alternative === undefined) return decodeJson(event, payload as Json, version);
+  if (event.schema === undefined) {
+    const value = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
+    return decodeJson(event, value as Json, version);
+  }
+  const read = (decimals: Decimals): unknown => {
+    try {
+      return applyUpgrade(event, alternative.read(decimals) as Json, version);
+    } catch {
+      // The data is not JSON, or the upgrade cannot use this reading.
+      return undefined;
+    }
+  };
+  const tryOthers = (error: unknown): Promise<unknown> =>
+    firstAccepted(event, readings(read("exact"), exactDecimals ? undefined : read("rounded")), error);
+  try {
+    const result = decodeJson(event, payload as Json, version);
+    return result instanceof Promise ? result.catch(tryOthers) : result;
+  } catch (error) {
+    return tryOthers(error);
+  }
+}
+
+/** Yields upgraded payloads, and receives the paths at which the schema rejected each. */
+type Readings = Generator<unknown, void, readonly Path[]>;
+
+async function firstAccepted(event: AnyEventDefinition, candidates: Readings, firstError: unknown): Promise<unknown> {
+  let closest = firstError;
+  for (let next = candidates.next(); !next.done;) {
+    try {
+      return await decodeJson(event, next.value as Json, event.version);
+    } catch (error) {
+      if (distance(error) < distance(closest)) closest = error;
+      const issues = error instanceof PayloadUndecodable ? error.issues : [];
+      next = candidates.next(
+        issues.map(({ path = [] }) => Array.from(path, (part) => typeof part === "object" ? part.key : part)),
+      );
+    }
+  }
+  throw closest;
+}
+
+function distance(error: unknown): number {
+  return error instanceof PayloadUndecodable && error.path !== "" ? error.issues.length : Infinity;
+}
+
+/** Rounds as few decimals as possible, so that a field declared as text keeps its digits beside one declared a number. */
+function* readings(exact: unknown, rounded: unknown): Readings {
+  if (exact === undefined || rounded === undefined) {
+    if (exact !== rounded) yield exact === undefined ? rounded : exact;
+    return;
+  }
+  const idOf = (path: Path): string => JSON.stringify(path.map(String));
+  const unrounded = new Map<string, Path>();
+  let rejected = yield merge(exact, rounded, (path) => Boolean(unrounded.set(idOf(path), path)));
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
+    if (rejected.filter((path) => unrounded.delete(idOf(path))).length === 0) break;
+    rejected = yield merge(exact, rounded, (path) => unrounded.has(idOf(path)));
+  }
+  if (unrounded.size === 0) return;
+  // A union does not say which field it rejects. Try combinations, treating the elements of an array alike.
+  const fieldOf = (path: Path): string => idOf(path.filter((key) => typeof key !== "number"));
+  const fields = [...new Set([...unrounded.values()].map(fieldOf))].slice(0, Math.log2(MAX_TRIES));
+  for (let mask = 1; mask < 2 ** fields.length; mask++) {
+    const chosen = fields.filter((_, bit) => mask & (1 << bit));
+    yield merge(exact, rounded, (path) => unrounded.has(idOf(path)) && !chosen.includes(fieldOf(path)));
+  }
+  yield rounded;
+}
+
+/**
+ * Copies the rounded payload, and restores the exact text of the decimals that `keepsText` selects. Values that an
+ * upgrade computed stay those of the rounded payload, because `+` concatenates text.
+ */
+function merge(exact: unknown, rounded: unknown, keepsText: (path: Path) => boolean, path: Path = []): unknown {
+  if (typeof rounded !== "object" || rounded === null) {
+    const isLongDecimal = typeof exact === "string" && exact !== rounded && Number(exact) === Number(rounded);
+    return isLongDecimal && keepsText(path) ? exact : rounded;
+  }
+  const inner = (value: unknown, key: string | number): unknown =>
+    merge(Object(exact)[key], value, keepsText, [...path, key]);
+  if (Array.isArray(rounded)) return rounded.map(inner);
+  if (Object.getPrototypeOf(rounded) !== Object.prototype) return rounded;
+  return Object.fromEntries(Object.entries(rounded).map(([key, value]) => [key, inner(value, key)]));
+}

@@ -1,0 +1,186 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { createClient } from "@libsql/client";
+import * as v from "valibot";
+import { z } from "zod";
+import {
+  consumer,
+  type ConsumerContext,
+  type ConsumerOptions,
+  createOutbox,
+  event,
+  handle,
+  type IncomingMessage,
+  PermanentFailure,
+  receiveMessage,
+  replayMessages,
+  retryParked,
+} from "@owed/outbox";
+import { libsqlStorage } from "@owed/outbox/libsql";
+
+const THIRD = "33.3333333333333333";
+const ROUNDED = Number(THIRD);
+const ID = "9007199254740993";
+
+function raw(body: string, headers: Record<string, string> = {}): IncomingMessage {
+  return { topic: "rated", id: "1", key: null, headers, body: new TextEncoder().encode(body) };
+}
+const own = (json: string) => raw(`{"payload":${json}}`);
+const typed = (type: string, data: string, headers = {}) =>
+  raw(data, { "ce-specversion": "1.0", "ce-id": "1", "content-type": type, ...headers });
+
+interface Options extends Partial<ConsumerOptions> {
+  readonly read?: (ctx: ConsumerContext) => unknown;
+}
+
+/** Returns what a handler gets, after checking that a replay agrees. Rejects if the message is dead before that. */
+async function received(message: IncomingMessage, declaration: object = {}, { read, ...options }: Options = {}) {
+  await using outbox = createOutbox({ storage: libsqlStorage(createClient({ url: ":memory:" })), receivers: [] });
+  const seen: unknown[] = [];
+  let death = "";
+  const rated = handle(event("rated", declaration), (payload, ctx) => {
+    if (seen.push(read ? read(ctx) : payload) === 1) throw new PermanentFailure("replay it");
+  });
+  const stats = consumer("stats", {
+    outbox,
+    handlers: { rated },
+    onDead: ({ reason, error }) => death = `${reason}: ${error}`,
+    ...options,
+  });
+  await receiveMessage(stats, message);
+  if (seen.length === 0) throw new Error(death);
+  await replayMessages(outbox, { consumers: ["stats"] });
+  assert.deepEqual(await retryParked(stats), ["processed"]);
+  assert.deepEqual(seen[1], seen[0]);
+  return seen[0];
+}
+
+describe("a long decimal", () => {
+  const pair = `{"score":${THIRD},"price":${THIRD}}`;
+  const mixed = z.object({ score: z.number(), price: z.coerce.string() });
+  const expected = { score: ROUNDED, price: THIRD };
+
+  it("has the form that the schema accepts, or is a number, in every format", async () => {
+    const formats = [
+      own(THIRD),
+      raw(`{"specversion":"1.0","data":${THIRD}}`),
+      raw(`{"specversion":"1.0","data_base64":"${btoa(THIRD)}"}`),
+      raw(`{"type":"rated","data":${THIRD}}`),
+      typed("application/json", THIRD),
+    ];
+    for (const message of formats) {
+      assert.equal(await received(message), ROUNDED);
+      assert.equal(await received(message, { schema: z.number() }), ROUNDED);
+      assert.equal(await received(message, { schema: z.coerce.string() }), THIRD);
+      assert.equal(await received(message, { schema: z.number().or(z.string()) }), THIRD);
+    }
+  });
+
+  it("is never rounded with exactDecimals", async () => {
+    assert.equal(await received(own(THIRD), {}, { exactDecimals: true }), THIRD);
+    await assert.rejects(received(own(THIRD), { schema: z.number() }, { exactDecimals: true }), /mismatched/);
+    await assert.rejects(received(own("1"), {}, { exactDecimals: "no" as never }), /must be true or false/);
+  });
+
+  it("is rounded only in the fields that need a number", async () => {
+    const valibot = v.object({ score: v.number(), price: v.string() });
+    const schemas = [
+      z.array(mixed),
+      z.array(mixed.refine(() => Promise.resolve(true))),
+      z.array(z.union([z.object({ other: z.string() }), mixed])),
+      v.array(valibot),
+      v.config(v.array(valibot), { abortEarly: true }),
+    ];
+    for (const schema of schemas) {
+      assert.deepEqual(await received(own(`[${Array(40).fill(pair)}]`), { schema }), Array(40).fill(expected));
+    }
+    const schema = z.tuple([z.string(), z.number()]);
+    assert.deepEqual(await received(own(`[${THIRD},${THIRD}]`), { schema }), [THIRD, ROUNDED]);
+  });
+
+  it("passes through an upgrade that renames, computes or mutates", async () => {
+    const upgraded = (upgrade: (old: { a: number }) => unknown, schema?: object) =>
+      received(own(`{"a":${THIRD}}`), { version: 2, upgrade, ...(schema && { schema }) });
+    assert.deepEqual(await upgraded(({ a }) => ({ score: a, price: String(a) }), mixed), expected);
+    assert.deepEqual(await upgraded(({ a }) => ({ score: a + 10, price: a + 10 }), mixed), {
+      score: ROUNDED + 10,
+      price: String(ROUNDED + 10),
+    });
+    assert.equal(await upgraded(({ a }) => a.toFixed(1), z.string()), "33.3");
+    assert.equal(await upgraded((old) => old.a += 10, z.number()), ROUNDED + 10);
+    assert.equal(await upgraded(({ a }) => a + 10), ROUNDED + 10);
+  });
+
+  it("stays exact in a custom decoder unless the schema needs a number", async () => {
+    const options: Options = { decode: ({ body }, { parseJson }) => ({ payload: parseJson(body) }) };
+    assert.equal(await received(raw(THIRD), {}, options), THIRD);
+    assert.deepEqual(await received(raw(pair), { schema: mixed }, options), expected);
+  });
+
+  it("does not make strings, large integers or keys numbers", async () => {
+    for (const literal of [`"${THIRD}"`, ID, `${ID}.0`, "9.007199254740993e15", "1e400"]) {
+      const message = own(`[${THIRD},${literal}]`);
+      assert.deepEqual(await received(message), [ROUNDED, literal.replaceAll('"', "")]);
+      await assert.rejects(received(message, { schema: z.array(z.number()) }), /mismatched: .* at \[1\] must be/);
+    }
+    assert.equal(await received(raw(`{"aggregate_id":${THIRD},"payload":1}`), {}, { read: (ctx) => ctx.key }), THIRD);
+  });
+});
+
+describe("JSON under another content type", () => {
+  const json = `{"name":"Zoë","score":${THIRD},"id":${ID}}`;
+  const schema = z.object({ name: z.string(), score: z.number(), id: z.coerce.bigint() });
+
+  it("is parsed for a schema that rejects the text or bytes", async () => {
+    const types = [
+      "text/plain",
+      "text/plain;charset=ISO-8859-1",
+      "application/octet-stream; charset=binary",
+      "application/x-www-form-urlencoded",
+      "application/cloudevents+json",
+    ];
+    for (const type of types) {
+      assert.deepEqual(await received(typed(type, json), { schema }), { name: "Zoë", score: ROUNDED, id: BigInt(ID) });
+    }
+    assert.equal(await received(typed("text/plain", "null"), { schema: z.null() }, { exactDecimals: true }), null);
+  });
+
+  it("is otherwise left as it was sent", async () => {
+    assert.equal(await received(typed("text/plain", json)), json);
+    assert.equal(await received(typed("text/plain", '"1.10"'), { schema: z.string() }), '"1.10"');
+    assert.deepEqual(await received(typed("image/png", "1"), { schema: z.instanceof(Uint8Array) }), Uint8Array.of(49));
+  });
+
+  it("is dead if it is invalid or too deep", async () => {
+    await assert.rejects(received(typed("text/plain", "{}"), { schema }), /mismatched: .* at name must be string/);
+    await assert.rejects(received(typed("text/plain", "{"), { schema }), /mismatched: .* must be object/);
+    const deep = typed("text/plain", "[".repeat(500) + "]".repeat(500));
+    await assert.rejects(received(deep, { schema: z.array(z.unknown()) }), /mismatched/);
+  });
+});
+
+it("reads the unambiguous times that languages print by default", async () => {
+  const time = (occurred_at: string) =>
+    received(raw(JSON.stringify({ occurred_at, payload: 1 })), {}, { read: (ctx) => ctx.occurredAt?.toJSON() });
+  const printed = [
+    "Wed Mar 04 2026 13:00:00 GMT+0100 (Central European Standard Time)",
+    "Wed Mar 04 12:00:00 UTC 2026",
+    "Wed Mar  4 12:00:00 2026",
+    "2026-03-04 13:00:00.0001 +0100 CET",
+    "Wed, 4 Mar 2026 07:00:00 EST",
+    "2026/03/04 12:00:00 +0000",
+    "March 4, 2026, 12:00:00 PM",
+  ];
+  for (const text of printed) assert.equal(await time(text), "2026-03-04T12:00:00.000Z", text);
+  for (const text of ["Feb 30, 2026", "Wed Mar 04 12:00:00 IST 2026"]) assert.equal(await time(text), undefined, text);
+});
+
+it("a rounded key header stops only a consumer that uses the key", async () => {
+  const rounded = (name: string) => typed("application/json", "1", { [`owed-inexact-${name}`]: "about 9e+18" });
+  for (const message of [rounded("key"), rounded("cloudevents:subject")]) {
+    assert.equal(await received(message), 1);
+    await assert.rejects(received(message, {}, { rank: () => 1 }), /unparseable: .*send it as a string/);
+    await assert.rejects(received(message, {}, { read: (ctx) => ctx.key }), /permanent: .*send it as a string/);
+  }
+  await assert.rejects(received(rounded("cloudevents:id")), /unparseable: .*send it as a string/);
+});
