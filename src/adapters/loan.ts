@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hasMethods } from "../firing/join_orm.ts";
-import { boundaryIn } from "../storage/shared/guard.ts";
+import { boundaryIn } from "../storage/shared/boundaries.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { LentConnection, OrmAdapter } from "./adapter.ts";
 

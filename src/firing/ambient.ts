@@ -39,13 +39,21 @@ export const NO_SCOPE: ScopeValues = Object.freeze({
   suppressions: [],
 });
 
+/** What `fire(outbox, ...)` needs from the enclosing call of `joining`. */
+export interface JoiningCall {
+  /** Whether the calling task has joined a transaction that is still open. */
+  hasOpenTransaction(): Promise<boolean>;
+  /** Post-commit work that must wait until the call ends. */
+  readonly deferred: (() => Promise<void>)[];
+}
+
 /** An enclosing transaction. Nested contexts share this object, so they all see when it ends. */
 export interface AmbientTransaction {
   /** The database, since a process may have several. */
   readonly of: Core["storage"];
   open: boolean;
-  /** Whether user code begins and ends it, in which case it may not be open yet or any more. */
-  readonly isJoined?: boolean;
+  /** Set inside `joining`, where user code begins and ends transactions, so none may be open at the moment. */
+  readonly joining?: JoiningCall | undefined;
   /** The next enclosing transaction. */
   readonly outer: AmbientTransaction | undefined;
 }
@@ -82,26 +90,30 @@ export function runWithAmbient<R, Arguments extends unknown[]>(
 }
 
 /** Creates a transaction marker nested in the current one. */
-export function ambientTransaction(core: Pick<Core, "storage">, open: boolean, isJoined = false): AmbientTransaction {
-  return { of: core.storage, open, isJoined, outer: storage.getStore()?.transaction };
+export function ambientTransaction(
+  core: Pick<Core, "storage">,
+  open: boolean,
+  joining?: JoiningCall,
+): AmbientTransaction {
+  return { of: core.storage, open, joining, outer: storage.getStore()?.transaction };
 }
 
 /** Returns the current context with a new open transaction. */
 export function withTransaction(
   core: Pick<Core, "storage">,
-  isJoined = false,
+  joining?: JoiningCall,
 ): Ambient & { readonly transaction: AmbientTransaction } {
   const outer = storage.getStore();
   return {
     cause: outer?.cause,
     scope: outer?.scope ?? NO_SCOPE,
-    transaction: ambientTransaction(core, true, isJoined),
+    transaction: ambientTransaction(core, true, joining),
   };
 }
 
-/** Returns the innermost known open transaction on this outbox's database. */
-export function openTransaction(core: Core): AmbientTransaction | undefined {
-  let current = storage.getStore()?.transaction;
+/** Returns the innermost known open transaction on this outbox's database, or the next one around `inner`. */
+export function openTransaction(core: Core, inner?: AmbientTransaction): AmbientTransaction | undefined {
+  let current = inner ? inner.outer : storage.getStore()?.transaction;
   while (current !== undefined && !(current.open && current.of === core.storage)) current = current.outer;
   return current;
 }

@@ -6,6 +6,7 @@ import { logger } from "../util/log.ts";
 import { ambient, openTransaction } from "./ambient.ts";
 import { callsBack, fireInto } from "./fire_into.ts";
 import { type FireAllOptions, type FireOptions, validateFireOptions } from "./options.ts";
+import { transactionInJoining } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
@@ -110,32 +111,38 @@ function fireEvents<R>(
   try {
     if (options !== NO_OPTIONS) validateFireOptions(options);
     options.signal?.throwIfAborted();
-    if (source.outside) {
-      rejectInsideTransaction(source.core);
-      warnOutside(source.core, events);
-    }
+    if (source.outside && openTransaction(source.core) === undefined) warnOutside(source.core, events);
   } catch (error) {
     return Promise.reject(error);
   }
   const cause = source.cause ?? ambient()?.cause;
   const work = async (scope: TxScope): Promise<R> => toResult(await fireInto(scope, cause, events, options));
+  if (source.outside && openTransaction(source.core) !== undefined) return fireBetween(source.core, events, work);
   return source.fireIn(work, callsBack(source.core, events));
 }
 
-/** Rejects `fire(outbox, ...)` inside a transaction, because the event would survive a rollback. */
-function rejectInsideTransaction(core: Core): void {
-  const current = openTransaction(core);
-  if (current === undefined) return;
-  if (current.isJoined) {
-    throw new TypeError(
-      "Cannot fire into the outbox inside outbox.joining: the event would be recorded even if your transaction is " +
-        "rolled back; use fire(join(trx), event)",
-    );
+/** Allows `fire(outbox, ...)` between the transactions of `joining`. Inside one, the event would survive a rollback. */
+async function fireBetween<R>(
+  core: Core,
+  events: readonly EventInstance[],
+  work: (scope: TxScope) => Promise<R>,
+): Promise<R> {
+  for (let current = openTransaction(core); current !== undefined; current = openTransaction(core, current)) {
+    if (current.joining === undefined) {
+      throw new TypeError(
+        "Cannot fire into the outbox: this task holds a transaction of it, and the event would be recorded even if that is " +
+          "rolled back; fire into the transaction instead (tx, or ctx inside a receiver)",
+      );
+    }
+    if (await current.joining.hasOpenTransaction()) {
+      throw new TypeError(
+        "Cannot fire into the outbox while a joined transaction is open: the event would be recorded even if that is " +
+          "rolled back; use fire(join(trx), event), or fire after it has ended",
+      );
+    }
   }
-  throw new TypeError(
-    "Cannot fire into the outbox: this task holds a transaction of it, and the event would be recorded even if that is " +
-      "rolled back; fire into the transaction instead (tx, or ctx inside a receiver)",
-  );
+  warnOutside(core, events);
+  return await transactionInJoining(core, work);
 }
 
 function warnOutside(core: Core, events: readonly EventInstance[]): void {

@@ -1,12 +1,20 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
+import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { dependsOnCommit, filterCommitted, runAfterCommit } from "./after_commit.ts";
+import { type AfterCommit, dependsOnCommit, filterCommitted, runAfterCommit } from "./after_commit.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { TxScope } from "./transaction.ts";
 
 // How long to wait for an unawaited fire after the caller's work returns.
 const UNAWAITED_FIRE_TIMEOUT_MS = 1000;
+
+// How long to wait for a lookup that may be queued behind the caller's own use of a connection.
+const LOOKUP_TIMEOUT_MS = 5000;
+
+/** The id of each task's latest join, since one call may run several transactions concurrently. */
+const latestJoin = new AsyncLocalStorage<symbol>();
 
 /**
  * Runs work that opens and commits its own transactions, then runs post-commit work. The library sees neither those
@@ -19,22 +27,34 @@ export async function joinTransactions<R, Client>(
 ): Promise<R> {
   signal?.throwIfAborted();
   rejectSelfDeadlock(core as Core, "join a transaction");
-  const current = withTransaction(core as Core, true);
   const scopes: TxScope<Client>[] = [];
+  const joinIds: symbol[] = [];
+  const deferred: (() => Promise<void>)[] = [];
+  const hasOpenTransaction = (): Promise<boolean> =>
+    isOpen(
+      core.storage.capabilities.singleWriter ? scopes.at(-1) : scopes[joinIds.lastIndexOf(latestJoin.getStore()!)],
+    );
+  const current = withTransaction(core as Core, { hasOpenTransaction, deferred });
   const join: Join<Client> = (client) => {
     signal?.throwIfAborted();
     const scope = TxScope.join(core, client);
     scopes.push(scope);
+    const id = Symbol();
+    joinIds.push(id);
+    latestJoin.enterWith(id);
     return scope;
   };
   const endedEarly = (): boolean => scopes.some((scope) => scope.storageTx.endedEarly);
+  let hasReturned = false;
   try {
-    const result = await core.storage.yielding(() => runWithAmbient(current, () => work(join)));
-    current.transaction.open = false;
+    const result = await core.storage.yielding(() => runWithAmbient(current, () => work(join))).finally(async () => {
+      current.transaction.open = false;
+      for (const run of deferred) await run();
+    });
+    hasReturned = true;
     // The caller has committed or rolled back, so any fire still running fails.
     const late = await failures(scopes);
-    // Event ids sort in firing order, which may alternate between scopes.
-    const all = scopes.flatMap((scope) => scope.afterCommit).sort((a, b) => a.eventId < b.eventId ? -1 : 1);
+    const all = firedIn(scopes);
     const mustVerify = late.length > 0 || dependsOnCommit(core as Core, all);
     const fired = mustVerify ? await filterCommitted(core as Core, all) : all;
     const committed = new Set(fired.map((one) => one.eventId));
@@ -48,12 +68,36 @@ export async function joinTransactions<R, Client>(
     // Prefer the veto to the driver's error about the transaction that it aborted.
     const vetoed = scopes.find((scope) => scope.veto !== undefined);
     const cause = vetoed ? vetoed.veto!.reason : error;
+    if (!hasReturned) await runAfterFailure(core as Core, firedIn(scopes));
     if (error instanceof TransactionEndedEarly) throw error;
     // Any other error would suggest that everything was rolled back.
     throw endedEarly() ? new TransactionEndedEarly({ cause }) : cause;
-  } finally {
-    current.transaction.open = false;
   }
+}
+
+/** False if that cannot be established, so that a correct fire is never rejected. */
+async function isOpen<Client>(scope: TxScope<Client> | undefined): Promise<boolean> {
+  try {
+    const answer = (scope?.storageTx.wrapped ?? scope?.storageTx)?.isStillOpen?.();
+    return answer !== undefined && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
+  } catch {
+    // It is aborted, or the driver or ORM knows that it has ended.
+    return false;
+  }
+}
+
+/** Event ids sort in firing order, which may alternate between scopes. */
+function firedIn<Client>(scopes: readonly TxScope<Client>[]): AfterCommit[] {
+  return scopes.flatMap((scope) => scope.afterCommit).sort((a, b) => a.eventId < b.eventId ? -1 : 1);
+}
+
+/** Work that threw may have committed transactions before. An outage or a full pool must not hold back its error. */
+async function runAfterFailure(core: Core, fired: readonly AfterCommit[]): Promise<void> {
+  if (!dependsOnCommit(core, fired)) return;
+  const lookup = filterCommitted(core, fired);
+  const running = lookup.then((committed) => runAfterCommit(core, committed));
+  if (await completesWithin(lookup.then(() => {}), LOOKUP_TIMEOUT_MS)) await running;
+  else trackInBackground(core.background, running);
 }
 
 interface Failure<Client> {

@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
-import { runAfterCommit } from "./after_commit.ts";
-import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
+import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
+import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
 /** Runs work in a transaction that the library opens and commits, then runs post-commit work. */
@@ -11,19 +11,37 @@ export async function ownTransaction<R, Client>(
 ): Promise<R> {
   signal?.throwIfAborted();
   rejectSelfDeadlock(core as Core, "open a transaction");
+  const { result, fired } = await commit(core, work, signal);
+  await runAfterCommit(core as Core, fired);
+  return result;
+}
+
+/** Like `ownTransaction`, inside a call of `joining` that has no transaction open. */
+export async function transactionInJoining<R>(core: Core, work: (tx: TxScope) => Promise<R>): Promise<R> {
+  if (core.storage.reentering === undefined) return await ownTransaction(core, work);
+  const { result, fired } = await core.storage.reentering(() => commit(core, work));
+  // Receivers may need the write queue, which `joining` holds until it ends.
+  const joining = openTransaction(core)?.joining;
+  if (joining === undefined) await runAfterCommit(core, fired);
+  else joining.deferred.push(() => runAfterCommit(core, fired));
+  return result;
+}
+
+async function commit<R, Client>(
+  core: Core<Client>,
+  work: (tx: TxScope<Client>) => Promise<R> | R,
+  signal?: AbortSignal,
+): Promise<{ result: R; fired: readonly AfterCommit[] }> {
   const current = withTransaction(core as Core);
   try {
-    const { result, fired } = await core.storage.transaction(async (storageTx) => {
+    return await core.storage.transaction(async (storageTx) => {
       const scope = new TxScope(core as Core, storageTx);
       const result = await runWithAmbient(current, runScope, scope, work);
       signal?.throwIfAborted();
       return { result, fired: scope.afterCommit };
     });
-    // Tasks that outlive the transaction still see this object.
-    current.transaction.open = false;
-    await runAfterCommit(core as Core, fired);
-    return result;
   } finally {
+    // Tasks that outlive the transaction still see this object.
     current.transaction.open = false;
   }
 }

@@ -228,6 +228,11 @@ export interface Storage<Client = unknown> {
    * statements meanwhile.
    */
   yielding<R>(work: () => Promise<R>): Promise<R>;
+  /**
+   * Inside `yielding`, lets `work` call `transaction` once while user code has no transaction open. Only a
+   * single-writer backend needs it.
+   */
+  reentering?<R>(work: () => Promise<R>): Promise<R>;
 
   /** Writes any number of events and deliveries in one statement (on SQLite, at most two in one batch). */
   append(

@@ -110,6 +110,23 @@ export function ormContract(name: OrmName): void {
           await assertStored([2, 3]);
         });
 
+        it("allows fire(outbox) before and after the transaction, but not in it", async () => {
+          const target = hasAdapter ? outbox : withoutAdapter;
+          await target.joining(async (join) => {
+            const ended = Promise.withResolvers<void>();
+            let later: Promise<unknown> | undefined;
+            await fire(target, Placed({ id: 1 }));
+            await orm.transaction(async (trx) => {
+              await fire(join(trx), Placed({ id: 2 }));
+              await assert.rejects(fire(target, Placed({ id: 0 })), /joined transaction is open/);
+              later = ended.promise.then(() => fire(target, Placed({ id: 3 })));
+            });
+            ended.resolve();
+            await later;
+          });
+          assert.deepEqual([(await events()).map(({ id }) => id), notified.toSorted()], [[1, 2, 3], [1, 2, 3]]);
+        });
+
         it("rolls back after an inline veto, even if it is caught", async () => {
           handler = fail;
           const vetoed = joined(async (trx, join) => {

@@ -30,6 +30,7 @@ const alone: Record<Backend, Record<string, string[]>> = {
     "settings of one transaction, against statistics that are old": ["byIndexes", "byRanges"],
     "several connections: of a transaction that somebody else opened, or that has to end": [
       "markJoined",
+      "isJoined",
       "openAcknowledgement",
       "succeedWithin",
       "forgetWithin",

@@ -41,6 +41,12 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
     "begin, fire, start transaction, rollback, begin, write, commit",
     "begin, begin, fire, rollback, write, commit",
     "begin, fire, commit, write, rollback",
+    "begin, fire, rollback, commit",
+    "begin, fire, begin, commit, write, commit",
+    "begin, fire, begin; commit, write, commit",
+    "begin, fire, begin, commit, begin, fire, commit, commit",
+    "begin, fire, savepoint a, rollback to a, begin, commit, rollback",
+    "begin, fire, commit; begin, fire, begin, rollback, commit",
   ];
   for (const script of unbalanced) await assert.rejects(run(script), TransactionEndedEarly, script);
   await assert.rejects(run("begin, fire, begin, commit, rollback, throw"), { name: "TransactionEndedEarly", cause });
@@ -101,7 +107,12 @@ for (const [version, postgres] of Object.entries(drivers)) {
         })
       );
     await assert.rejects(run((trx) => trx.savepoint((inner) => inner.unsafe("commit"))), /Cannot run "commit"/);
+    for (const text of ["end", "begin", "begin; select 1; commit", "commit; begin; commit", "commit and no chain"]) {
+      await assert.rejects(run((trx) => trx.unsafe(text).values()), /Cannot run/, text);
+      await assert.rejects(run((trx) => trx.unsafe(text).execute()), /Cannot run/, text);
+    }
     assert.deepEqual(await storage.findEvents({}), []);
+    await assert.rejects(run((trx) => trx`${trx.unsafe("rollback")}`), TransactionEndedEarly);
     await assert.rejects(run((trx) => trx`rollback`), TransactionEndedEarly);
     await assert.rejects(run((trx) => trx`commit`), TransactionEndedEarly);
     await assert.rejects(run((trx) => trx.savepoint((inner) => inner`rollback`)), TransactionEndedEarly);

@@ -80,6 +80,14 @@ describe("guard", () => {
       "/* app='shop' */ commit",
       "-- done\nrollback",
       "; abort",
+      "commit and chain",
+      "/* a /* b */ c */ commit",
+      "select E'\\''; commit; select ''",
+      "select 1 as a$b$; commit; select 1 as c$b$",
+      "select trigger, begin from shifts; commit",
+      "create trigger a after update of begin on b execute function c(); end",
+      "create procedure a() begin atomic end; end",
+      "select 1; prepare transaction 'a'",
       "insert into a values ('b;'); -- c\n rollback;",
     ];
     for (const text of [...texts, "prepare transaction 'a'"]) {

@@ -70,6 +70,11 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#mark?.watch?.endedEarly ?? false;
   }
 
+  async isStillOpen(): Promise<boolean> {
+    if (this.#mark?.watch?.hasEnded) return false;
+    return (await this.joined.run(this.#statements.isJoined, [this.mark(false)], false)).length > 0;
+  }
+
   get hadForeignSavepoints(): boolean {
     return this.#state?.scopes?.sawForeign ?? false;
   }

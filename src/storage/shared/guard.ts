@@ -2,10 +2,14 @@
  * Wraps a driver's transaction handle so that it throws once the transaction has ended. Otherwise a receiver could keep
  * writing on a connection that already serves another transaction.
  */
+import { boundaryIn, type Dialect } from "./boundaries.ts";
+
 /** The state that a guarded handle checks before each use, and the hooks it reports to. */
 export interface GuardState {
   /** The error message to throw on use, or null while the handle is usable. */
   refusal: string | null;
+  /** Default: Postgres. */
+  readonly dialect?: Dialect;
   /** Called for each rejected statement, even if user code handles the rejection. */
   failed?(error: unknown): void;
   /** Observes statements that may abort the transaction unnoticed. Absent if the driver detects that itself. */
@@ -70,24 +74,8 @@ const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute",
 /** Leading whitespace, comments and empty statements. */
 const LEADING_TRIVIA = /^(?:[\s;]+|--[^\n]*|\/\*[^]*?\*\/)+/;
 
-/** Strings, quoted identifiers, comments and function bodies, in which a semicolon does not end a statement. */
-const QUOTED = /'[^']*'|"[^"]*"|`[^`]*`|\$(\w*)\$[^]*?\$\1\$|--[^\n]*|\/\*[^]*?\*\//g;
-
-/** Matches whole statements only, so that unusual quoting later in a script cannot cause a false positive. */
-const END = /^(commit|rollback|abort|end)(\s+(work|transaction))?(\s+and\s+(no\s+)?chain)?$/i;
-
-/** A cheap pre-check that lets most scripts skip quote stripping. */
-const MAY_END = /(?:[;\n]|\*\/)[^\S\n]*(?:commit|rollback|abort|end)\b/i;
-
-/** Opens an unquoted body of statements, whose END is not the transaction's. */
-const BODY = /\btrigger\b[^]*\bbegin\b|\bbegin\s+atomic\b/i;
-
 /** Longer SQL is not searched for role changes. */
 const MAX_ROLE_SCAN_LENGTH = 10_000;
-
-/** SQL that begins or ends a transaction, as an ORM's own transaction does on the handle it is given. */
-const BOUNDARY =
-  /^\s*(begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback(?!\s+(?:(?:work|transaction)\s+)?to\b))\b/i;
 
 /** SQL that may change the role or make the transaction read-only. */
 const PRIVILEGE_CHANGE = /\b(?:role|authorization|read[\s_]+only|transaction_read_only)\b/i;
@@ -162,7 +150,7 @@ function requireUsable(state: GuardState): void {
  * Records savepoints and role changes, and rejects SQL that begins or ends the transaction. Such SQL would commit the
  * work and its acknowledgement early, or silently undo them, and later statements would autocommit.
  */
-function inspect(statement: unknown, { scopes, observer }: GuardState): void {
+function inspect(statement: unknown, { scopes, observer, dialect }: GuardState): void {
   // Drivers accept a string, [sql, args], { text } or { sql }.
   const [given] = Array.isArray(statement) ? statement : [statement];
   const { text, sql = text } = (given ?? {}) as { readonly text?: unknown; readonly sql?: unknown };
@@ -172,30 +160,11 @@ function inspect(statement: unknown, { scopes, observer }: GuardState): void {
   if (observer !== undefined && first.length <= MAX_ROLE_SCAN_LENGTH && PRIVILEGE_CHANGE.test(first)) {
     observer.privilegesChanged();
   }
-  const what = boundaryIn(first);
+  const what = boundaryIn(source, dialect);
   if (what === undefined) return;
   throw new TypeError(
     `Cannot run "${what}" in this transaction: the outbox begins and ends it; undo a part of it with a savepoint`,
   );
-}
-
-/** The command in an SQL text that begins or ends a transaction, if any. */
-export function boundaryIn(text: string): string | undefined {
-  const first = text.replace(LEADING_TRIVIA, "");
-  return BOUNDARY.exec(first)?.[1] ?? endInScript(first);
-}
-
-/** Finds a statement that ends the transaction in a multi-statement script. */
-function endInScript(text: string): string | undefined {
-  if (!text.includes(";") || !MAY_END.test(text)) return undefined;
-  let isInBody = false;
-  for (const part of text.replace(QUOTED, " ").split(";")) {
-    const statement = part.trim();
-    if (!END.test(statement)) isInBody ||= BODY.test(statement);
-    else if (isInBody) isInBody = false;
-    else return statement;
-  }
-  return undefined;
 }
 
 /** Wraps a savepoint callback so that its nested handle is guarded too. */

@@ -121,6 +121,10 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     return await this.#database.yielding(work);
   }
 
+  async reentering<R>(work: () => Promise<R>): Promise<R> {
+    return await (await this.#database.ready()).shared.queue.reentering(work);
+  }
+
   async append(
     tx: StorageTransaction,
     events: readonly NewEvent[],

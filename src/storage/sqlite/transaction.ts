@@ -59,6 +59,10 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#root.open.abortedBy;
   }
 
+  isStillOpen(): Promise<boolean> {
+    return Promise.resolve(this.#root.open.isOpen);
+  }
+
   get isDoomed(): boolean {
     return this.#isDoomed;
   }
@@ -142,6 +146,7 @@ export function doomed(what: "transaction" | "savepoint"): Error {
 
 /** Tracks whether a scope has ended and whether a statement failed in it. */
 class ScopeState implements GuardState {
+  readonly dialect = "sqlite";
   readonly #outer: ScopeState | undefined;
   #refusal: string | null = null;
   #failure: { readonly cause: unknown } | undefined;

@@ -143,6 +143,19 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/firing/early_end.test.ts",
     ],
     [
+      "a failed joining triggers follow-up work only for committed events",
+      "runAfterCommit(core, committed)",
+      "runAfterCommit(core, fired)",
+      "an error of the work passes through",
+    ],
+    [
+      "fire(outbox) is refused in an open joined transaction",
+      "    latestJoin.enterWith(id);\n",
+      "",
+      "retry loop",
+      "tests/compatibility/behaviour/joining.test.ts",
+    ],
+    [
       "only committed events of a joined transaction trigger follow-up work",
       "mustVerify ? await filterCommitted(core as Core, all) : all;",
       "all;",

@@ -17,6 +17,7 @@ const FIRING: readonly (keyof Statements)[] = [
   "duplicates",
   "serialize",
   "markJoined",
+  "isJoined",
   "findEvents",
   "announce",
   // Needed for the readiness probe.

@@ -4,11 +4,13 @@
  * driver. Nothing here sends a statement.
  */
 import type { EventEmitter } from "node:events";
-import { boundaryIn } from "../../shared/guard.ts";
+import { boundariesIn } from "../../shared/boundaries.ts";
 
 /** The live result of watching one transaction. */
 export interface EndWatch {
   readonly endedEarly: boolean;
+  /** Whether an end was seen. postgres.js 4 and Bun.sql hide their own. */
+  readonly hasEnded: boolean;
 }
 
 /** Starts watching a driver's open transaction. Returns undefined if the driver exposes nothing to watch. */
@@ -16,7 +18,7 @@ export function watchEnd(handle: unknown): EndWatch | undefined {
   if (typeof handle !== "function") return watchPg(handle as PgClient);
   // postgres.js 3 sends its own COMMIT or ROLLBACK as a tagged template on the same handle.
   const expectedEnds = "batch" in handle || "beginDistributed" in handle ? 0 : 1;
-  return watchTemplateHandle(handle, { endedEarly: false, expectedEnds });
+  return watchTemplateHandle(handle, new TemplateWatch(expectedEnds));
 }
 
 interface PgClient {
@@ -26,6 +28,11 @@ interface PgClient {
   readonly release?: unknown;
 }
 
+const WRITE = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CALL|DO)\b/;
+
+/** These often follow a commit on purpose, to export rows or drop a staging table. */
+const COPY_OR_DDL = /^(?:COPY|CREATE|ALTER|DROP)\b/;
+
 /** The latest joined transaction of each connection. */
 const pgWatches = new WeakMap<object, PgWatch>();
 
@@ -33,7 +40,9 @@ function watchPg(client: PgClient): EndWatch | undefined {
   const connection = client?.connection;
   if (typeof connection?.prependListener !== "function") return undefined;
   const latest = pgWatches.get(connection);
-  if (latest?.isOpen) return latest;
+  if (latest?.hasEnded === false) return latest;
+  // To the previous transaction, the coming fire is a write after its end.
+  latest?.completed("INSERT");
   if (latest === undefined) {
     // Ahead of pg's listeners, whose callbacks may release the client.
     connection.prependListener("commandComplete", ({ text }) => pgWatches.get(connection)!.completed(text));
@@ -44,46 +53,108 @@ function watchPg(client: PgClient): EndWatch | undefined {
   return watch;
 }
 
-/** With pg the owner and a nested ORM send identical statements, so this looks for an unbalanced sequence. */
+/**
+ * With pg the owner and a nested ORM send identical statements. So an end counts as early only if what follows shows that
+ * someone still relied on the transaction: a write that it should have covered, or the opposite outcome.
+ */
 class PgWatch implements EndWatch {
   endedEarly = false;
   readonly #client: PgClient;
   readonly #checkout: unknown;
-  #phase: "joining" | "open" | "nested" | "ended" | "autocommitted" | "retired" = "joining";
+  #outcome: "COMMIT" | "ROLLBACK" | undefined;
+  /** BEGINs without a matching end, including the owner's. */
+  #depth = 1;
+  #isFirstResult = true;
+  /** Whether the running script had a ROLLBACK tag, which ROLLBACK TO SAVEPOINT also has. */
+  #mayHaveRolledBack = false;
+  #wroteAfterEnd = false;
+  /** Whether the connection has moved on to another transaction or user. */
+  #isRetired = false;
 
   constructor(client: PgClient) {
     this.#client = client;
     this.#checkout = client.release;
   }
 
-  get isOpen(): boolean {
-    return this.#phase === "joining" || this.#phase === "open" || this.#phase === "nested";
+  get hasEnded(): boolean {
+    return this.#outcome !== undefined;
   }
 
   /** Takes the server's command tag of each statement. */
   completed(tag: string): void {
-    if (this.#phase === "retired") return;
+    if (this.#isRetired) return;
     const begins = tag === "BEGIN" || tag === "START TRANSACTION";
+    if (begins && this.#mayHaveRolledBack) this.#end("ROLLBACK");
+    if (this.hasEnded) this.#afterEnd(tag, begins);
+    else if (tag === "COMMIT" || tag === "PREPARE TRANSACTION") this.#end("COMMIT");
+    else if (tag === "ROLLBACK") this.#mayHaveRolledBack = true;
     // The first result may be the owner's BEGIN, if that was not awaited.
-    if (this.#phase === "joining") this.#phase = "open";
-    else if (this.isOpen) this.#phase = begins ? "nested" : this.#phase;
-    else if (begins || this.#client.release !== this.#checkout) this.#phase = "retired";
-    else if (/^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CALL|DO)\b/.test(tag)) this.#phase = "autocommitted";
-    // A redundant ROLLBACK with nothing to undo is ordinary cleanup.
-    else if (tag === "COMMIT" || tag === "ROLLBACK" && this.#phase === "autocommitted") this.endedEarly = true;
+    else if (begins && !this.#isFirstResult) this.#depth++;
+    this.#isFirstResult = false;
   }
 
-  /** Takes the transaction status. Tags cannot show the end: ROLLBACK TO SAVEPOINT is also tagged ROLLBACK. */
+  /** Takes the transaction status after each script. */
   ready(status: string): void {
-    if (status !== "I" || !this.isOpen) return;
-    if (this.#phase === "nested") this.endedEarly = true;
-    this.#phase = "ended";
+    this.#mayHaveRolledBack = false;
+    if (status === "I") this.#end("ROLLBACK");
+    // COMMIT AND CHAIN opens the next transaction without a BEGIN.
+    else if (this.#depth === 0) this.#isRetired = true;
+  }
+
+  #end(outcome: "COMMIT" | "ROLLBACK"): void {
+    if (this.hasEnded) return;
+    this.#outcome = outcome;
+    this.#depth--;
+  }
+
+  #afterEnd(tag: string, begins: boolean): void {
+    const isOwnerInside = this.#depth > 0;
+    if (this.#client.release !== this.#checkout || begins && !isOwnerInside) this.#isRetired = true;
+    else if (begins) this.#depth++;
+    else if (WRITE.test(tag) || isOwnerInside && COPY_OR_DDL.test(tag)) {
+      this.#wroteAfterEnd = true;
+      this.endedEarly ||= isOwnerInside;
+    } else if (tag === "COMMIT" || tag === "ROLLBACK") {
+      // A redundant ROLLBACK with nothing to undo is ordinary cleanup.
+      const isCleanup = tag === "ROLLBACK" && !isOwnerInside;
+      this.endedEarly ||= this.#wroteAfterEnd || tag !== this.#outcome && !isCleanup;
+      if (isOwnerInside) this.#depth--;
+    }
   }
 }
 
-interface TemplateWatch {
-  endedEarly: boolean;
-  expectedEnds: number;
+/** The driver ends these transactions itself, so any other end is early, unless a new transaction begins at once. */
+class TemplateWatch implements EndWatch {
+  readonly #expectedEnds: number;
+  #ends = 0;
+  /** Whether the last statement ended the transaction. */
+  #isBetween = false;
+
+  constructor(expectedEnds: number) {
+    this.#expectedEnds = expectedEnds;
+  }
+
+  get endedEarly(): boolean {
+    return this.#ends > this.#expectedEnds;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ends > 0;
+  }
+
+  ran(text: string): void {
+    const last = boundariesIn(text).at(-1);
+    if (last?.begins && this.#isBetween) this.#ends--;
+    this.#isBetween = last?.begins === false;
+    if (this.#isBetween) this.#ends++;
+  }
+
+  /** The command by which a text would nest a transaction, or leave the connection without one. */
+  unsafeCommandIn(text: string): string | undefined {
+    const boundaries = boundariesIn(text);
+    const restarts = (this.#isBetween || boundaries[0]?.ends) && boundaries.at(-1)?.begins;
+    return restarts ? undefined : boundaries[0]?.command;
+  }
 }
 
 /** Keyed by our `unsafe` wrapper, and by the driver's function that sends one handle's queries. */
@@ -91,7 +162,7 @@ const templateWatches = new WeakMap<object, TemplateWatch>();
 
 /**
  * postgres.js and Bun.sql create a handle per transaction and never end it through `unsafe`, which is what ORMs call. A
- * boundary sent that way is therefore not the owner's, and can be refused before it does damage.
+ * nested transaction sent that way can therefore be refused before it does damage.
  */
 function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | undefined {
   // Read by descriptor to get the driver's functions even if the handle is a guard's proxy.
@@ -108,13 +179,9 @@ function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | u
     };
   const methods = {
     unsafe(text: unknown, ...rest: unknown[]): unknown {
-      const boundary = boundaryIn(String(text));
-      // END is also a fragment that closes a CASE expression.
-      if (boundary === undefined || /^\s*end\b/i.test(String(text))) return unsafe.call(this, text, ...rest);
-      throw new TypeError(
-        `Cannot run "${boundary}" in a joined transaction: the driver's begin() ends it; ` +
-          `throw to roll back, or use a savepoint for nested work`,
-      );
+      const command = watch.unsafeCommandIn(String(text));
+      const query = unsafe.call(this, text, ...rest);
+      return command === undefined ? query : refused(query, command);
     },
     savepoint(...args: unknown[]): unknown {
       return savepoint.apply(this, args.map(extend));
@@ -126,6 +193,28 @@ function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | u
 }
 
 type Query = Record<PropertyKey, unknown>;
+
+/** Rejects a query without sending it. It still works as a fragment, where `begin` is a column and `end` closes a CASE. */
+function refused(query: Query, command: string): Query {
+  const error = new TypeError(
+    `Cannot run "${command}" in a joined transaction: the driver's begin() ends it; ` +
+      `throw to roll back, use a savepoint for nested work, or "commit and chain" between batches`,
+  );
+  const refuse = (): never => {
+    throw error;
+  };
+  const then: Promise<never>["then"] = (...handlers) => Promise.reject(error).then(...handlers);
+  return Object.assign(query, {
+    then,
+    catch: (handler: () => unknown) => then().catch(handler),
+    finally: (handler: () => void) => then().finally(handler),
+    // The other ways to start a query. postgres.js 4 refuses to batch one that is `executed`.
+    execute: refuse,
+    handle: refuse,
+    run: refuse,
+    executed: true,
+  });
+}
 
 /** The key of the `handler` field, for each query prototype that is observed. */
 const handlerKeys = new WeakMap<object, PropertyKey | undefined>();
@@ -150,13 +239,21 @@ function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
   const method = typeof handler === "symbol" ? "resolve" : "handle";
   const original = prototype[method];
   if (handler === undefined || strings === undefined || typeof original !== "function") return undefined;
+  const values = keyOf("args") ?? keyOf("values") ?? "args";
+  const textOf = (query: Query): string => {
+    const parts = query[strings];
+    // Our own statements hold a read-once object.
+    if (!Array.isArray(parts)) return typeof parts === "string" ? parts : "";
+    return parts.reduce((text: string, part: string, index: number) => {
+      if (index === 0) return part;
+      const value = (query[values] as Query[] | undefined)?.[index - 1];
+      return text + (value instanceof Promise ? textOf(value) : "?") + part;
+    }, "");
+  };
   prototype[method] = function (this: Query, ...args: unknown[]): unknown {
     // postgres.js calls `handle` each time a query is awaited.
     const watch = method === "handle" && this.executed ? undefined : templateWatches.get(this[handler] as object);
-    // Our own statements hold a read-once object or a string instead of an array.
-    if (watch !== undefined && Array.isArray(this[strings]) && boundaryIn(this[strings].join("?")) !== undefined) {
-      watch.endedEarly = --watch.expectedEnds < 0;
-    }
+    watch?.ran(textOf(this));
     return original.apply(this, args);
   };
   return handler;

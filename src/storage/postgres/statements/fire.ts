@@ -11,6 +11,7 @@ export interface FireStatements {
   readonly duplicates: Statement;
   readonly serialize: Statement;
   readonly markJoined: Statement;
+  readonly isJoined: Statement;
   readonly retract: Statement;
 }
 
@@ -75,6 +76,9 @@ select pg_advisory_xact_lock(l.h)::text from (
 
     // $1 mark. It lasts as long as the transaction, or the savepoint that it was set in.
     markJoined: named("mark_joined", `${SET_MARK} where not ${isMarked(1)}`),
+
+    // $1 mark. Returns a row while the transaction that has this mark is open.
+    isJoined: named("is_joined", `select 1 where ${isMarked(1)}`),
 
     retract: named(
       "retract",

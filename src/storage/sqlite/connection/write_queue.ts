@@ -4,6 +4,15 @@ import { yieldIfDue } from "../../../util/event_loop.ts";
 /** Releases the queue. Idempotent. */
 export type Leave = () => void;
 
+/** The async context of a task that holds the queue. */
+interface Holder {
+  isHolding: boolean;
+  /** Whether the next `enter` uses the turn that the task already has. */
+  mayReenter?: boolean;
+  /** Orders the task's concurrent re-entries. */
+  reentries?: WriteQueue;
+}
+
 /**
  * A FIFO mutex for this process's writes to one database.
  *
@@ -12,7 +21,7 @@ export type Leave = () => void;
  */
 export class WriteQueue {
   readonly #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
-  readonly #holder = new AsyncLocalStorage<{ isHolding: boolean }>();
+  readonly #holder = new AsyncLocalStorage<Holder>();
   #held = false;
 
   /** Whether the current async context holds the queue. */
@@ -31,7 +40,12 @@ export class WriteQueue {
    * @throws {Error} when the calling task already holds it, which would deadlock
    */
   async enter(): Promise<Leave> {
-    if (this.isHeldByCaller) {
+    const holder = this.#holder.getStore();
+    if (holder?.mayReenter) {
+      holder.mayReenter = false;
+      return () => {};
+    }
+    if (holder?.isHolding) {
       throw new Error(
         "Cannot use the database beside the transaction that this task holds: SQLite has one writer, so it would wait " +
           "for itself; pass the open transaction on instead",
@@ -59,13 +73,23 @@ export class WriteQueue {
 
   /** Runs `work` in an async context marked as the holder, so that re-entry can be detected. */
   async holding<R>(work: () => Promise<R>): Promise<R> {
-    const holder = { isHolding: true };
+    const holder: Holder = { isHolding: true };
     try {
       return await this.#holder.run(holder, work);
     } finally {
       // Background tasks started by `work` inherit the context, and must be able to queue later.
       holder.isHolding = false;
+      // An unawaited re-entry must end before the next writer starts.
+      if (holder.reentries) await holder.reentries.run(() => Promise.resolve());
     }
+  }
+
+  /** Runs `work`, which may enter the queue once even if the calling task holds it. */
+  async reentering<R>(work: () => Promise<R>): Promise<R> {
+    const holder = this.#holder.getStore();
+    if (!holder?.isHolding) return await work();
+    holder.reentries ??= new WriteQueue();
+    return await holder.reentries.run(() => this.#holder.run({ isHolding: false, mayReenter: true }, work));
   }
 
   /** Acquires the queue, runs `work` and releases the queue. */

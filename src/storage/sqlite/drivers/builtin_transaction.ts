@@ -1,5 +1,6 @@
 // deno-lint-ignore-file require-await -- the driver is synchronous, and its errors must become rejections
-import { boundaryIn, type GuardState } from "../../shared/guard.ts";
+import { boundaryIn } from "../../shared/boundaries.ts";
+import type { GuardState } from "../../shared/guard.ts";
 import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts";
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";
@@ -143,7 +144,7 @@ type Callback = (...args: unknown[]) => unknown;
 
 function rejectEnding(method: PropertyKey, sql: unknown): void {
   if (CLOSES.has(method)) throw new TypeError("Cannot close this connection: the outbox owns it; close the outbox");
-  const command = TAKES_SQL.has(method) ? boundaryIn(String(sql)) : undefined;
+  const command = TAKES_SQL.has(method) ? boundaryIn(String(sql), "sqlite") : undefined;
   if (command === undefined) return;
   throw new TypeError(
     `Cannot run "${command}" in this transaction: the outbox begins and ends it; undo a part of it with a savepoint`,

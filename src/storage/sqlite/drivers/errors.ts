@@ -158,7 +158,8 @@ function unappliedMigrations(message: string, prefix: string, migrations: readon
 export function lockTimedOut(what: string, address: string, waitedMs: number, cause: unknown): Error {
   return new DatabaseUnavailable(
     `Cannot ${what} the database at ${address}: it stayed locked for ${Math.round(waitedMs / 1000)} s; ` +
-      `look for a transaction that is left open, in another process or on this client outside outbox.joining()`,
+      `look for a transaction that is left open, in another process or on this client outside outbox.joining(); ` +
+      `to fire in your own transaction, use fire(join(trx), event)`,
     address,
     cause,
   );

@@ -84,7 +84,12 @@ export const joiningCases: Cases = {
   "firing into the outbox or a bare client is refused, and the error points to join": async (given) => {
     const { outbox } = watched(given);
     for (const into of [() => outbox, (client: unknown) => client as never]) {
-      const joined = outbox.joining(() => given.database.begin((client) => fire(into(client), order())));
+      const joined = outbox.joining((join) =>
+        given.database.begin((client) => {
+          join(client);
+          return fire(into(client), order());
+        })
+      );
       await assert.rejects(joined, { name: "TypeError", message: /use fire\(join\(trx\), event\)/ });
     }
     await given.nothing();
