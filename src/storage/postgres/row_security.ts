@@ -50,7 +50,12 @@ export async function rowSecurity(
   workload: Workload,
 ): Promise<DatabaseFault[]> {
   const commands = JSON.stringify([...READ_BY_ALL, ...RELAY].flatMap(([t, rights]) => rights.map((p) => ({ t, p }))));
-  const rows = await connections.cold("check row-level security", statements.rowSecurity, [schema, commands]);
+  const rows = await connections.cold(
+    "check row-level security",
+    statements.rowSecurity,
+    [schema, commands],
+    connections.deadlineMs,
+  );
   const guards = rows.map(([json]): Guard => JSON.parse(String(json)));
   const faults: DatabaseFault[] = [];
   for (const [table, ofTable] of Map.groupBy(guards, ({ table }) => table)) {
@@ -76,7 +81,12 @@ async function evaluate(
   if (sql === "true") return "all";
   const text = `select (${sql})::text from json_populate_record(null::${quoted(schema)}.${table}, '{}') as ${table}`;
   try {
-    const [row] = await connections.cold("check row-level security", { name: "owed_evaluate_policy", text }, []);
+    const [row] = await connections.cold(
+      "check row-level security",
+      { name: "owed_evaluate_policy", text },
+      [],
+      connections.deadlineMs,
+    );
     if (row?.[0] === "true") return dependsOnRow ? "likely" : "all";
     return dependsOnRow ? "unlikely" : "none";
   } catch (error) {
