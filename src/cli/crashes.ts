@@ -1,4 +1,5 @@
 import process from "node:process";
+import { codeOf, isConnectionLoss } from "../storage/postgres/drivers/errors.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
@@ -38,16 +39,21 @@ export function surviveDriverCrashes(): Disposable {
 
 const RUNTIME_FRAME = /\b(ext|node|native|internal):|\(native\)|<anonymous>\)?$/;
 const DRIVER_FRAME = /\bpostgres\b.*[\\/]src[\\/]\w+\.js:/;
+/** The queries that postgres.js sends on a new connection and never awaits. */
+const STARTUP_QUERY = /^\s*(select b\.oid, b\.typarray\s|show transaction_read_only;)/;
 const SOCKET_CODES: readonly unknown[] = ["ECONNRESET", "ECONNREFUSED", "EPIPE", "ETIMEDOUT", "ECONNABORTED"];
 
 /**
- * Whether the error came from postgres.js or from a socket without a listener, judged by the innermost frame outside
- * the runtime.
+ * Whether postgres.js or a socket without a listener raised the error where nobody could catch it. A failed query is the
+ * fault of whoever did not await it. Other errors are judged by the innermost frame outside the runtime.
  */
 export function isDriverCrash(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
+  if ("query" in error) return STARTUP_QUERY.test(String(error.query));
   const frames = (error.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
   const innermost = frames.find((frame) => !RUNTIME_FRAME.test(frame));
   if (innermost === undefined) return SOCKET_CODES.includes((error as { code?: unknown }).code);
-  return DRIVER_FRAME.test(innermost);
+  if (!DRIVER_FRAME.test(innermost) || codeOf(error) === "CONNECTION_ENDED") return false;
+  // The driver also throws when it is misused, and passes on the server's errors.
+  return isConnectionLoss(error) || error.name !== "PostgresError" && innermost.includes("connection.js:");
 }
