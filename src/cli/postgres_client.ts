@@ -3,6 +3,7 @@ import { type ConnectionConfig, parseConnectionString } from "../storage/postgre
 import { securedFactories } from "../storage/postgres/connection/secure_source.ts";
 import type { PostgresClient, PostgresClientOptions } from "../storage/postgres/mod.ts";
 import { UsageError } from "./exit_codes.ts";
+import { printNotice } from "./output.ts";
 
 /** How the command connects to Postgres. */
 export interface PostgresTarget {
@@ -15,7 +16,8 @@ export interface PostgresTarget {
 
 /** Makes the client factory for `DATABASE_URL`. Does not connect. */
 export async function postgresTarget(text: string): Promise<PostgresTarget> {
-  const { options: config, extra } = parseConnectionString(text, readVariable, "DATABASE_URL");
+  const { options: config, extra, warnings } = parseConnectionString(text, readVariable, "DATABASE_URL");
+  for (const warning of warnings) printNotice(`relay: ${warning}`);
   // Receivers get this driver's transactions, so it stays version 3 unless that cannot honour the string: it has no
   // authentication requirements, and retries forever when all of several hosts are down.
   const restrictsAuth = config.channel_binding === "require" || config.require_auth !== undefined;

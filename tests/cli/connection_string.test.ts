@@ -60,13 +60,15 @@ it("names the parameter or variable that cannot be honoured, without its value",
       new RegExp(`Cannot use ${query.split("=")[0]} in DATABASE_URL: (?!.*secret)`),
     );
   }
-  for (const name of ["PGSSLMODE", "PGSSLROOTCERT", "PGSSLCRL", "PGGSSENCMODE", "PGSERVICE"]) {
-    assert.throws(() => parse("postgres://h/d", { [name]: "wrong" }), new RegExp(`Cannot use ${name}:`));
+  for (const name of ["PGSSLMODE", "PGGSSENCMODE", "PGSERVICE", "PGHOSTADDR"]) {
+    assert.throws(() => parse("postgres://", { [name]: "wrong" }), new RegExp(`Cannot use ${name}:`));
   }
 });
 
 it("rejects a malformed string without showing its password", () => {
-  const urls = ["12/secret", "12?secret", "secret#x", "secret%x"].map((password) => `postgres://u:${password}@h/d`);
+  const urls = ["12/secret", "12?secret", "secret#x", "12#secret", "a@secret#x", "secret%x"].map((password) =>
+    `postgres://u:${password}@h/d`
+  );
   for (const text of [...urls, "password='secret", "password=a secret", "host=h;password=secret"]) {
     assert.throws(() => parse(text), /Cannot use DATABASE_URL: (?!.*secret)/, text);
   }

@@ -36,6 +36,8 @@ const shared: Case[] = [
   ["sslmode=verify-ca&sslrootcert=$/ca.crt", "", TLS, BY_IP],
   ["sslmode=verify-ca&sslrootcert=$/other.crt", "", WRONG_CA],
   ["sslmode=require", "PGSSLROOTCERT=$/other.crt", WRONG_CA],
+  ["sslmode=verify-full", "PGSSLROOTCERT=$/missing.crt", WRONG_CA],
+  ["sslmode=require", "PGSSLROOTCERT=$/ca.crt&PGSSLCRL=$/ca.crt", /Cannot use PGSSLCRL/],
   ["sslrootcert=system", "", WRONG_CA],
   ["sslmode=require", "", /set sslcert and sslkey/, CLIENT],
   ["sslmode=require&sslcert=$/client.crt&sslkey=$/client.key", "", TLS, CLIENT],
@@ -45,6 +47,7 @@ const shared: Case[] = [
 const commandOnly: Case[] = [
   ["sslmode=disable", "PGSSLMODE=require", PLAIN],
   ["sslmode=prefer", "", TLS],
+  ["", "PGSSLMODE=verify-full&PGSSLROOTCERT=$/missing.crt", /Cannot use PGSSLROOTCERT/],
   ["sslmode=no-verify", "", TLS],
   ["ssl=true", "", WRONG_CA],
   ["sslmode=verify-ca", "", WRONG_CA],
@@ -110,14 +113,18 @@ describe("connecting to a Postgres server with TLS", () => {
     const binding: Case = [
       "sslmode=require&channel_binding=require",
       "",
-      driver === postgres ? /use postgres.js 4/ : TLS,
+      driver === postgres ? WRONG_CA : TLS,
       SCRAM,
     ];
     run(`a ${name} factory`, [...shared, binding], (url) => postgresStorage((options) => driver(url, options)));
   }
   run(
     "a factory that drops options",
-    [["", "PGSSLMODE=require", /Cannot use PGSSLMODE/]],
+    [["", "PGSSLMODE=require", TLS], ["", "PGSSLMODE=verify-full", WRONG_CA], [
+      "sslrootcert=$/ca.crt",
+      "",
+      /Cannot use sslrootcert/,
+    ]],
     (url) => postgresStorage(({ max }) => postgres(url, { max })),
   );
 

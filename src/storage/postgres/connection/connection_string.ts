@@ -1,5 +1,5 @@
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
-import { type Security, securityOf } from "./security.ts";
+import { isLoopback, type Security, securityOf } from "./security.ts";
 
 /** Parameters that tune another client or label a provider's URL. None of them affects protection. */
 const IGNORED: ReadonlySet<string> = new Set([
@@ -7,9 +7,10 @@ const IGNORED: ReadonlySet<string> = new Set([
   ...["max_connection_lifetime", "max_idle_connection_lifetime", "supa", "workaround", "uselibpqcompat"],
   ...["keepalives_interval", "keepalives_count", "tcp_user_timeout", "load_balance_hosts", "client_encoding"],
   ...["fallback_application_name", "sslcompression", "sslsni", "krbsrvname", "gsslib", "gssdelegation"],
+  "ssl_renegotiation_limit",
 ]);
 const SESSION_KINDS = ["any", "read-write", "read-only", "primary", "standby", "prefer-standby"] as const;
-const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^:/?#]*)(?::([^/?#]*))?@)?([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?$/i;
+const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^:/?#]*)(?::([^/?#]*))?@)?([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?(#.*)?$/i;
 
 /** A parsed connection string. */
 export interface ConnectionConfig {
@@ -28,6 +29,8 @@ export interface ConnectionConfig {
   };
   /** The remaining parameters: postgres.js reads its own and sends the others to the server as settings. */
   readonly extra: Record<string, string>;
+  /** Says which variables were ignored, and why. */
+  readonly warnings: readonly string[];
 }
 
 /** Whether the text is a Postgres URL or has libpq's `keyword=value` form. */
@@ -44,13 +47,16 @@ export function isConnectionString(text: string): boolean {
 export function parseConnectionString(text: string, env: Environment, source: string): ConnectionConfig {
   const given = /^postgres(ql)?:/i.test(text) ? parseUrl(text, source) : parseKeywords(text, source);
   const parameters = new ConnectionParameters(given, env, source);
-  parameters.forbid("service", `remove it and put the service's parameters in ${source}`);
-  parameters.forbid("hostaddr", "remove it and give the address as the host");
+  for (const name of ["service", "hostaddr"]) {
+    const advice = `put the host and database in ${source} instead`;
+    // If nothing else names the database, the defaults would connect to the wrong one.
+    if (!parameters.get("host") && !parameters.get("dbname")) parameters.forbid(name, advice);
+    else if (parameters.get(name)) parameters.skip(name, `it is not supported; ${advice}`);
+  }
   parameters.forbid("passfile", "remove it and set PGPASSWORD");
-  parameters.forbid("replication", "remove it");
+  parameters.oneOf("replication", ["false", "off", "no", "0"]);
   const servers = serversOf(parameters);
   const security = securityOf(parameters, servers.host);
-  const isLoopback = servers.host.every((host) => /^(localhost|127(\.\d+){3}|::1)$/i.test(host));
   const kind = parameters.oneOf("target_session_attrs", SESSION_KINDS);
   const idle = seconds(parameters, "keepalives_idle") || undefined;
   const keepAlive = parameters.get("keepalives") === "0" ? 0 : idle;
@@ -60,7 +66,7 @@ export function parseConnectionString(text: string, env: Environment, source: st
     ...servers,
     ...security,
     // libpq's default. Heroku requires TLS without saying so in its URLs.
-    ssl: security.ssl ?? (isLoopback ? false : "prefer"),
+    ssl: security.ssl ?? (isLoopback(servers.host) ? false : "prefer"),
     user: parameters.get("user"),
     pass: parameters.get("password"),
     database: parameters.get("dbname"),
@@ -69,7 +75,7 @@ export function parseConnectionString(text: string, env: Environment, source: st
     ...kind && kind !== "any" && { target_session_attrs: kind },
     ...isPooled && { prepare: false },
   };
-  return { options, extra: extraOf(parameters) };
+  return { options, extra: extraOf(parameters), warnings: parameters.warnings };
 }
 
 function extraOf(parameters: ConnectionParameters): Record<string, string> {
@@ -110,8 +116,9 @@ function splitHost(text: string): [host: string, port: string] {
 function seconds(parameters: ConnectionParameters, name: string): number | undefined {
   const value = parameters.get(name);
   if (value === undefined) return undefined;
-  if (!/^\d{1,6}(\.\d+)?$/.test(value)) throw parameters.error(name, "expected a number of seconds");
-  return Number(value);
+  if (!/^-?\d{1,9}(\.\d+)?s?$/.test(value.trim())) return parameters.skip(name, "expected a number of seconds");
+  // Zero or less means no limit. Timers overflow after 24 days.
+  return Math.min(Math.max(0, parseFloat(value)), 1_000_000);
 }
 
 /** `URL` cannot do this: it rejects several hosts with ports, and a user without a host. */
@@ -119,10 +126,11 @@ function parseUrl(text: string, source: string): Map<string, string> {
   const invalid = new ConnectionSettingError(
     `Cannot use ${source}: it is no valid URL; write special characters of its password in percent encoding`,
   );
-  const [match, user, password = "", hosts = "", dbname = "", query = ""] = URL_PARTS.exec(text) ?? [];
+  const [match, user, password = "", hosts = "", dbname = "", query = "", fragment = ""] = URL_PARTS.exec(text) ?? [];
   const search = new URLSearchParams(query);
-  // An unencoded "/" or "?" ends the password early, and its remainder would appear in messages.
-  const isCut = user === undefined && [dbname, ...search.keys()].some((part) => part.includes("@"));
+  // An unencoded "/", "?" or "#" ends the password early, and its remainder would appear in messages.
+  const isCut = user === undefined && [dbname, ...search.keys(), fragment].some((part) => part.includes("@")) ||
+    dbname === "" && fragment.includes("@");
   const isHostList = hosts.split(",").every((host) => /^(\[[^\]]+\]|[^:\s]*)(:\d*)?$/.test(host));
   if (match === undefined || isCut || !isHostList) throw invalid;
   const servers = hosts.split(",").map(splitHost);

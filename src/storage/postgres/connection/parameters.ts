@@ -32,6 +32,8 @@ const VARIABLES: Readonly<Record<string, string>> = {
 
 /** The parameters of a connection string, with libpq's environment variables as defaults. */
 export class ConnectionParameters {
+  /** Settings that were skipped or replaced, for the caller to log. */
+  readonly warnings: string[] = [];
   readonly #read = new Set<string>();
 
   /** @param source What error messages call the connection string. */
@@ -65,6 +67,17 @@ export class ConnectionParameters {
   /** Throws if the parameter is set. */
   forbid(name: string, advice: string): void {
     if (this.get(name) !== undefined) throw this.error(name, `it is not supported; ${advice}`);
+  }
+
+  /**
+   * Reports an unusable setting that is safe to do without. Variables are often set for other programs, so they only
+   * cause a warning.
+   *
+   * @throws {ConnectionSettingError} if the connection string sets it
+   */
+  skip(name: string, reason: string): undefined {
+    if (this.isGiven(name)) throw this.error(name, reason);
+    this.warnings.push(`Ignoring ${VARIABLES[name]}: ${reason}`);
   }
 
   /** The given parameters that have not been read. */

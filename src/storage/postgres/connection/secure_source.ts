@@ -2,14 +2,21 @@
  * Protects clients that the application configures. postgres.js 3 ignores `PGSSLMODE`, certificate files and channel
  * binding; version 4 ignores the certificate variables; `pg` ignores those and channel binding.
  */
+import process from "node:process";
 import { readVariable } from "../../../util/environment.ts";
 import { logger } from "../../../util/log.ts";
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
-import { securityOf } from "./security.ts";
+import { modeOf, securityOf } from "./security.ts";
 
 const log = logger(["storage", "postgres"]);
 const FILES = ["sslrootcert", "sslcert", "sslkey"];
+const TLS_PARAMETERS = [...FILES, "sslaccept", "ssl_min_protocol_version"];
 const SOURCE = "the connection string";
+const UNENFORCEABLE = "this driver cannot enforce it; use postgres.js 4, or replace it with sslmode=verify-full";
+const NOT_PASSED_ON =
+  "this postgres.js client ignores it; pass TLS options as `ssl`, or use (options) => postgres(url, options)";
+const VERIFIED_INSTEAD = "postgres.js 3 cannot enforce channel_binding=require, so the server's certificate is " +
+  "verified instead. Use postgres.js 4, or replace the setting with sslmode=verify-full";
 
 /** The parsed options of postgres.js, or the options of a `pg` pool. */
 interface DriverOptions {
@@ -27,81 +34,157 @@ interface DriverOptions {
 export const securedFactories: WeakSet<object> = new WeakSet();
 
 /**
- * Wraps a factory so that its postgres.js clients get the protection that was asked for, or are rejected. Other clients
- * cannot be reconfigured, so a setting that they ignore is logged.
+ * Wraps a factory so that its postgres.js clients get the protection that was asked for, unless its code says
+ * otherwise. Other clients cannot be reconfigured. Each setting that is not applied is logged once.
  */
 export function secureSource<Source>(source: Source, env: Environment = readVariable): Source {
-  if (optionsOf(source) !== undefined) {
-    warnIfUnprotected(optionsOf(source)!, env);
-    return source;
-  }
-  if (typeof source !== "function" || securedFactories.has(source)) return source;
-  let hasWarned = false;
-  return ((requested: object): unknown => {
-    const client: unknown = source(requested);
-    const options = optionsOf(client) ?? {};
-    if (!Array.isArray(options.host)) {
-      if (!hasWarned) warnIfUnprotected(options, env);
-      hasWarned = true;
-      return client;
+  const logged = new Set<string>();
+  const secure = (client: unknown, remake?: Remake): unknown => {
+    const parameters = parametersOf(optionsOf(client) ?? {}, env);
+    if (parameters === undefined) return client;
+    if (remake && Array.isArray(optionsOf(client)!.host)) client = secureClient(client, remake, parameters);
+    else warnIfUnprotected(optionsOf(client)!, parameters);
+    for (const warning of parameters.warnings) {
+      if (!logged.has(warning)) log.warn("{warning}", { warning });
+      logged.add(warning);
     }
-    const missing = missingTls(options, env);
-    if (missing === undefined) return client;
-    // The driver fixes `ssl` at construction. It connects lazily, so the first client holds nothing to close.
-    const secured: unknown = source({ ...requested, ssl: missing.ssl });
-    const { ssl, connection = {} } = optionsOf(secured)!;
-    if (typeof ssl !== "object") throw missing.error;
-    for (const name of [...FILES, "sslpassword", "sslaccept", "ssl_min_protocol_version"]) delete connection[name];
-    return secured;
-  }) as Source;
+    return client;
+  };
+  if (optionsOf(source) !== undefined) return secure(source) as Source;
+  if (typeof source !== "function" || securedFactories.has(source)) return source;
+  return ((requested: object) => secure(source(requested), (more) => source({ ...requested, ...more }))) as Source;
 }
+
+/** Calls the factory again. postgres.js fixes `ssl` at construction, but a client that never connected needs no closing. */
+type Remake = (more?: { ssl: object | string }) => unknown;
 
 function optionsOf(client: unknown): DriverOptions | undefined {
   return (client as { options?: DriverOptions } | null | undefined)?.options;
 }
 
-/** The `ssl` option that a postgres.js client lacks, and the error to report if it cannot be given. */
-function missingTls(options: DriverOptions, env: Environment): { ssl: object; error: Error } | undefined {
-  const isVersion4 = options.channel_binding !== undefined;
-  const given = new Map(Object.entries(options.connection ?? {}));
-  if (options.ssl) given.set("sslmode", String(options.ssl));
-  const parameters = new ConnectionParameters(given, env, SOURCE);
-  if (!isVersion4) rejectAuthRequirements(parameters);
+/** Undefined for a client whose settings cannot be inspected. */
+function parametersOf(options: DriverOptions, env: Environment): ConnectionParameters | undefined {
+  if (Array.isArray(options.host)) {
+    const given = new Map(Object.entries(options.connection ?? {}));
+    if (options.ssl) given.set("sslmode", String(options.ssl));
+    return new ConnectionParameters(given, env, SOURCE);
+  }
+  if (typeof options.connectionString !== "string") return undefined;
+  return new ConnectionParameters(new Map(new URLSearchParams(options.connectionString.split(/[?#]/)[1])), env, SOURCE);
+}
+
+function secureClient(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
+  const options = optionsOf(client)!;
+  if (!canBind(options) && parameters.get("require_auth")) parameters.skip("require_auth", UNENFORCEABLE);
+  const secured = withMissingTls(client, remake, parameters);
+  const { ssl, connection = {} } = optionsOf(secured)!;
+  if (needsBinding(options, parameters)) {
+    if (!isVerified(ssl)) warnOfIgnored(parameters, parameters.error("channel_binding", UNENFORCEABLE));
+    else parameters.warnings.push(VERIFIED_INSTEAD);
+  }
+  delete connection["channel_binding"];
+  return secured;
+}
+
+function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
+  const options = optionsOf(client)!;
+  // The parsed options do not show whether TLS is off by choice or by default.
+  const isDisabled = () => !options.ssl && !optionsOf(withDefaultMode("require", remake))!.ssl;
+  let missing: MissingTls | undefined;
+  try {
+    missing = missingTls(options, parameters);
+  } catch (error) {
+    const isSetInCode = options.ssl && typeof optionsOf(remake({ ssl: {} }))!.ssl !== "object";
+    if (!isSetInCode && !isDisabled()) throw error;
+    warnOfIgnored(parameters, error);
+  }
+  if (missing === undefined) return client;
+  if (isDisabled()) {
+    warnOfIgnored(parameters, parameters.error(missing.parameter, "the factory or its URL disables TLS"));
+    return withoutTlsParameters(client);
+  }
+
+  const secured = remake({ ssl: missing.ssl });
+  const { ssl } = optionsOf(secured)!;
+  if (typeof ssl === "object" || ssl === missing.ssl) return withoutTlsParameters(secured);
+
+  // The factory sets `ssl` itself or drops its options. At most a mode can reach the driver.
+  for (const name of TLS_PARAMETERS) if (parameters.get(name)) parameters.skip(name, NOT_PASSED_ON);
+  if (options.ssl) return client;
+  const mode = needsBinding(options, parameters) ? "verify-full" : modeOf(parameters) ?? "prefer";
+  return withDefaultMode(mode === "no-verify" ? "require" : mode === "allow" ? "prefer" : mode, remake);
+}
+
+/** The server would reject them as unknown settings. */
+function withoutTlsParameters(client: unknown): unknown {
+  for (const name of [...TLS_PARAMETERS, "sslpassword"]) delete optionsOf(client)!.connection?.[name];
+  return client;
+}
+
+/** Makes a client under `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. */
+function withDefaultMode(mode: string, remake: Remake): unknown {
+  const previous = process.env.PGSSL;
+  process.env.PGSSL = mode;
+  try {
+    return remake();
+  } finally {
+    if (previous === undefined) delete process.env.PGSSL;
+    else process.env.PGSSL = previous;
+  }
+}
+
+/** The `ssl` option that a postgres.js client lacks, and a parameter that asks for it. */
+interface MissingTls {
+  readonly ssl: object | "prefer";
+  readonly parameter: string;
+}
+
+function missingTls(options: DriverOptions, parameters: ConnectionParameters): MissingTls | undefined {
   // TLS options and custom sockets in code take precedence.
   if (typeof options.ssl === "object" || options.socket || options.path) return undefined;
-  // Version 4 reads PGSSLMODE, so TLS was disabled explicitly. In version 3 that looks the same as the default.
-  if (isVersion4 && !options.ssl && parameters.get("sslmode")) return undefined;
-  const { ssl } = securityOf(parameters, options.host as string[]);
-  const names = [...options.ssl ? [] : ["sslmode", "requiressl"], ...FILES, "sslaccept", "ssl_min_protocol_version"];
-  const ignored = names.find((name) => parameters.get(name) !== undefined);
-  if (typeof ssl !== "object" || ignored === undefined) return undefined;
-  const advice =
-    "this postgres.js client ignores it; pass TLS options as `ssl`, or use (options) => postgres(url, options)";
-  return { ssl, error: parameters.error(ignored, advice) };
+  // Version 4 reads PGSSLMODE, so TLS was disabled explicitly.
+  if (canBind(options) && !options.ssl && parameters.get("sslmode")) return undefined;
+  const { ssl } = securityOf(parameters, options.host as string[], canBind(options));
+  const parameter = [
+    ...options.ssl || ssl === "prefer" ? [] : ["sslmode", "requiressl"],
+    ...TLS_PARAMETERS,
+    ...needsBinding(options, parameters) ? ["channel_binding"] : [],
+  ].find((name) => parameters.get(name) !== undefined);
+  return ssl && parameter ? { ssl, parameter } : undefined;
 }
 
-function rejectAuthRequirements(parameters: ConnectionParameters): void {
-  const advice = "this driver cannot enforce it; use postgres.js 4, or replace it with sslmode=verify-full";
-  if (parameters.get("channel_binding") === "require") throw parameters.error("channel_binding", advice);
-  if (parameters.get("require_auth")) throw parameters.error("require_auth", advice);
+/** Only postgres.js 4 has channel binding and `require_auth`. */
+function canBind(options: DriverOptions): boolean {
+  return options.channel_binding !== undefined;
 }
 
-function warnIfUnprotected(options: DriverOptions, env: Environment): void {
+function needsBinding(options: DriverOptions, parameters: ConnectionParameters): boolean {
+  return !canBind(options) && parameters.get("channel_binding")?.trim().toLowerCase() === "require";
+}
+
+function isVerified(ssl: DriverOptions["ssl"]): boolean {
+  if (!ssl) return false;
+  if (typeof ssl === "object") return (ssl as { rejectUnauthorized?: boolean }).rejectUnauthorized !== false;
+  return !["allow", "prefer", "require"].includes(String(ssl));
+}
+
+function warnIfUnprotected(options: DriverOptions, parameters: ConnectionParameters): void {
   try {
+    if (needsBinding(options, parameters)) throw parameters.error("channel_binding", UNENFORCEABLE);
+    if (!canBind(options) && parameters.get("require_auth")) throw parameters.error("require_auth", UNENFORCEABLE);
     if (Array.isArray(options.host)) {
-      const missing = missingTls(options, env);
-      if (missing !== undefined) throw missing.error;
-    } else if (typeof options.connectionString === "string") {
-      const given = new Map(new URLSearchParams(options.connectionString.split("?")[1]));
-      const parameters = new ConnectionParameters(given, env, SOURCE);
-      rejectAuthRequirements(parameters);
+      const missing = missingTls(options, parameters);
+      if (missing !== undefined) throw parameters.error(missing.parameter, NOT_PASSED_ON);
+    } else if (typeof options.ssl !== "object") {
       const ignored = FILES.find((name) => parameters.get(name) && !parameters.isGiven(name));
-      if (ignored && typeof options.ssl !== "object") {
-        throw parameters.error(ignored, `pg ignores it; put ${ignored} in the URL`);
-      }
+      if (ignored) throw parameters.error(ignored, `pg ignores it; put ${ignored} in the URL`);
     }
   } catch (error) {
-    if (!(error instanceof ConnectionSettingError)) throw error;
-    log.warn("the database client has less protection than was asked for. {reason}", { reason: error.message });
+    warnOfIgnored(parameters, error);
   }
+}
+
+function warnOfIgnored(parameters: ConnectionParameters, error: unknown): void {
+  if (!(error instanceof ConnectionSettingError)) throw error;
+  parameters.warnings.push(`the database client has less protection than was asked for. ${error.message}`);
 }

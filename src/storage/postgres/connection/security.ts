@@ -1,5 +1,5 @@
 import { createPrivateKey } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
 import type { ConnectionParameters } from "./parameters.ts";
 
@@ -19,16 +19,18 @@ export interface Security {
 }
 
 /**
- * Reads every setting that asks for protection. Where libpq and the drivers disagree, the stricter reading wins.
+ * Reads every setting that asks for protection. Follows libpq, but the drivers cannot combine certificates with a
+ * fallback to plain text, so those make TLS mandatory.
  *
+ * @param canBind Whether the driver has channel binding. If not, a verified certificate authenticates the server instead.
  * @throws {ConnectionSettingError} if a setting is invalid or cannot be enforced
  */
-export function securityOf(parameters: ConnectionParameters, hosts: readonly string[]): Security {
-  rejectUnenforceable(parameters);
+export function securityOf(parameters: ConnectionParameters, hosts: readonly string[], canBind = true): Security {
   const binding = parameters.oneOf("channel_binding", ["disable", "prefer", "require"]);
   const isDirect = parameters.oneOf("sslnegotiation", ["postgres", "direct"]) === "direct";
   const auth = requiredAuth(parameters);
-  const ssl = tlsOf(parameters, hosts, binding === "require" || isDirect);
+  const ssl = tlsOf(parameters, hosts, binding === "require" || isDirect, binding === "require" && !canBind);
+  rejectUnenforceable(parameters, hosts, ssl);
   if (ssl === false && binding === "require") {
     throw parameters.error("channel_binding", "it needs TLS; use a TCP host and sslmode=require or verify-full");
   }
@@ -40,12 +42,24 @@ export function securityOf(parameters: ConnectionParameters, hosts: readonly str
   };
 }
 
-function rejectUnenforceable(parameters: ConnectionParameters): void {
-  for (const name of ["sslcrl", "sslcrldir"]) parameters.forbid(name, "remove it to connect without revocation checks");
-  parameters.forbid("requirepeer", "remove it and restrict the socket's directory instead");
+/** Whether connections to these hosts stay on this machine. */
+export function isLoopback(hosts: readonly string[]): boolean {
+  return hosts.every((host) => /^(localhost|127(\.\d+){3}|::1)$/i.test(host));
+}
+
+/** Rejects the checks that libpq would make on this connection, and the drivers cannot. */
+function rejectUnenforceable(parameters: ConnectionParameters, hosts: readonly string[], ssl: Security["ssl"]): void {
+  for (const name of ["sslcrl", "sslcrldir"]) {
+    const path = parameters.get(name);
+    if (path === undefined) continue;
+    const applies = typeof ssl === "object" && ssl.ca !== undefined && !isMissing(path);
+    if (applies || parameters.isGiven(name)) parameters.forbid(name, "remove it to connect without revocation checks");
+  }
+  if (parameters.get("requirepeer") && (hosts[0]?.startsWith("/") || parameters.isGiven("requirepeer"))) {
+    parameters.forbid("requirepeer", "remove it and restrict the socket's directory instead");
+  }
   parameters.forbid("sslidentity", "convert the file to PEM and set sslcert and sslkey");
   parameters.oneOf("gssencmode", ["disable", "prefer"]);
-  parameters.oneOf("sslcertmode", ["allow"]);
 }
 
 function requiredAuth(parameters: ConnectionParameters): string | undefined {
@@ -57,41 +71,46 @@ function requiredAuth(parameters: ConnectionParameters): string | undefined {
 }
 
 /** `sslmode` or one of its aliases. Any of them in the connection string overrides all variables. */
-function modeOf(parameters: ConnectionParameters): Mode | undefined {
+export function modeOf(parameters: ConnectionParameters): Mode | undefined {
   const names = ["sslmode", "ssl", "requiressl"].filter((name) => parameters.get(name) !== undefined);
   const name = names.find((name) => parameters.isGiven(name)) ?? names[0];
   if (name === undefined) return undefined;
   if (name === "requiressl") return parameters.oneOf(name, ["0", "1"]) === "1" ? "require" : "prefer";
   const value = parameters.get(name)!;
-  if (/^(true|1)$/i.test(value)) return "verify-full";
+  // postgres.js verifies the certificate for any value that it does not know.
+  if (/^(true|1|on|yes|enabled?|required|verify|verify_full)$/i.test(value)) return "verify-full";
   if (/^(false|0)$/i.test(value)) return "disable";
   return parameters.oneOf(name, MODES);
 }
 
-function tlsOf(parameters: ConnectionParameters, hosts: readonly string[], isNeeded: boolean): Security["ssl"] {
+function tlsOf(
+  parameters: ConnectionParameters,
+  hosts: readonly string[],
+  isNeeded: boolean,
+  mustVerify: boolean,
+): Security["ssl"] {
   const mode = modeOf(parameters);
   const accept = parameters.oneOf("sslaccept", ["strict", "accept_invalid_certs"]);
   const minVersion = parameters.oneOf("ssl_min_protocol_version", TLS_VERSIONS);
   const maxVersion = parameters.oneOf("ssl_max_protocol_version", TLS_VERSIONS);
-  const [root, cert, key, passphrase] = ["sslrootcert", "sslcert", "sslkey", "sslpassword"].map((name) =>
-    parameters.get(name)
-  );
+  const sendsCertificate = parameters.oneOf("sslcertmode", ["allow", "disable"]) !== "disable";
+  const [root, , key] = ["sslrootcert", "sslcert", "sslkey", "sslpassword"].map((name) => parameters.get(name));
   // Postgres has no TLS on Unix sockets, and libpq ignores the mode there.
   if (mode === "disable" || hosts[0]?.startsWith("/")) return false;
-  const isOptional = mode === undefined || mode === "allow" || mode === "prefer";
-  if (isOptional && !(isNeeded || accept || root || cert || key || minVersion)) return mode && "prefer";
-
-  if (key && !cert) throw parameters.error("sslkey", "set sslcert too");
   // Prisma names the server's CA in sslcert.
   const isPrismaCa = !key && !root && parameters.isGiven("sslcert");
-  if (cert && !key && !isPrismaCa) throw parameters.error("sslcert", "set sslkey too");
-  const ca = isPrismaCa
-    ? readPem(parameters, "sslcert")
-    : root && root !== "system"
-    ? readPem(parameters, "sslrootcert")
-    : undefined;
+  const ca = isPrismaCa ? readPem(parameters, "sslcert") : rootCertificate(parameters, mode);
+  const identity = sendsCertificate && !isPrismaCa ? clientIdentity(parameters) : undefined;
+  const isOptional = mode === undefined || mode === "allow" || mode === "prefer";
+  if (isOptional && !(isNeeded || accept || identity || minVersion || root === "system")) {
+    if (ca === undefined) return mode && "prefer";
+    // A CA in the environment is usually meant for another server than the local one.
+    if (isLoopback(hosts) && !isPrismaCa && !parameters.isGiven("sslrootcert")) return "prefer";
+  }
+
   // Anyone can get a certificate from a public CA, so verify-ca without a CA file also checks the name.
-  const checksName = mode === "verify-full" || accept === "strict" || root === "system" || mode === "verify-ca" && !ca;
+  const checksName = mustVerify || mode === "verify-full" || accept === "strict" || root === "system" ||
+    mode === "verify-ca" && !ca;
   const optsOut = mode === "no-verify" || accept === "accept_invalid_certs";
   return {
     rejectUnauthorized: checksName || mode === "verify-ca" || ca !== undefined && !optsOut,
@@ -99,11 +118,46 @@ function tlsOf(parameters: ConnectionParameters, hosts: readonly string[], isNee
     // postgres.js 3 passes no name for an IP address, so the certificate would be checked against "localhost".
     ...hosts.length === 1 && { host: hosts[0]! },
     ...ca && { ca },
-    ...key && { cert: readPem(parameters, "sslcert"), key: readKey(parameters, passphrase) },
+    ...identity,
     // Every runtime already requires 1.2.
     ...minVersion === "TLSv1.3" && { minVersion },
     ...maxVersion && { maxVersion },
   };
+}
+
+function rootCertificate(parameters: ConnectionParameters, mode: Mode | undefined): string | undefined {
+  const path = parameters.get("sslrootcert");
+  if (path === undefined || path === "system") return undefined;
+  // libpq needs the file only in the verifying modes. One that the application sets falls back to the system's CAs.
+  const isNeeded = mode?.startsWith("verify") && !parameters.isGiven("sslmode") && !parameters.isGiven("ssl");
+  if (!isNeeded && isMissing(path)) {
+    return parameters.skip("sslrootcert", "its file does not exist; give the path of a PEM file");
+  }
+  return readPem(parameters, "sslrootcert");
+}
+
+/** Unusable variables are skipped: a server that needs the certificate refuses the connection itself. */
+function clientIdentity(parameters: ConnectionParameters): { cert: string; key: string } | undefined {
+  const [cert, key] = [parameters.get("sslcert"), parameters.get("sslkey")];
+  if (!cert) return key ? parameters.skip("sslkey", "set sslcert too") : undefined;
+  if (!key) return parameters.skip("sslcert", "set sslkey too");
+  try {
+    return { cert: readPem(parameters, "sslcert"), key: readKey(parameters, parameters.get("sslpassword")) };
+  } catch (error) {
+    if (parameters.isGiven("sslcert") || parameters.isGiven("sslkey")) throw error;
+    parameters.warnings.push(`Connecting without a client certificate. ${(error as Error).message}`);
+    return undefined;
+  }
+}
+
+/** As in libpq, any failure of `stat` counts, except Deno's refusal to try. */
+function isMissing(path: string): boolean {
+  try {
+    statSync(path);
+    return false;
+  } catch (error) {
+    return (error as Error).name !== "NotCapable";
+  }
 }
 
 function readPem(parameters: ConnectionParameters, name: string): string {
