@@ -18,7 +18,7 @@ import {
   settleTogether,
   storableSettlements,
 } from "./settle.ts";
-import type { Statements } from "./statements/statements.ts";
+import type { AcknowledgementPlans } from "./acknowledgement_plans.ts";
 import { RESTORE_ROLE, switchRole } from "./statements/shared.ts";
 import { settlesWithin } from "./connection/timers.ts";
 import { PostgresTransaction } from "./transaction.ts";
@@ -38,7 +38,7 @@ interface OwnedTransaction<Tx> {
 /** The parts of the storage that an acknowledgement uses. */
 export interface Backend<Tx> {
   readonly connections: Connections<Tx>;
-  readonly statements: Statements;
+  readonly plans: AcknowledgementPlans;
 }
 
 /**
@@ -74,7 +74,7 @@ async function open<Tx>(
   within: PostgresTransaction<Tx> | null,
   onBegun: () => void,
 ): Promise<OpenAcknowledgement<Tx> | null> {
-  const { connections, statements } = backend;
+  const { connections, plans } = backend;
   const { prepare } = connections;
   const around = within === null ? null : within.joined;
   const acknowledges = [...within?.acknowledges ?? [], ...fences];
@@ -85,6 +85,7 @@ async function open<Tx>(
     around === null ? begin(body) : around.savepoint(body)
   );
   onBegun();
+  const { statements } = plans;
   const on = outer.handle;
   const ownOf = (session: Row): OwnedTransaction<Tx> | null =>
     within === null ? { begun: on as Begun<Tx>, pool: pool!, session } : null;
@@ -99,6 +100,7 @@ async function open<Tx>(
       throw error;
     });
     if (session !== undefined) {
+      plans.observe(session);
       return new OpenAcknowledgement(backend, fences, acknowledges, outer, null, ownOf(session), isKept);
     }
   }
@@ -112,6 +114,7 @@ async function open<Tx>(
   if (lock.status === "fulfilled" && inner.status === "fulfilled") {
     const [row] = lock.value;
     if (row !== undefined) {
+      plans.observe(row);
       return new OpenAcknowledgement(backend, fences, acknowledges, outer, inner.value, ownOf(row));
     }
     await inner.value.leave(false);
@@ -172,7 +175,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     };
     this.#state = state;
     const on = inner === null ? this.#tracker.track(outer.handle) : inner.handle;
-    this.tx = new PostgresTransaction(on, backend.statements, state, null, acknowledges);
+    this.tx = new PostgresTransaction(on, backend.plans.statements, state, null, acknowledges);
     outer.ended.then((reason) => {
       state.refusal ??= `Cannot use the transaction of ${this.#description}: its connection was lost`;
       this.#scopes.cut();
@@ -225,7 +228,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     // The server keeps running a statement, and locking its row, after the client disconnects, so stop it there first.
     // Prefer cancelling: after a termination, postgres.js passes the error to the connection's next user.
     if (this.#own !== null) {
-      const { connections, statements } = this.#backend;
+      const { connections, plans: { statements } } = this.#backend;
       const { begun, session: [pid, since] } = this.#own;
       const session = [Number(pid), String(since)];
       for (const end of [statements.cancelBackend, statements.terminateBackend]) {
@@ -256,7 +259,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     const isStamped = this.#isKept && needsFreshTimestamp(this.#openedAt) && !this.#tracker.hasOtherRights &&
       !this.#tracker.isInDoubt;
     // Both statements are pipelined before COMMIT.
-    const { statements, connections: { prepare } } = this.#backend;
+    const { plans: { statements }, connections: { prepare } } = this.#backend;
     const stamping = isStamped
       ? handle.run(statements.stampSuccess, fenceParameters(this.#fences[0]!), prepare)
       : Promise.resolve();
@@ -271,7 +274,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
   /** Records the settlements and commits them with the work, in one round trip. */
   async #succeed(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
-    const { connections: { prepare }, statements } = this.#backend;
+    const { connections: { prepare }, plans: { statements } } = this.#backend;
     const run: Run = (statement, parameters) => this.#outer.handle.run(statement, parameters, prepare);
     await this.#keepWork();
     const settlements = await storableSettlements(run, statements, fenced).catch((error) => {
@@ -318,7 +321,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
   /** Rolls the work back and records the outcome, protected by the row lock if there is one, else by the lease. */
   async #record(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
-    const { connections, statements } = this.#backend;
+    const { connections, plans: { statements } } = this.#backend;
     const { prepare } = connections;
     if (this.#inner === null && !this.#outerLeft) {
       this.#outerLeft = true;

@@ -30,6 +30,7 @@ import { DatabaseUnavailable } from "../shared/unavailable.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import { deliveriesToReopen } from "../shared/reopen.ts";
 import { acknowledge, type Backend } from "./acknowledgement.ts";
+import { AcknowledgementPlans } from "./acknowledgement_plans.ts";
 import { append } from "./append.ts";
 import { type BoundStatement, claimedFrom, claimOf, claimOnlyOf, positionsOf, takeOf } from "./claim.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
@@ -89,7 +90,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.backlog = postgresBacklog(this.#statements, (sql, values) => this.#cold("read the backlog", sql, values));
     this.failover = connections.failover;
     this.inbox = new PostgresInbox(connections, this.#statements);
-    this.#backend = { connections, statements: this.#statements };
+    this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
     this.capabilities = { singleWriter: false, maxConcurrency: 1_000, maxTransactions: connections.maxTransactions };
   }
 

@@ -34,6 +34,8 @@ export function knownStatements(kind: Kind): KnownStatements {
   const texts = new Map(Object.entries(all).flatMap(([name, made]) => textsOf(name, made)));
   // If several names share one text, the last name wins.
   const byText = new Map([...texts].map(([name, text]) => [text, name]));
+  const cached = kind === "Postgres" ? settleOnPostgres(schemaOf("owed"), 1) : {};
+  const variants = Object.entries(cached).flatMap(([name, made]) => textsOf(name, made));
   const ofMethods = methods.flatMap(Object.entries).flatMap(([name, made]) => textsOf(name, made));
   return {
     methods: [...new Set(ofMethods.map(([, text]) => byText.get(text)!))],
@@ -43,7 +45,7 @@ export function knownStatements(kind: Kind): KnownStatements {
       if (!/^\s*(select|insert|update|delete|with)\b.*owed[._"]/is.test(sql) || sql.includes("ledger_")) {
         return /\w+/.exec(sql)?.[0].toLowerCase() ?? "nothing";
       }
-      const name = nearest(sql, texts);
+      const name = nearest(sql, [...texts, ...variants]);
       byText.set(sql, name);
       return name;
     },
@@ -86,7 +88,7 @@ function onSqlite(): [object, object[]] {
 }
 
 /** Matches a size-dependent statement to the sample with the longest common prefix, ignoring numbers. */
-function nearest(sql: string, texts: ReadonlyMap<string, string>): string {
+function nearest(sql: string, texts: readonly (readonly [name: string, text: string])[]): string {
   let [best, longest] = ["", 0];
   const text = withoutNumbers(sql);
   for (const [name, example] of texts) {

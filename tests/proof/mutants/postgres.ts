@@ -230,8 +230,8 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: a renewal skips locked rows",
-      "} limit 1 for no key update skip locked) d)",
-      "} limit 1 for no key update) d)",
+      "} limit 1 for no key update skip locked) d ",
+      "} limit 1 for no key update) d ",
       cases("renew"),
     ],
     [

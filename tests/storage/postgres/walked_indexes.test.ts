@@ -114,7 +114,9 @@ for (const { version, url } of postgresUrls()) {
           where c.relnamespace = ${schema}::regnamespace and c.relname ~ '^(deliveries|history|inbox)_'`;
         const firstColumns = new Map(rows.map(({ name, first }) => [name, first]));
         const walked = new Set<string>();
-        for (const more of [0, 100, 400, 2000, 10000]) {
+        const rewrite = `vacuum full analyze ${schema}.deliveries, ${schema}.history, ${schema}.inbox`;
+        for (const [step, more] of [0, 0, 3, 100, 400, 2000, 10000].entries()) {
+          if (step === 1 && who === "a relay") await place.sql.unsafe(rewrite);
           await place.sql.unsafe(`
             with e as (
               insert into ${schema}.events (id, name, version, payload, recorded_at, occurred_at)

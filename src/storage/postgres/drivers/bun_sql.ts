@@ -1,5 +1,6 @@
 /** The adapter for Bun's built-in SQL client. It resembles postgres.js, but its queries, errors and options differ. */
 import { codeOf, isAborted, Uncommitted } from "./errors.ts";
+import { replanned } from "../replanned.ts";
 import { settlesWithin } from "../connection/timers.ts";
 import {
   type Begun,
@@ -97,7 +98,7 @@ export function adaptBunSql<Tx>(sql: BunSqlClient<Tx>): Client<Tx> {
   return {
     max,
     address: addressOf(options),
-    run: (statement, parameters) => run(sql, statement, parameters),
+    run: (statement, parameters, prepare) => run(sql, planned(sql, statement, prepare), parameters),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotify, onListen, signal) => listen(sql, channel, onNotify, onListen, signal),
     evict: (test) => evictEach(max, () => evictOne(sql, test)),
@@ -130,7 +131,12 @@ function requireSupported(sql: BunSqlClient<unknown>): void {
   }
 }
 
-/** Bun has no per-statement prepare option: the client's setting applies. */
+/** Bun has no per-statement prepare option, so a statement that must not cache its plan says so in SQL. */
+function planned(sql: object, statement: Statement, prepare: boolean | null): Statement {
+  if (prepare !== false || (sql as { options?: Options }).options?.prepare === false) return statement;
+  return { ...statement, text: replanned(statement.text) };
+}
+
 async function run(sql: Queryable, { text }: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]> {
   try {
     // `execute` queues the statement now. With `await` alone, a following SAVEPOINT or COMMIT could overtake it.
@@ -144,7 +150,7 @@ async function run(sql: Queryable, { text }: Statement, parameters: readonly Par
 function adapt<Tx>(sql: Transaction, handle: Tx = instrument(sql) as Tx): Joined<Tx> {
   return {
     handle,
-    run: (statement, parameters) => run(sql, statement, parameters),
+    run: (statement, parameters, prepare) => run(sql, planned(sql, statement, prepare), parameters),
     async savepoint<R>(work: (inner: Joined<Tx>) => Promise<R>): Promise<R> {
       // Results bypass Bun, which would copy an array and await its members.
       let result!: R;

@@ -7,6 +7,7 @@ import {
   fence,
   isAbsent,
   isLapsed,
+  isOfReceiver,
   LOW_ROW_ESTIMATE,
   receiverIn,
   receiversIn,
@@ -145,7 +146,7 @@ with c as materialized (
     where d.${by} = any(array(select v::${
       by === "id" ? "bigint" : "uuid"
     } from json_array_elements_text($3::text::json) v))
-      and d.receiver_key = k.k and ${isAbsent("d.completed_at")} and ${due} and ${free(now)}
+      and ${isOfReceiver("k.k", by)} and ${isAbsent("d.completed_at")} and ${due} and ${free(now)}
     order by d.available_at, d.id for no key update skip locked) x),${lease(now, "id", true)}`;
   };
 

@@ -1,7 +1,17 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { claimed, clock, isAbsent, isLapsed, LOW_ROW_ESTIMATE, type Schema, withinBytes } from "./shared.ts";
+import {
+  claimed,
+  clock,
+  isAbsent,
+  isLapsed,
+  isOfReceiver,
+  LOW_ROW_ESTIMATE,
+  probe,
+  type Schema,
+  withinBytes,
+} from "./shared.ts";
 
 /** Every claim considers rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE = "interval '10 seconds'";
@@ -134,7 +144,7 @@ chosen as materialized (
     where d.${by} = any(array(select v::${
     by === "id" ? "bigint" : "uuid"
   } from json_array_elements_text($3::text::json) v))
-      and d.receiver_key = r.k and ${isAbsent("d.completed_at")} and ${due} and ${isFree("d", now)}) n
+      and ${isOfReceiver("r.k", by)} and ${isAbsent("d.completed_at")} and ${due} and ${isFree("d", now)}) n
   where n.order_key is null
     or n.id = coalesce((${begun("r.k", "n.order_key")}), (${head("r.k", "n.order_key")}))
       and (n.leased_until is not null or not (r.b and ${isBlocked("r.k", "n.order_key", "n.id")}))),
@@ -245,9 +255,9 @@ with c as materialized (
     select d.id, coalesce((select e.key from ${owed}.events e where e.id = d.event_id), d.event_id::text)
       || coalesce('#' || encode(d.target_digest, 'hex'), '') as key
     from ${owed}.deliveries d where d.receiver_key = k.k and d.completed_at is null and d.order_key is null
-    order by d.receiver_key, d.available_at, d.id limit $2::int for no key update skip locked) x)
+    order by d.receiver_key, d.available_at, d.id limit $2::int for no key update skip locked) x ${LOW_ROW_ESTIMATE})
 update ${owed}.deliveries d set order_key = c.key, running_key = case when d.leased_until is not null then c.key end
-from c where d.id = c.id returning 1`,
+from c where ${probe("c.id")} returning 1`,
     ),
 
     // $1 JSON of receivers, $2 how many keys to name. One probe per key that has a dead row.

@@ -17,7 +17,7 @@ export interface FireStatements {
 
 /** Builds a schema's statements for firing. */
 export function fireStatements(schema: Schema): FireStatements {
-  const { owed, named } = schema;
+  const { owed, named, lookup } = schema;
   const insertDeliveries = (from: string, now: string): string => `
   insert into ${owed}.deliveries (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at,
     available_at, owed_since)
@@ -56,12 +56,12 @@ select e.id::text, e.name, e.dedupe_key, (${
     appendOne: (shape) => appendOne(schema, shape),
 
     // Needs its own snapshot: the conflicting row may have been invisible to `append`.
-    duplicates: named(
+    duplicates: lookup(
       "duplicates",
       `
 select d.id, e.id::text as existing
 from json_to_recordset($1::text::json) d(id text, name text, key text)
-join ${owed}.events e on e.name = d.name and e.dedupe_key = d.key`,
+cross join lateral (select e.id from ${owed}.events e where e.name = d.name and e.dedupe_key = d.key limit 1) e`,
     ),
 
     // $1 JSON of keys, $2 the schema's lock namespace, $3 mark. Locks until the transaction ends, in hash order to
@@ -80,7 +80,7 @@ select pg_advisory_xact_lock(l.h)::text from (
     // $1 mark. Returns a row while the transaction that has this mark is open.
     isJoined: named("is_joined", `select 1 where ${isMarked(1)}`),
 
-    retract: named(
+    retract: lookup(
       "retract",
       `
 with e as (

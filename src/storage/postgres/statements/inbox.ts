@@ -26,7 +26,7 @@ const MESSAGE = "$1::text, $2::text, $3::text, $4::int, $5::text";
 const DEAD_MESSAGE_COLUMNS = "consumer, message_id, topic, version, key";
 
 /** Builds a schema's statements for an inbox. */
-export function inboxStatements({ owed, named }: Schema): InboxStatements {
+export function inboxStatements({ owed, named, lookup }: Schema): InboxStatements {
   const inbox = `${owed}.inbox`;
   const ms = (parameter: number): string => `$${parameter}::text::float8 * interval '1 millisecond'`;
   const body = (parameter: number): string => `decode($${parameter}::text, 'hex')`;
@@ -84,7 +84,7 @@ where r.rank <= excluded.rank returning 1`,
     ),
 
     // $1 consumer, $2 message id, $3 now.
-    outrankMessage: named(
+    outrankMessage: lookup(
       "outrank_message",
       `
 update ${inbox} d set status = 'stale', completed_at = ${clock(3)}, leased_until = null, body = null, headers = null
@@ -145,7 +145,7 @@ from u order by u.available_at, u.id`,
     ),
 
     // $1 id, $2 claimed by, $3 claimed at, $4 timeout in ms. The row lock acts as the lease until the transaction ends.
-    openMessage: named(
+    openMessage: lookup(
       "open_message",
       `
 select current_setting('role'), ${timeouts(4)} from (
@@ -155,7 +155,7 @@ select current_setting('role'), ${timeouts(4)} from (
 
     // $1 id, $2 claimed by, $3 claimed at, $4 status, $5 attempts spent, $6 delay in ms or $7 due time, $8 error, $9
     // reason, $10 now, $11 history entry. A dead message's body and headers move to `dead_messages` atomically.
-    settleMessage: named(
+    settleMessage: lookup(
       "settle_message",
       `
 with f as materialized (
@@ -168,7 +168,7 @@ u as (
     completed_at = case when $4::text <> 'parked' then ${clock(10)} end, last_error = coalesce($8::text, d.last_error),
     failures = ${appendFailure("d.failures", "$11::text::jsonb", clock(10))},
     body = case when $4::text = 'parked' then d.body end, headers = case when $4::text = 'parked' then d.headers end
-  from f where d.id = f.id returning d.id, d.attempts, d.completed_at),
+  where d.id = (select id from f) returning d.id, d.attempts, d.completed_at),
 b as (
   insert into ${owed}.dead_messages (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
   select ${DEAD_MESSAGE_COLUMNS}, $9::text, $8::text, u.attempts, f.received_at, u.completed_at, f.body, f.headers

@@ -1,12 +1,16 @@
 import type { Statement } from "../drivers/client.ts";
+import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, isAbsent, limited, type Schema, stalled } from "./shared.ts";
+import { clock, fence, isAbsent, limited, LOW_ROW_ESTIMATE, probe, type Schema, stalled } from "./shared.ts";
 import { appendFailure } from "./failures.ts";
 
 /** Columns copied to `history`. */
 const HISTORY_COLUMNS =
   `id, event_id, available_at, owed_since, claimed_at, due_at, max_attempts, lapses, receiver_key, target,
     target_digest, order_key, claimed_by, last_error, failures`;
+
+/** From this size, the planner prefers an index for the ten rows that it expects of a list of ids. */
+const LARGE_TABLE_BYTES = 80 * 8192;
 
 /** Statements that record outcomes and manage leases. */
 export interface SettleStatements {
@@ -35,8 +39,20 @@ export interface SettleStatements {
   readonly releaseUnknown: Statement;
 }
 
-/** Builds a schema's statements for outcomes and leases. */
-export function settleStatements({ owed, named }: Schema): SettleStatements {
+/**
+ * Builds a schema's statements for outcomes and leases.
+ *
+ * @param largeFile The file node of `deliveries`, if it is known to be large; see `AcknowledgementPlans`.
+ */
+export function settleStatements({ owed, named, lookup }: Schema, largeFile: number | null = null): SettleStatements {
+  const acknowledging = (name: string, text: string): Statement =>
+    largeFile === null ? lookup(name, text) : named(name, `${text} /* file ${largeFile} */`);
+  const table = literal(`${owed}.deliveries`);
+  const file = `pg_relation_filenode(${table})`;
+  // Measuring the file takes system calls; recognising it does not.
+  const isLarge = largeFile === null ? `pg_relation_size(${table}) >= ${LARGE_TABLE_BYTES}` : `${file} = ${largeFile}`;
+  const fileIfLarge = `case when ${isLarge} then ${file}::text end`;
+
   const session = `from pg_stat_activity where pid = $1::int and ${encodeInstant("xact_start")} = $2::text`;
 
   const settlements = `json_to_recordset($1::text::json)
@@ -85,7 +101,7 @@ select 1 / (count(*) = $2::int)::int from ${isKept ? "kept" : "won"}`;
   const limitedSession = (parameter: number): string =>
     `pg_backend_pid(), ${encodeInstant("now()")}, current_setting('role'),
   ${limited("idle_in_transaction_session_timeout", parameter)},
-  ${limited("statement_timeout", parameter)}`;
+  ${limited("statement_timeout", parameter)}, ${fileIfLarge}`;
 
   const succeedAheadOf = (isKept: boolean): string => `
 with won as (
@@ -97,10 +113,11 @@ select ${limitedSession(4)} from ${isKept ? "kept" : "won"}`;
   // $1 JSON [{i: id, w: claimed by, c: claimed at, st: status, n: attempts, ms: delay, du: due, err, f: ends it,
   // x: forgotten, h: history entry}], $2 now.
   const settleOf = (locked: string, stamp: string, answer = "i::text"): string => `
-with s as materialized (select * from ${settlements}),
+with s as materialized (select * from ${settlements} ${LOW_ROW_ESTIMATE}),
 f as materialized (
   select s.* from s cross join lateral (
-    select 1 from ${owed}.deliveries d where ${fence("s.i", "s.w", "s.c")} limit 1 for no key update${locked}) d),
+    select 1 from ${owed}.deliveries d where ${fence("s.i", "s.w", "s.c")} limit 1 for no key update${locked}) d
+  ${LOW_ROW_ESTIMATE}),
 won as (
   delete from ${owed}.deliveries d where d.id = any(array(select i from f where st = 'succeeded')) returning d.*),
 kept as (
@@ -113,7 +130,7 @@ rest as (
     due_at = coalesce(f.du, d.due_at),
     completed_at = case when f.f then ${stamp} end, last_error = coalesce(f.err, d.last_error),
     failures = ${appendFailure("d.failures", "f.h", stamp)}
-  from f where f.st is distinct from 'succeeded' and d.id = f.i returning d.id)
+  from f where f.st is distinct from 'succeeded' and ${probe("f.i")} returning d.id)
 select ${answer} from (select i from s except (select id from won union all select id from rest)) missed`;
 
   // Locks in id order, so that overlapping batches cannot deadlock.
@@ -135,7 +152,7 @@ select ${answer} from (select i from s except (select id from won union all sele
     settle: named("settle", settleOf(" skip locked", clock(2))),
 
     // Explains unapplied settlements. Claim columns survive settling, which distinguishes a repeat from a lost claim.
-    classify: named(
+    classify: lookup(
       "classify",
       `
 select s.i::text, case
@@ -155,12 +172,12 @@ left join lateral (select * from ${owed}.history h where h.id = s.i order by h.s
     // $1 id, $2 claimed by, $3 claimed at, $4 timeout in ms. Writes the success before the receiver runs, in its
     // transaction. The delete also locks the row, saving a statement and a savepoint. A failure is recorded after the
     // rollback, protected only by the lease, so rows with an expired lease or earlier lapses are excluded.
-    succeedAhead: named("succeed_ahead", succeedAheadOf(true)),
-    forgetAhead: named("forget_ahead", succeedAheadOf(false)),
+    succeedAhead: acknowledging("succeed_ahead", succeedAheadOf(true)),
+    forgetAhead: acknowledging("forget_ahead", succeedAheadOf(false)),
 
     // $1 id, $2 claimed by, $3 claimed at. Corrects the success time before COMMIT after slow work. Deletes and
     // reinserts, since the relay's role may lack UPDATE on `history`.
-    stampSuccess: named(
+    stampSuccess: lookup(
       "stamp_success",
       `
 with won as (
@@ -172,7 +189,7 @@ insert into ${owed}.history (${HISTORY_COLUMNS}, attempts, succeeded_at) select 
     // $1 id, $2 claimed by, $3 claimed at, $4 timeout in ms. The row lock acts as the lease: claims and renewals skip
     // the row even after expiry. The timeouts stop a hung session from holding it forever; a shorter user setting wins.
     // Returns the pid and transaction start, for terminating the session.
-    openAcknowledgement: named(
+    openAcknowledgement: acknowledging(
       "open_acknowledgement",
       `
 select ${limitedSession(4)}
@@ -182,7 +199,7 @@ from (
     ),
 
     // $1 JSON as for `succeed`, $2 how many, $3 milliseconds. The same for a batch: no row comes back unless all are held.
-    openBatch: named(
+    openBatch: acknowledging(
       "open_batch",
       `
 select ${limitedSession(3)}
@@ -190,31 +207,31 @@ from (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`
     ),
 
     // The same locks in a caller's transaction, whose settings must not change.
-    lockFence: named(
+    lockFence: acknowledging(
       "lock_fence",
       `
-select 1 from ${owed}.deliveries d
+select ${fileIfLarge} from ${owed}.deliveries d
 where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")} for no key update`,
     ),
 
-    lockBatch: named(
+    lockBatch: acknowledging(
       "lock_batch",
-      `select 1 from (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`,
+      `select ${fileIfLarge} from (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`,
     ),
 
     // Pipelined with COMMIT. Raises division by zero (22012) unless it moved the row, which prevents the commit.
-    succeedWithin: named("succeed_within", succeedWithinOf(true)),
-    forgetWithin: named("forget_within", succeedWithinOf(false)),
+    succeedWithin: acknowledging("succeed_within", succeedWithinOf(true)),
+    forgetWithin: acknowledging("forget_within", succeedWithinOf(false)),
 
     // $1 JSON as for `succeed`, $2 how many. The same for a batch in which every delivery succeeded.
-    succeedBatch: named("succeed_batch", succeedBatchOf(true)),
-    forgetBatch: named("forget_batch", succeedBatchOf(false)),
+    succeedBatch: acknowledging("succeed_batch", succeedBatchOf(true)),
+    forgetBatch: acknowledging("forget_batch", succeedBatchOf(false)),
 
     // The same for a batch, of which some may have failed: it raises unless it recorded every one.
-    settleBatch: named("settle_batch", settleOf("", "clock_timestamp()", "1 / (count(*) = 0)::int")),
+    settleBatch: acknowledging("settle_batch", settleOf("", "clock_timestamp()", "1 / (count(*) = 0)::int")),
 
     // For an open transaction: waits for the row lock, and uses the wall clock as the completion time.
-    settleWithin: named("settle_within", settleOf("", "clock_timestamp()")),
+    settleWithin: acknowledging("settle_within", settleOf("", "clock_timestamp()")),
 
     // $1 pid, $2 transaction start, which guards against the backend having moved on to another transaction.
     cancelBackend: named("cancel_backend", `select pg_cancel_backend(pid)::text ${session}`),
@@ -239,15 +256,16 @@ select pg_terminate_backend(pid)::text from s where exists (
       "renew",
       `
 with r as materialized (
-  select * from json_to_recordset($1::text::json) r(i bigint, w text, c timestamptz, ms float8, p boolean)),
+  select * from json_to_recordset($1::text::json) r(i bigint, w text, c timestamptz, ms float8, p boolean)
+  ${LOW_ROW_ESTIMATE}),
 l as materialized (
   select r.i, r.p, greatest(d.leased_until, ${clock(2)} + r.ms * interval '1 millisecond') as until
   from r cross join lateral (
     select d.leased_until from ${owed}.deliveries d where ${
         fence("r.i", "r.w", "r.c")
-      } limit 1 for no key update skip locked) d)
+      } limit 1 for no key update skip locked) d ${LOW_ROW_ESTIMATE})
 update ${owed}.deliveries d set leased_until = l.until, available_at = case when l.p then l.until else d.available_at end
-from l where d.id = l.i returning d.id::text`,
+from l where ${probe("l.i")} returning d.id::text`,
     ),
 
     // $1 worker, $2 JSON of the ids it holds. After a connection loss, releases claims whose result never arrived.

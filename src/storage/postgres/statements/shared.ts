@@ -1,5 +1,6 @@
 import type { Statement } from "../drivers/client.ts";
 import { digest, literal, quoted } from "../identifiers.ts";
+import { replanned } from "../replanned.ts";
 import { encodeInstant, packColumns } from "../rows.ts";
 
 const EVENT_BUT_ID = `e.name, e.version, e.key, e.topic, e.payload::text, ${encodeInstant("e.occurred_at")}, e.actor,
@@ -123,6 +124,19 @@ export function isAbsent(timestamp: string): string {
   return `coalesce(${timestamp}, 'infinity') = 'infinity'`;
 }
 
+/**
+ * Joins row `d` by one index lookup per id. Plain equality allows a hash or merge join, which reads the whole table and
+ * looks cheapest while that is small.
+ */
+export function probe(id: string): string {
+  return `d.id = any(array[${id}])`;
+}
+
+/** Matches the receiver of row `d`. For a row found by id it matches no index, which could displace the primary key. */
+export function isOfReceiver(key: string, foundBy: string): string {
+  return `d.receiver_key${foundBy === "id" ? " || ''" : ""} = ${key}`;
+}
+
 /** Matches the row only under this claim, and only once, since settling clears the lease. */
 export function fence(id: string, by: string, at: string): string {
   return `d.id = ${id} and d.claimed_by = ${by} and d.claimed_at = ${at} and ${isAbsent("d.completed_at")}
@@ -176,8 +190,8 @@ export function stalled(longerThan: string): string {
 }
 
 /**
- * An opaque LIMIT, which cuts the planner's row estimate from 100 to 10. The higher estimate triggers slow JIT
- * compilation on every run, and we cannot disable JIT on a shared client.
+ * An opaque LIMIT, which cuts the planner's row estimate to a tenth. A high estimate triggers table scans, or slow JIT
+ * compilation on every run, and we can disable neither on a shared client.
  */
 export const LOW_ROW_ESTIMATE = "limit (select 1000000)";
 
@@ -200,6 +214,8 @@ export interface Schema {
   readonly owed: string;
   /** Names a statement by its text's digest: `pg` rejects one name for two texts. */
   named(name: string, text: string): Statement;
+  /** Like `named`, for a statement that finds rows in the application's session, where it must not cache its plan. */
+  lookup(name: string, text: string): Statement;
   /** Like `named`, memoized by `sizes`. */
   once(name: string, sizes: readonly number[], text: () => string): Statement;
 }
@@ -214,6 +230,7 @@ export function schemaOf(schema: string): Schema {
   return {
     owed: quoted(schema),
     named,
+    lookup: (name, text) => named(name, replanned(text)),
     once(name, sizes, text) {
       const key = `${name} ${sizes}`;
       let statement = made.get(key);
