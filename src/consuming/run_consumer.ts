@@ -13,6 +13,7 @@ import { Slots } from "./slots.ts";
 import type { IncomingMessage, Subscription } from "../messaging/subscription.ts";
 import { announce } from "./maintenance.ts";
 import { Interrupted } from "./timeout.ts";
+import { checkDatabase } from "../delivery/startup_check.ts";
 
 const log = logger(["consuming"]);
 
@@ -46,6 +47,7 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady"];
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
  * @returns message counts by outcome, after the consumer has stopped and recorded its last outcomes
  * @throws {MigrationsMissing} when the schema is not up to date
+ * @throws {Error} with the SQL that repairs it, if row-level security hides work or a sequence lags
  * @throws {TypeError | RangeError} for an option out of range
  * @throws the broker's error if a queue cannot be declared or the broker is unreachable at startup
  * @throws the database's error if it is unreachable at startup
@@ -78,6 +80,7 @@ export async function runConsumer(
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   const graceMs = optional(options.grace, "the option grace");
   const missing = await bound.storage.pendingMigrations();
+  await checkDatabase(bound);
   if (missing.length > 0) throw new MigrationsMissing(bound.storage, missing);
   await announce(bound);
   if (bound.core) bound.core.liveness.isWriter = true;

@@ -57,6 +57,8 @@ for (const { version, url } of postgresUrls()) {
       it(`the role of a ${role} may run all of its statements, and needs every one of its rights`, async () => {
         await using database = await openAsRole(url, role);
         const schema = database.table("events").split(".")[0]!;
+        // As after a restore without privileges.
+        await database.query(`revoke all on all tables in schema ${schema} from public`);
         const texts = Object.entries(statementsOf(schema)).filter(([name]) => does(name))
           .flatMap(([name, made]) => textsOf(name, made)).map(([, text]) => text)
           .filter((text) => text.includes(`"${schema}".`));
