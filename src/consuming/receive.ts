@@ -84,6 +84,7 @@ async function receiveInside(
   const { storage: { inbox }, clock } = consumer;
   let isBegun = false;
   let isWorking = false;
+  let hasSessionEnded = false;
   let failure: { readonly error: unknown } | undefined;
   let outcome: ConsumeOutcome;
   try {
@@ -103,6 +104,7 @@ async function receiveInside(
       } catch (error) {
         const outage = inbox.outageOf?.(tx);
         if (outage) throw outage;
+        hasSessionEnded = inbox.hasSessionEnded?.(tx) ?? false;
         // A database outage before the handler starts must not use an attempt; see below.
         if (isWorking) failure = { error };
         throw error;
@@ -113,7 +115,8 @@ async function receiveInside(
     // Not a handler failure: it never started, was interrupted, or the commit's result is unknown. The message is
     // delivered again, and is a duplicate if it did commit.
     if (!isBegun || isInterruption(error) || (failure === undefined && isDatabaseUnreachable(error))) throw error;
-    return await storeUnprocessed(consumer, row, decideInboxSettlement(consumer, error, info), { error });
+    const decision = hasSessionEnded ? DUE_NOW : decideInboxSettlement(consumer, error, info);
+    return await storeUnprocessed(consumer, row, decision, { error });
   }
   return report(consumer, outcome, row);
 }

@@ -1,3 +1,4 @@
+import { DatabaseUnreachable } from "../errors.ts";
 import type { ClaimedMessage, InboxSettlement } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
@@ -101,6 +102,7 @@ async function retryInside(
   let settlement: InboxSettlement = DUE_NOW;
   let isOpen = false;
   let isWorking = false;
+  let hasSessionEnded = false;
   try {
     const isHeld = await inTransaction(consumer, async (scope) => {
       if (!await inbox.open(scope.storageTx, fence, serverLimitMs(consumer))) return false;
@@ -119,8 +121,9 @@ async function retryInside(
       } catch (error) {
         const outage = inbox.outageOf?.(scope.storageTx);
         if (outage) throw outage;
-        // The handler has not started, so a database outage must not use an attempt.
-        if (!isWorking) throw error;
+        hasSessionEnded = inbox.hasSessionEnded?.(scope.storageTx) ?? false;
+        // A database outage must not use an attempt.
+        if (!isWorking || hasSessionEnded) throw error;
         failure = { error };
         settlement = decideOrRelease(consumer, error, info);
       }
@@ -132,6 +135,7 @@ async function retryInside(
   } catch (error) {
     // The row was never locked, or the commit's result is unknown. If it did not commit, the lease lapses.
     if (!isOpen || (failure === undefined && isDatabaseUnreachable(error))) throw error;
+    if (hasSessionEnded) throw new DatabaseUnreachable("process a message", consumer.storage.address, error);
     // The transaction was aborted or failed to commit. Record the failure outside it, fenced by the claim.
     if (failure === undefined) settlement = decideOrRelease(consumer, error, info);
     return await record(consumer, claimed, settlement, failure?.error ?? error);

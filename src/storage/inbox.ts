@@ -267,6 +267,11 @@ export interface StorageInbox {
 
   /** Returns a `DatabaseUnreachable` if an outage ended the transaction. The handler's failure then uses no attempt. */
   outageOf?(tx: StorageTransaction): Error | undefined;
+  /**
+   * Whether the transaction's session has ended. The handler's failure then uses no attempt. The handler may be the
+   * cause, so repeats count as lapsed claims.
+   */
+  hasSessionEnded?(tx: StorageTransaction): boolean;
 
   /** Claims parked messages that are due. Never waits for a lock. */
   claim(claim: InboxClaim, now?: Instant): Promise<ClaimedMessage[]>;

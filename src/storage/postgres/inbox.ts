@@ -19,7 +19,7 @@ import { columnsOfMessage } from "../shared/settle.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
-import { isReadOnly } from "./drivers/errors.ts";
+import { isReadOnly, isSessionEnd } from "./drivers/errors.ts";
 import type { Connections } from "./connection/connections.ts";
 import { storable } from "./connection/encoding.ts";
 import {
@@ -80,6 +80,10 @@ export class PostgresInbox implements StorageInbox {
   /** Nothing to check: Postgres does not commit an aborted transaction. */
   confirm(_tx: StorageTransaction): Promise<void> {
     return Promise.resolve();
+  }
+
+  hasSessionEnded(tx: StorageTransaction): boolean {
+    return asPostgres(tx).errors.some(isSessionEnd);
   }
 
   async park(message: KeptMessage, parking: Parking, now?: Instant): Promise<boolean> {

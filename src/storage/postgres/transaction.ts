@@ -3,6 +3,7 @@ import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
 import type { EndWatch } from "./connection/early_end.ts";
+import { StatementTracker } from "./connection/statement_tracker.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /** An open Postgres transaction, owned by this library or joined. */
@@ -73,6 +74,11 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   async isStillOpen(): Promise<boolean> {
     if (this.#mark?.watch?.hasEnded) return false;
     return (await this.joined.run(this.#statements.isJoined, [this.mark(false)], false)).length > 0;
+  }
+
+  /** The errors of its statements so far. Empty for a joined transaction. */
+  get errors(): readonly unknown[] {
+    return this.#state?.observer instanceof StatementTracker ? this.#state.observer.errors : [];
   }
 
   get hadForeignSavepoints(): boolean {

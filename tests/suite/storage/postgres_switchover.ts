@@ -12,7 +12,9 @@ import {
   handle,
   type Outbox,
   publish,
+  receiveMessage,
   receiver,
+  retryParked,
   runConsumer,
   runRelay,
   type Tx,
@@ -97,15 +99,57 @@ export function switchoverTests(setups: Readonly<Record<string, Connect>>): void
           });
           return await fire(tx, Paid({ n: 1 }));
         };
-        const pay = () => outbox.transaction(write);
-        await assert.rejects(pay(), /Failed query/);
+        const fires = [() => outbox.transaction(write)];
+        // With a factory, the storage never sees the pool of a joined transaction.
+        if (name.endsWith("shared")) {
+          const { driver, outbox } = open(connect, address.url);
+          fires.push(() => outbox.joining((join) => driver.begin((client) => write(join(client)))));
+        }
+        for (const pay of fires) await assert.rejects(pay(), /Failed query/);
         address.moveTo(primary.url);
-        await eventually(`${name} to fire`, () => pay().catch(() => false));
+        for (const pay of fires) await eventually(`${name} to fire`, () => pay().catch(() => false));
       }),
     );
   });
 
   for (const [name, connect] of Object.entries(setups)) {
+    for (const moment of ["during a statement", "between statements"]) {
+      it(`a session that the server ends ${moment} uses no attempt: ${name}`, async () => {
+        await using place = await freshSchema(url);
+        await using stack = new AsyncDisposableStack();
+        const driver = stack.adopt(connect(url), (driver) => driver.end());
+        const work = async ({ client }: { client: unknown }) => {
+          const [session] = await driver.execute(client, "select pg_backend_pid() as pid");
+          const terminate = `select pg_terminate_backend(${session!.pid}, 10000)`;
+          await (moment === "during a statement" ? driver.execute(client, terminate) : place.sql.unsafe(terminate));
+          await driver.execute(client, "select 1");
+        };
+        const broker = inProcessBroker();
+        const receivers = [
+          receiver(Paid, "receipt", async (_, ctx) => work(await ctx.transaction())),
+          publish(broker, Paid),
+        ];
+        await using outbox = createOutbox({ storage: driver.storage(place.schema), receivers });
+        await outbox.storage.migrate();
+        await outbox.transaction((tx) => fire(tx, Paid({ n: 1 })));
+
+        await deliverPending(outbox, { limit: 2 });
+        const deliveries = await place.sql`select attempts from ${place.sql(place.schema)}.deliveries`;
+        assert.deepEqual([...deliveries], [{ attempts: 0 }]);
+
+        const billing = consumer("billing", {
+          outbox,
+          handlers: { "order.paid": handle(Paid, (_, ctx) => work(ctx)) },
+        });
+        // The message is parked, or stays with the broker if the driver reports the loss before the handler fails.
+        const outcome = await receiveMessage(billing, broker.published[0]!).catch(({ name }) => name);
+        assert.match(outcome, /^(parked|DatabaseUnreachable)$/);
+        await retryParked(billing, { limit: 1 }).catch((error) => assert.ok(error instanceof DatabaseUnreachable));
+        const messages = await place.sql`select attempts from ${place.sql(place.schema)}.inbox`;
+        assert.deepEqual([...messages], outcome === "parked" ? [{ attempts: 0 }] : []);
+      });
+    }
+
     it(`a transaction that the application made read-only is no outage: ${name}`, async () => {
       await using place = await freshSchema(url);
       await using stack = new AsyncDisposableStack();

@@ -61,6 +61,15 @@ export function isConnectionLoss(error: unknown): boolean {
   return error instanceof Error && LOST_TEXTS.test(error.message);
 }
 
+/**
+ * Whether the statement's own session has ended. A user's statement can raise the other connection errors on a live
+ * session, for example through a foreign table.
+ */
+export function isSessionEnd(error: unknown): boolean {
+  return isConnectionLoss(error) &&
+    /^(|57P0[12]|ECONNRESET|EPIPE|(ERR_POSTGRES_)?CONNECTION_CLOSED)$/.test(codeOf(error));
+}
+
 /** Whether the server, the database or the role has reached its connection limit. */
 export function isConnectionLimit(error: unknown): boolean {
   return codeOf(error) === "53300";
