@@ -86,6 +86,11 @@ export function defaultReservedSlots(concurrency: number): number {
 export function clampedConcurrency(storage: Storage, requested: number, isTransactional = false): number {
   const { maxTransactions = Infinity, singleWriter } = storage.capabilities;
   const maxConcurrency = Math.min(storage.capabilities.maxConcurrency, isTransactional ? maxTransactions : Infinity);
+  // The drivers' default pool size equals the default concurrency. Handlers that each hold one of its connections would
+  // leave none for lease renewals, and deadlock if they need a second.
+  if (requested === DEFAULT_CONCURRENCY && maxTransactions === requested - 1) {
+    return Math.min(maxConcurrency, maxTransactions);
+  }
   if (requested <= maxConcurrency) return requested;
   // An in-memory database always has one connection.
   if (requested !== DEFAULT_CONCURRENCY && (!singleWriter || maxConcurrency > 1)) {
