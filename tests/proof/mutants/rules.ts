@@ -261,7 +261,7 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/acknowledgement.ts", "tests/storage/postgres_drivers_conformance.test.ts", [
     [
       "Postgres: a lost claim opens no transaction",
-      "    if (row !== undefined) {\n      return new Open",
+      "    if (row !== undefined) {\n      plans.observe(row);\n      return new Open",
       "    if (row !== null) {\n      return new Open",
       "with pg acknowledge ",
     ],
