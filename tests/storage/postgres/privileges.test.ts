@@ -195,7 +195,7 @@ for (const { version, url } of postgresUrls()) {
         `Grant it: grant insert, delete on ${given.schema}.history to ${given.role}`,
       ]);
       await given.granted(needed);
-      assert.equal((await ready(outbox))[0], 200);
+      await waitFor(async () => (await ready(outbox))[0] === 200, { what: "the relay's next claim to make it ready" });
       stop.abort();
       await relay;
     });
