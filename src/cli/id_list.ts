@@ -1,3 +1,4 @@
+import { byId } from "../storage/shared/claimed.ts";
 import { UsageError } from "./exit_codes.ts";
 import { sanitize } from "./output.ts";
 
@@ -6,6 +7,8 @@ export interface IdFormat {
   /** Describes an id, for error messages. */
   readonly expected: string;
   is(text: string): boolean;
+  /** Returns the ids that do not exist. Without it, `101 102` is rejected because it could mean 101102. */
+  unknown?(ids: readonly string[]): Promise<readonly string[]>;
 }
 
 interface Line {
@@ -17,25 +20,33 @@ interface Line {
 const COMMENT = /^\s*#( .*)?$/;
 const HEADER = /^\s*["']?\s*((event|delivery)[ _-]?)?ids?\b["']?/i;
 const DELIMITER = /[,;\t]/;
+/** Numbers below a trillion with spaces between their thousands. */
+const SPACED_NUMBERS = /^\d{1,3}( \d{3}){1,3}( \d{1,2}( \d{3}){1,3})*$/;
+/** This many ascending values are taken for a list: a table's columns rarely interleave like that. */
+const MIN_SORTED_LIST = 5;
 const ONE_PER_LINE = "list one id per line, without other columns or thousands separators";
 
 /**
- * Reads ids from one column with an optional header, from a single line, or from a JSON array.
+ * Reads ids from one column with an optional header, from a list, or from a JSON array.
  *
  * @throws {UsageError} naming the first line that is invalid or could mean other ids
  */
-export function parseIdList(input: string, format: IdFormat): string[] {
+export async function parseIdList(input: string, format: IdFormat): Promise<string[]> {
   const isArray = /^\[.*\]$/s.test(input.trim());
   const entries = isArray ? elementsOf(input) : rowsOf(input);
-  return entries.flatMap((line) => {
+  const ids = entries.flatMap(valuesOf).map((value) => value.toLowerCase());
+  const isSorted = ids.length >= MIN_SORTED_LIST && ids.every((id, i) => i === 0 || byId(ids[i - 1]!, id) < 0);
+  for (const line of entries) {
     const values = valuesOf(line);
     const wrong = values.find((value) => !format.is(value.toLowerCase()));
     if (wrong !== undefined) reject({ ...line, text: wrong }, ` where ${format.expected}, was expected`);
-    if (values.length > 1 && couldBeFormattedNumber(line)) reject(line, ", which could be one number or several");
-    const isTable = values.length > 1 && (entries.length > 1 || line.text.trim().includes("\t"));
+    if (values.length > 1 && await couldBeFormattedNumber(line, format)) {
+      reject(line, ", which could be one number or several");
+    }
+    const isTable = values.length > 1 && couldBeColumns(line, entries.length, isSorted);
     if (isTable || isInOtherColumn(line, entries[0]!)) reject(line, ", which looks like a row with a second column");
-    return values.map((value) => value.toLowerCase());
-  });
+  }
+  return ids;
 }
 
 function rowsOf(input: string): Line[] {
@@ -76,13 +87,24 @@ function unquoted(text: string): string {
 }
 
 /** Whether the separators between a line's values could be thousands or decimal separators. */
-function couldBeFormattedNumber(line: Line): boolean {
+async function couldBeFormattedNumber(line: Line, { unknown }: IdFormat): Promise<boolean> {
   const text = unquoted(line.text.replaceAll(/["'] +["']/g, ", "));
-  if (/[a-f]/i.test(text)) return false; // UUIDs
+  if (text.includes("-")) return false; // UUIDs
   if (/\d([,;]+|[^\S \t])\d/.test(text)) return true;
-  // A longer run, such as "101 102 103 104 105", is a list: as one number it would exceed a trillion.
-  const groupedNumbers = /^\d{1,3}( \d{3}){1,3}( \d{1,2}( \d{3}){1,3})*$/;
-  return text.split(/[,;\t]| {2,}/).some((field) => groupedNumbers.test(field.trim()));
+  const spaced = text.split(/[,;\t]| {2,}/).filter((field) => SPACED_NUMBERS.test(field.trim())).join();
+  if (spaced === "") return false;
+  if (unknown === undefined || / 0/.test(spaced) || /["']\d+ \d/.test(line.text)) return true;
+  // `echo $ids` prints the same as a spreadsheet, so the database decides.
+  const joined = [...new Set(spaced.replaceAll(/ (?=\d{3})/g, "").match(/\d+/g))];
+  return (await unknown(joined)).length < joined.length || (await unknown(spaced.match(/\d+/g)!)).length > 0;
+}
+
+/** Whether a line's several values could be the cells of a table's row. */
+function couldBeColumns({ text }: Line, lines: number, isSorted: boolean): boolean {
+  if (lines === 1) return !isSorted && text.trim().includes("\t");
+  // Exported tables have delimiters or padding. Single spaces come from `echo` or `xargs`, but may precede a count.
+  const hasUuids = text.includes("-");
+  return /[,;\t]| {2}/.test(text.trim()) || !(isSorted || hasUuids);
 }
 
 /** Detects a table in which each row fills only one of its columns. */

@@ -6,6 +6,8 @@ import { string, type ValueParser } from "@optique/core/valueparser";
 import process from "node:process";
 import { buffer } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
+import type { Outbox } from "../core.ts";
+import { unknownIds } from "../operations/lookups.ts";
 import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { isEventId } from "../util/uuid.ts";
 import { decodeText } from "./decode_text.ts";
@@ -61,8 +63,10 @@ export async function eventIdsOf(named: readonly string[]): Promise<string[]> {
 }
 
 /** Returns the delivery ids, expanding `-` from stdin. */
-export async function deliveryIdsOf(named: readonly string[]): Promise<string[]> {
-  return await allOf(named, DELIVERY);
+export async function deliveryIdsOf(outbox: Outbox, named: readonly string[]): Promise<string[]> {
+  const unknown = async (deliveryIds: readonly string[]): Promise<readonly string[]> =>
+    (await unknownIds(outbox, { eventIds: [], deliveryIds })).deliveries;
+  return await allOf(named, { ...DELIVERY, unknown });
 }
 
 function idValue({ metavar: name, expected, is }: IdKind, { allowsStdin = true } = {}): ValueParser<"sync", string> {
@@ -85,7 +89,7 @@ function normalized(id: string): string {
 async function allOf(named: readonly string[], kind: IdKind): Promise<string[]> {
   const ids = named.filter((id) => id !== STANDARD_INPUT).map(normalized);
   if (ids.length === named.length) return ids;
-  const read = parseIdList(stripVTControlCharacters(decodeText(await buffer(process.stdin))), kind);
+  const read = await parseIdList(stripVTControlCharacters(decodeText(await buffer(process.stdin))), kind);
   if (read.length === 0) printNotice("relay: the standard input has no ids");
   return [...ids, ...read];
 }

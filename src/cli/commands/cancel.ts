@@ -62,14 +62,15 @@ export const cancel: Command = defineCommand("cancel", parser, execute);
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { reason, dryRun, json, yes } = args;
-  const filter = await filterOf(args);
-  const options: CancelDeliveriesOptions = {
-    ...filter,
-    reason,
-    ...(args.limit !== undefined && { limit: args.limit }),
-  };
+  requireSelection(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
+    const filter = await filterOf(outbox, args);
+    const options: CancelDeliveriesOptions = {
+      ...filter,
+      reason,
+      ...(args.limit !== undefined && { limit: args.limit }),
+    };
     const { unknown, code } = await warnUnknownIds(app, filter);
     const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
       const { cancelled } = await cancelDeliveries(outbox, { ...options, ...previewing });
@@ -105,8 +106,7 @@ async function withProgress(
   return (await cancelDeliveries(outbox, { ...options, onProgress })).cancelled;
 }
 
-async function filterOf(args: InferValue<typeof parser>): Promise<Omit<CancelDeliveriesOptions, "reason">> {
-  const { receivers, event, eventIds, deliveryIds } = args;
+function requireSelection({ receivers, event, eventIds, deliveryIds }: InferValue<typeof parser>): void {
   if (eventIds.includes("-") && deliveryIds.includes("-")) {
     throw new UsageError("--event-id - and --delivery-id - both read the standard input; give one of them");
   }
@@ -115,7 +115,14 @@ async function filterOf(args: InferValue<typeof parser>): Promise<Omit<CancelDel
       "cancel requires --receiver, --event, --event-id or --delivery-id to select deliveries",
     );
   }
-  const [events, deliveries] = [await eventIdsOf(eventIds), await deliveryIdsOf(deliveryIds)];
+}
+
+async function filterOf(
+  outbox: Outbox,
+  args: InferValue<typeof parser>,
+): Promise<Omit<CancelDeliveriesOptions, "reason">> {
+  const { receivers, event, eventIds, deliveryIds } = args;
+  const [events, deliveries] = [await eventIdsOf(eventIds), await deliveryIdsOf(outbox, deliveryIds)];
   return {
     ...(nonEmpty(receivers) && { receivers }),
     ...(event !== undefined && { event }),

@@ -54,9 +54,9 @@ export const requeue: Command = defineCommand("requeue", parser, execute);
 async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { dryRun, json, yes, limit, rate } = args;
   const receivers = nonEmpty(args.receivers);
-  const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(args.deliveryIds);
   return await withApp({ app: args.app, fallback: "tables", receivers: args.receivers }, async (app) => {
     const { outbox, label } = app;
+    const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(outbox, args.deliveryIds);
     await requireKnown(app, args.receivers, "requeue what is owed to");
     const options: RequeueDeadOptions = {
       ...(receivers && { receivers }),
