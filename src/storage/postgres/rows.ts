@@ -114,7 +114,7 @@ function unpackColumns(text: string): PackedColumns {
 /** Decodes the columns of `claimed` in statements/shared.ts. */
 export function claimedOf(rows: readonly Row[], worker: string): ClaimedDelivery[] {
   const brings = (row: Row): boolean => row[6] !== null;
-  const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventOf(row, 5));
+  const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventOf(row, 5), instantOrNull(row[18]));
   if (rows.every(brings)) return rows.map((row) => claimedWith(eventIn(row), row, worker));
   const events = new Map(rows.filter(brings).map((row) => [row[5], eventIn(row)]));
   return rows.map((row) => claimedWith(events.get(row[5]) ?? deletedEvent(String(row[5])), row, worker));

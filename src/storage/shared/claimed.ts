@@ -51,8 +51,11 @@ export class ClaimedEvent implements EventRecord {
   readonly correlationId: string | null;
   readonly causationId: string | null;
   readonly trace: string | null;
+  readonly #recordedAt: Instant | null;
 
-  constructor(event: EventRecord) {
+  /** @param recordedAt null if it equals `occurredAt`, which saves most claims from decoding it */
+  constructor(event: EventRecord, recordedAt: Instant | null) {
+    this.#recordedAt = recordedAt;
     this.id = event.id;
     this.name = event.name;
     this.version = event.version;
@@ -66,6 +69,11 @@ export class ClaimedEvent implements EventRecord {
     this.correlationId = event.correlationId;
     this.causationId = event.causationId;
     this.trace = event.trace;
+  }
+
+  /** When the event and the deliveries of its fire were written. */
+  get recordedAt(): Instant {
+    return this.#recordedAt ?? this.occurredAt;
   }
 }
 
@@ -99,15 +107,12 @@ export function ownClaims(acknowledged: readonly Fence[]): Renewal[] {
   return acknowledged.map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }));
 }
 
-/** In microseconds. SQLite reads its clock separately for an event and for its deliveries. */
-const SAME_FIRE = 1_000_000n;
-
 /**
  * When `giveUpAfter` starts to count: at the due time, even if a fire chose one in the past. A delivery that is added
  * after its event, as by a backfill, does not count the time before it existed.
  */
 export function waitingSince({ dueAt, owedSince, event }: ClaimedDelivery): Instant {
   if (dueAt === null) return owedSince;
-  const wasFiredOverdue = dueAt < event.occurredAt && owedSince - event.occurredAt < SAME_FIRE;
-  return dueAt > owedSince || wasFiredOverdue ? dueAt : owedSince;
+  const isAddedLater = event instanceof ClaimedEvent && owedSince > event.recordedAt;
+  return isAddedLater && dueAt < owedSince ? owedSince : dueAt;
 }

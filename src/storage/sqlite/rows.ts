@@ -66,7 +66,8 @@ export function eventOf(row: Row): EventRecord {
 
 /** Joins leased rows with their events and sorts them in claim order. */
 export function claimedOf(rows: readonly Row[], events: readonly Row[], worker: string): ClaimedDelivery[] {
-  const byId = new Map(events.map((row) => new ClaimedEvent(eventOf(row))).map((event) => [event.id, event]));
+  const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventOf(row), instantOrNull(row.recorded));
+  const byId = new Map(events.map(eventIn).map((event) => [event.id, event]));
   const claimed = (rows.flatMap(arrayOf) as unknown[][]).map((columns): ClaimedDelivery => {
     const [id, eventId, receiverKey, target, attempts, maxAttempts, lapses, claimedAt, ...times] = columns;
     const [availableAt, dueAt, owedSince, now] = times;

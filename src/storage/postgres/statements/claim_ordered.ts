@@ -123,7 +123,7 @@ union all
 select null, case
     when r.k = any(array(select k from turns)) or not r.k = any(array(select k from chosen)) then 'had'
     when r.k = any(array(select receiver_key from seen)) then 'missed' else 'none' end,
-  r.k, ${next}, null, null, null, null::int, null, null, null, null, null, null, null, null, null, null
+  r.k, ${next}, null, null, null, null::int, null, null, null, null, null, null, null, null, null, null, null
 from r`;
 
   const receivers = `r as materialized (

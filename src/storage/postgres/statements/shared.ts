@@ -21,7 +21,8 @@ export function claimed(owed: string, now: string, ofMany = false): string {
   return `
 select u.id::text, ${packColumns(instants, numbers)}, u.receiver_key, u.target, ${
     encodeInstant("u.due_at")
-  }, u.event_id::text, ${EVENT_BUT_ID}
+  }, u.event_id::text, ${EVENT_BUT_ID},
+  ${encodeInstant("nullif(e.recorded_at, e.occurred_at)")}
 from u left join lateral (
   select * from ${owed}.events e where e.id = u.event_id${
     ofMany ? " and u.id in (select min(o.id) from u o group by o.event_id)" : ""

@@ -36,6 +36,8 @@ export const isFree = (now: string): string => `(leased_until is null or leased_
 /** Whether the previous holder crashed or hung. Excludes rows parked for a task queue. */
 export const isLapsed = "(leased_until is not null and leased_until <> available_at)";
 
+const CLAIMED_EVENT = `${EVENT_ROW}, cast(nullif(recorded_at, occurred_at) as text) as recorded`;
+
 /** The columns of a claimed row. Pass `claimedAt` and `lapses` if the lease has not been written yet. */
 export const claimedColumns = (now: string, claimedAt = "claimed_at", lapses = "lapses"): string =>
   `json_array(cast(id as text), event_id, receiver_key, target, attempts, max_attempts, ${lapses},
@@ -145,7 +147,7 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
     leaseNamed: lease(isDueOrPending(readAt)),
 
     // Payloads are large, so each event is read once for all of its claimed deliveries.
-    eventsById: `select ${EVENT_ROW} from ${events} where id in (select value from json_each(?1))`,
+    eventsById: `select ${CLAIMED_EVENT} from ${events} where id in (select value from json_each(?1))`,
 
     // Matches the exact claim, lapsed or not, and changes it, so only one copy of a task message can win.
     take: `
@@ -156,6 +158,6 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
     where id = ?1 and claimed_by = ?2 and claimed_at = ?3 and completed_at is null
       and leased_until is not null${leasedRow(nowOr(6))}`,
     eventOfDelivery: `
-    select ${EVENT_ROW} from ${events} where id = (select event_id from ${deliveries} where id = ?1)`,
+    select ${CLAIMED_EVENT} from ${events} where id = (select event_id from ${deliveries} where id = ?1)`,
   };
 }

@@ -31,16 +31,18 @@ export function fireStatements(tables: Tables): FireStatements {
     from json_each(?1) where true`;
 
   const newDelivery = (name: typeof DELIVERY[number]) => part("value", DELIVERY, name);
-  const insertDeliveries = (dueAt: string, availableAt: string, which = "true") => `
+  const insertDeliveries = (dueAt: string, availableAt: string, which = "true", owedSince = nowOr(2)) => `
     insert into ${deliveries} (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at,
       available_at, owed_since)
     select ${newDelivery("eventId")}, ${newDelivery("receiverKey")}, ${newDelivery("target")},
       unhex(${newDelivery("targetDigest")}), ${newDelivery("maxAttempts")}, ${newDelivery("orderKey")},
-      ${dueAt}, ${availableAt}, ${nowOr(2)}
+      ${dueAt}, ${availableAt}, ${owedSince}
     from json_each(?1) where exists (select 1 from ${events} e where e.id = ${newDelivery("eventId")} and ${which})`;
   // `available_at` is never in the past, where a claim cursor could skip the row.
   const due = dueOf("value", nowOr(2));
-  const insertScheduled = (which?: string) => insertDeliveries(due, `max(coalesce(${due}, 0), ${nowOr(2)})`, which);
+  const available = `max(coalesce(${due}, 0), ${nowOr(2)})`;
+  // The clock can tick between two statements, and `waitingSince` recognises a fire's deliveries by this time.
+  const recordedAt = `(select recorded_at from ${events} e where e.id = ${newDelivery("eventId")})`;
 
   return {
     // One statement for any number of events. `where true` keeps the parser from reading ON CONFLICT as a join.
@@ -62,9 +64,9 @@ export function fireStatements(tables: Tables): FireStatements {
     // Skips deliveries of duplicate events. Most deliveries are due immediately, so this variant saves parsing due
     // times.
     appendDeliveries: insertDeliveries("null", nowOr(2)),
-    appendScheduled: insertScheduled(),
+    appendScheduled: insertDeliveries(due, available, "true", recordedAt),
     // For replay. Existing deliveries, owed or settled, are unchanged.
-    appendMissing: `${insertScheduled(isIntact("e"))}
+    appendMissing: `${insertDeliveries(due, available, isIntact("e"))}
     on conflict (event_id, receiver_key, target_digest) do nothing returning 1 as row`,
 
     // There is no cascading foreign key, so deliveries are deleted first.
