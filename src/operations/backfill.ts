@@ -4,15 +4,15 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
-import type { NewDelivery, Reopening } from "../storage/records.ts";
+import type { Reopening } from "../storage/records.ts";
 import { eventLogOf } from "../storage/shared/event_log.ts";
 import { logger } from "../util/log.ts";
 import { requireEventId } from "../util/uuid.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, requireName } from "../util/validation.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanPages } from "./event_scan.ts";
-import { scanInWriteOrder } from "./write_order_scan.ts";
-import { scopeOf } from "./preview.ts";
+import { cursorOf, scanInWriteOrder, type ScanStart, startAfter } from "./write_order_scan.ts";
+import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -142,8 +142,10 @@ export function eventNamesFor({ registry }: Core, receiverKey: string, events: B
   });
 }
 
-function previewKeyOf({ eventId, target }: NewDelivery): string {
-  return `${eventId} ${target}`;
+/** An event and the deliveries that the receiver should have for it. */
+interface BatchEntry extends Reopening {
+  /** Resumes the backfill after this event. */
+  readonly cursor: string;
 }
 
 /** One pass over the selected events. Holds one page of payloads and one batch of deliveries at a time. */
@@ -170,40 +172,48 @@ class BackfillRun {
     // The end is fixed now; otherwise a slow backfill could follow live events forever.
     const [last = range.above] = await this.#eventLog.windowEnd({ ...range, order: "desc" }, 1);
     const { after, signal } = this.#options;
-    const options = { after, last, limit: EVENTS_PER_QUERY, window: SCAN_WINDOW, signal };
-    const scan = this.#receiver.policy.ordered ? scanInWriteOrder : scanPages;
+    const { ordered } = this.#receiver.policy;
+    const start = await startAfter(this.#eventLog, ordered ? after : undefined);
+    const options = { start, last, limit: EVENTS_PER_QUERY, window: SCAN_WINDOW, signal };
+    const scan = ordered ? scanInWriteOrder : scanPages;
     for await (const { events, next } of scan(this.#eventLog, range, match, options)) {
-      await this.#addPage(events);
+      await this.#addPage(events, start);
       this.#report(next);
     }
     return this.#totals;
   }
 
-  async #addPage(headers: readonly EventHeader[]): Promise<void> {
+  async #addPage(headers: readonly EventHeader[], start: ScanStart): Promise<void> {
     if (headers.length === 0) return;
     const { includeSuppressed, dryRun } = this.#options;
-    const { confirmed } = scopeOf(this.#options);
     const records = await this.#core.storage.findEvents({ ids: headers.map(({ id }) => id) });
     const byId = new Map(records.map((event) => [event.id, event]));
-    const batch: Reopening[] = [];
+    const batch: BatchEntry[] = [];
     let rows = 0;
-    for (const { id, recordedAt: firedAt, isSuppressed } of headers) {
+    for (const header of headers) {
+      const { id, recordedAt: firedAt, isSuppressed } = header;
+      const cursor = this.#receiver.policy.ordered ? cursorOf(header) : id;
       const event = byId.get(id);
       if (event === undefined) continue; // pruned since the scan
       if (isSuppressed && !includeSuppressed) {
         this.#totals.suppressed++;
-        batch.push({ eventId: id, deliveries: [] });
+        batch.push({ eventId: id, cursor, deliveries: [] });
         continue;
       }
       try {
         const all = await deliveriesOfStored(this.#core, event, this.#receiver, { firedAt, dryRun });
-        const deliveries = all.filter((delivery) => confirmed?.includes(previewKeyOf(delivery)) ?? true);
-        batch.push({ eventId: id, deliveries });
+        const deliveries = onlyPreviewed(all, this.#options);
+        batch.push({ eventId: id, cursor, deliveries });
         rows += deliveries.length;
       } catch (cause) {
+        // Otherwise, resuming after each of two failing events could stop at the other forever.
+        if (start.mayHavePassed?.(header)) {
+          log.warn("backfill skips event {id}: its targets or due time failed, and it precedes the cursor", { id });
+          continue;
+        }
         // Committing the earlier events makes it safe to resume after this one.
         await this.#commit(batch);
-        const advice = "fix the cause and run the backfill again, or skip the event by resuming after its id";
+        const advice = `fix the cause and run the backfill again, or skip the event by resuming after ${cursor}`;
         throw new Error(`Cannot compute the targets or due time of event ${id}; ${advice}`, { cause });
       }
       if (rows < Math.min(this.#limiter.batch, this.#maxBacklog)) continue;
@@ -213,37 +223,20 @@ class BackfillRun {
     await this.#commit(batch);
   }
 
-  async #commit(batch: readonly Reopening[]): Promise<void> {
+  async #commit(batch: readonly BatchEntry[]): Promise<void> {
     if (batch.length === 0) return;
     const { dryRun, signal } = this.#options;
     // Counting first lets a repeated run pass over finished batches without locking or waiting.
-    let { added } = await this.#core.storage.operations.countReopen(batch);
-    const deliveries = batch.flatMap(({ deliveries }) => deliveries);
-    await this.#recordPreview(deliveries, added);
+    let { added } = await countChanges(this.#core, batch, (counts) => counts.added, this.#options);
     if (added > 0 && !dryRun) {
       await this.#waitForCapacity();
+      const deliveries = batch.flatMap(({ deliveries }) => deliveries);
       added = await this.#limiter.next(() => this.#eventLog.addMissing(deliveries, this.#core.clock.now()), signal);
       this.#core.wake();
     }
     this.#totals.events += batch.length;
     this.#totals.added += added;
-    this.#report(batch.at(-1)!.eventId);
-  }
-
-  /**
-   * Records deliveries, of which `missing` do not exist yet. Recording the others is harmless while their rows are
-   * kept. With `keepSettled: false` they could finish and be added again, so a bisection leaves them out.
-   */
-  async #recordPreview(deliveries: readonly NewDelivery[], missing: number): Promise<void> {
-    const { record } = scopeOf(this.#options);
-    const { settings, storage } = this.#core;
-    if (record === undefined || missing <= 0) return;
-    if (settings.keepSettled || missing >= deliveries.length) return deliveries.map(previewKeyOf).forEach(record);
-    const half = deliveries.slice(0, deliveries.length >> 1);
-    const reopenings = half.map((delivery) => ({ eventId: delivery.eventId, deliveries: [delivery] }));
-    const { added } = await storage.operations.countReopen(reopenings);
-    await this.#recordPreview(half, added);
-    await this.#recordPreview(deliveries.slice(half.length), missing - added);
+    this.#report(batch.at(-1)!.cursor);
   }
 
   async #waitForCapacity(): Promise<void> {

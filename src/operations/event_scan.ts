@@ -14,7 +14,7 @@ export interface EventPeriod {
   readonly until?: InstantLike | undefined;
   /** Applies `since` and `until` to `occurredAt` instead, for backdated events. Has to scan all events. */
   readonly byOccurredAt?: boolean | undefined;
-  /** Continues after this cursor, which is an event id. */
+  /** Continues after this event id, or after the cursor that an earlier call reported. */
   readonly after?: string | undefined;
 }
 

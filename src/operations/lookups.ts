@@ -2,7 +2,6 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { ALL_EVENTS, eventLogOf } from "../storage/shared/event_log.ts";
 import { timeOfId } from "../util/uuid.ts";
-import { type PreviewOptions, scopeOf } from "./preview.ts";
 
 const RECENT_EVENTS = 100;
 /** Generous, because several consumers may each have a row for one message id. */
@@ -28,20 +27,6 @@ export async function unknownIds(
     events: await storage.operations.unknownEvents([...new Set(ids.eventIds)]),
     deliveries: await storage.operations.unknownDeliveries([...new Set(ids.deliveryIds)]),
   };
-}
-
-/** Returns the events that a replay covers: those that exist or, once it is confirmed, those that were previewed. */
-export async function eventsToReplay(
-  { storage }: Outbox,
-  eventIds: readonly string[],
-  options: PreviewOptions,
-): Promise<string[]> {
-  const { record, confirmed } = scopeOf(options);
-  if (confirmed) return eventIds.filter((id) => confirmed.includes(id));
-  const unknown = new Set(await storage.operations.unknownEvents(eventIds));
-  const existing = eventIds.filter((id) => !unknown.has(id));
-  if (record) existing.forEach(record);
-  return existing;
 }
 
 /** Returns the ids that match no dead message, or no gap, of these consumers (default: all). */

@@ -55,6 +55,16 @@ describe("a confirmed command keeps to its preview", () => {
     });
   }
 
+  it("replay, of deliveries that were still owed", async () => {
+    await using given = await shop(temporaryFile());
+    const ids = await given.fire(3);
+    await deliverPending(given.outbox, { limit: 3 });
+    const shown = await confirmAfter(given, ["replay", app("function"), ...ids], () => deliverPending(given.outbox));
+    const rows = await given.outbox.storage.findDeliveries({});
+    assert.deepEqual(rows.filter(({ status }) => status === "pending"), rows.slice(0, 3));
+    assert.match(shown, /Would reopen 3 and add 0/);
+  });
+
   it("unblock", async () => {
     await using given = await shop(temporaryFile());
     await using outbox = ordered(given.outbox.storage);

@@ -9,13 +9,12 @@ import {
   replayEvents,
   type ReplayEventsOptions,
   type ReplayProgress,
-} from "../../firing/replay.ts";
-import { eventsToReplay } from "../../operations/lookups.ts";
+} from "../../operations/replay.ts";
 import { ineligibleDeliveries } from "../../operations/skipped.ts";
 import { appArgument, dryRunOption, jsonOption, nonEmpty, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { UsageError } from "../exit_codes.ts";
 import { eventIdArguments, eventIdsOf, isEventIdArgument, receiverOption } from "../ids.ts";
 import type { AppRequest } from "../open_app.ts";
@@ -76,20 +75,22 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     for (const key of respectDue ? [] : early) {
       printNotice(`relay: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
     }
+    const options = { ...(receivers && { receivers }), dryRun, respectDue };
     const { answer, preview } = await confirm(app.outbox, yes || dryRun, async (previewing) => {
-      const count = (await eventsToReplay(app.outbox, eventIds, previewing)).length;
+      const found = await withProgress(app.outbox, eventIds, { ...options, ...previewing });
+      if (found.reopened + found.added === 0) return null;
+      printNotice(textOf(found, true));
       const to = receivers === undefined ? "all that listen" : receivers.join(", ");
-      const question = `Replay ${pluralize(count, "event", "events")} in ${app.label} to ${to}?`;
-      return count === 0 ? null : question;
+      return `Replay ${pluralize(eventIds.length - unknown, "event", "events")} in ${app.label} to ${to}?`;
     });
     if (answer === "declined") return declined();
-    const selected = preview ? await eventsToReplay(app.outbox, eventIds, preview.options) : eventIds;
-    const options = { ...(receivers && { receivers }), dryRun, respectDue };
-    const owed = await ineligibleDeliveries(app.outbox, "replay", { eventIds: selected, receiverKeys: receivers });
+    const owed = await ineligibleDeliveries(app.outbox, "replay", { eventIds, receiverKeys: receivers });
+    const confirmed = { ...options, ...preview?.options };
     const replayed = answer === "skipped"
       ? NOTHING
       : await untilStopped(NOTHING, (signal, report) =>
-        withProgress(app.outbox, selected, { ...options, signal }, report));
+        withProgress(app.outbox, eventIds, { ...confirmed, signal }, report));
+    reportShortfall(preview, replayed.reopened + replayed.added);
     const skipped = { notFound: unknown, ...unmatched, ...owed };
     await printChange(json, { ...replayed, dryRun }, skipped, () => textOf(replayed, dryRun));
     return code;
@@ -102,11 +103,11 @@ async function withProgress(
   outbox: Outbox,
   eventIds: readonly string[],
   options: ReplayEventsOptions,
-  report: (replayed: Replayed) => void,
+  report?: (replayed: Replayed) => void,
 ): Promise<Replayed> {
   using progress = new ProgressLine("events");
   const onProgress = ({ done, total, ...replayed }: ReplayProgress) => {
-    report(replayed);
+    report?.(replayed);
     progress.at(done, total);
   };
   return await replayEvents(outbox, eventIds, { ...options, onProgress });

@@ -37,8 +37,8 @@ const ordered = receiver(Changed, "new", () => {}, { ordered: true });
 async function skewedEvents(given: Given, hours: readonly number[], count = 1): Promise<string[]> {
   const ids: string[] = [];
   for (const skew of hours) {
-    const time = lowestIdAt(later({ hours: skew }).getTime()).slice(0, 24);
-    const own = upTo(count).map((n) => time + String(ids.length + n).padStart(12, "0"));
+    const time = lowestIdAt(later({ hours: skew }).getTime()).slice(0, 14);
+    const own = upTo(count).map((n) => `${time}${(0x7000 + ids.length + n).toString(16)}-8000-000000000000`);
     const storage = given.changed({
       append: (tx, events, ...rest) =>
         given.storage.append(tx, events.map((one, i) => ({ ...one, id: own[i]! })), ...rest),
@@ -97,6 +97,35 @@ export const backfillCases: Cases = {
     await assert.rejects(backfill(outbox, "new", { after: b }), new RegExp(`of event ${c}`));
     await backfill(outbox, "new", { after: c });
     assert.deepEqual(await deliveredIds(given), [a, d]);
+  },
+
+  "misses no event after a cursor from a backfill in id order": async (given) => {
+    const [a, , after, d] = await skewedEvents(given, [3, 1, 2, 4]);
+    await backfill(given.outbox([ordered]), "new", { after });
+    assert.deepEqual(await deliveredIds(given), [a, d]);
+  },
+
+  "resumes from a cursor whose event had a fast clock and was pruned": async (given) => {
+    const [first, ...rest] = await skewedEvents(given, [1, 0, -1]);
+    const outbox = given.outbox([ordered]);
+    let after: string | undefined;
+    const onProgress = ({ next }: BackfillProgress) => after ??= next!;
+    await backfill(outbox, "new", { dryRun: true, maxBacklog: 1, onProgress });
+    await given.storage.transaction((tx) => given.storage.retract(tx, [first!]));
+    await backfill(outbox, "new", { after });
+    assert.deepEqual(await deliveredIds(given), rest);
+  },
+
+  "giveUpAfter counts from the due time of a backdated fire, but not of its backfill": async (given) => {
+    const deferral = new RetryAfter({ seconds: 1 }, { counts: false });
+    const options = { due: () => later({ hours: -2 }), giveUpAfter: { hours: 1 } };
+    const [live, late] = [failing("live", options, deferral), failing("late", { ...options, lane: "late" }, deferral)];
+    await given.outbox([live]).transaction((tx) => fire(tx, order(), { occurredAt: later({ hours: -3 }) }));
+    const { outbox, clock } = clocked(given, [live, late]);
+    clock.advance({ milliseconds: 5 });
+    await backfill(outbox, "late");
+    await deliverPending(outbox);
+    assert.deepEqual((await given.rows()).map(({ status }) => status), ["dead", "failed"]);
   },
 
   "resumes in write order after an event that was pruned": async (given) => {

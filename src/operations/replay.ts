@@ -8,8 +8,9 @@ import type { EventHeader } from "../storage/event_log.ts";
 import type { NewDelivery } from "../storage/records.ts";
 import type { Reopening } from "../storage/storage.ts";
 import { requireEventId } from "../util/uuid.ts";
-import { rejectSelfDeadlock } from "./ambient.ts";
-import { deliveriesOfStored } from "./stored_deliveries.ts";
+import { rejectSelfDeadlock } from "../firing/ambient.ts";
+import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
+import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 
 const log = logger(["firing"]);
 
@@ -100,9 +101,9 @@ export async function replayEvents(
   let [done, reopened, added] = [0, 0, 0];
   for (const batch of batchesOf(reopenings)) {
     options.signal?.throwIfAborted();
-    const { storage } = core;
-    const part =
-      await (options.dryRun ? storage.operations.countReopen(batch) : storage.reopen(batch, core.clock.now()));
+    const part = options.dryRun
+      ? await countChanges(core, batch, (counts) => counts.reopened + counts.added, options)
+      : await core.storage.reopen(batch, core.clock.now());
     if (!options.dryRun && part.reopened + part.added > 0) core.wake();
     reopened += part.reopened;
     added += part.added;
@@ -131,6 +132,7 @@ async function reopeningsOf(
       for (const receiver of receiversFor(core, event.name, receivers)) {
         deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun }));
       }
+      deliveries = onlyPreviewed(deliveries, options);
       if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
     }
   }
