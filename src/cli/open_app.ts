@@ -13,7 +13,6 @@ import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
 import process from "node:process";
-import { checkDatabase } from "../delivery/startup_check.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
@@ -159,7 +158,7 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {
     // Row-level security may be hiding the records, and migrating would not help then.
-    await checkDatabase(coreOf(outbox, "check the database"));
+    await coreOf(outbox, "check the database").delivery.databaseCheck.require();
     throw new MigrationsMissing(storage, missing);
   }
 }

@@ -5,6 +5,7 @@ import { rejectUnknownOptions, requireName, show } from "../util/validation.ts";
 import type { Storage } from "../storage/storage.ts";
 import { isHandler, type MessageHandler } from "./handler.ts";
 import { type ConsumerOptions, type ConsumerPolicy, policyOf, rejectUnusedSettings } from "./options.ts";
+import { DatabaseCheck } from "../delivery/database_check.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
@@ -44,6 +45,7 @@ export class BoundConsumer<Client = unknown> implements Consumer<Client> {
   /** The outbox that its handlers fire in, if it was given one. */
   readonly core: Core | undefined;
   readonly clock: Clock;
+  readonly databaseCheck: DatabaseCheck;
   readonly versionSkew: VersionSkew;
   readonly settings: ResolvedSettings;
   readonly policy: ConsumerPolicy;
@@ -59,6 +61,7 @@ export class BoundConsumer<Client = unknown> implements Consumer<Client> {
     this.policy = policyOf(name, options as ConsumerOptions, this.settings);
     this.handlers = handlersOf(name, (options as ConsumerOptions).handlers);
     this.topics = Object.freeze([...this.handlers.keys()]);
+    this.databaseCheck = new DatabaseCheck(this.storage, "consumer");
     this.versionSkew = new VersionSkew(this.clock, this.settings.orphanAfterMs);
     Object.freeze(this);
   }

@@ -8,7 +8,6 @@ import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
 import { retry } from "./retry.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
-import { checkDatabaseOnce } from "../delivery/startup_check.ts";
 
 /** Options of {@linkcode receiveMessage}. */
 export interface ReceiveMessageOptions {
@@ -56,7 +55,7 @@ export async function receiveMessage(
     );
   }
   options.signal?.throwIfAborted();
-  await checkDatabaseOnce(bound);
+  await bound.databaseCheck.requireOnce();
   const worker = new SingleCallWorker(bound, options.signal);
   try {
     return await receive(bound, message, worker);
@@ -98,7 +97,7 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
   rejectUnknownOptions(options, ["limit", "signal"], "retry parked messages");
   const { limit = Number.MAX_SAFE_INTEGER, signal } = options;
   requireInteger(limit, 0, Number.MAX_SAFE_INTEGER, "the option limit");
-  if (!signal?.aborted) await checkDatabaseOnce(bound);
+  if (!signal?.aborted) await bound.databaseCheck.requireOnce();
   const worker = new SingleCallWorker(bound, signal);
   const outcomes: ConsumeOutcome[] = [];
   try {

@@ -1,4 +1,4 @@
-import { errorType, logger } from "../util/log.ts";
+import { logger } from "../util/log.ts";
 import { isCrashSuspect } from "../retry/crash_suspect.ts";
 import type { ClaimedMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
@@ -8,6 +8,7 @@ import type { ConsumeOutcome } from "./report.ts";
 import { retry } from "./retry.ts";
 import type { Slots } from "./slots.ts";
 import { InboxMaintenance } from "./maintenance.ts";
+import { logStorageFailure } from "./storage_failure.ts";
 import type { Worker } from "./worker.ts";
 
 const log = logger(["consuming"]);
@@ -63,9 +64,9 @@ export class RetryLoop {
         await clock.sleep(busyTopics.length > 0 ? settings.pollMs : await this.#pollDelayMs(), this.#wake.signal);
       } catch (error) {
         waitMs = Math.min(Math.max(settings.pollMs, waitMs * 2), MAX_BACKOFF_MS);
-        log.warn("consumer {consumer} could not claim messages ({error}); trying again in {wait} ms", {
+        logStorageFailure("consumer {consumer} could not claim messages ({error}); trying again in {wait} ms", {
           consumer: name,
-          error: errorType(error),
+          error,
           wait: waitMs,
         });
         await clock.sleep(waitMs, signal);
@@ -117,10 +118,10 @@ export class RetryLoop {
     try {
       await (access === "shared" ? this.#slots.shared(message.topic, work) : this.#slots.exclusive(work));
     } catch (error) {
-      log.warn("consumer {consumer} could not record message {message} ({error}); its claim will lapse", {
+      logStorageFailure("consumer {consumer} could not record message {message} ({error}); its claim will lapse", {
         consumer: this.#consumer.name,
         message: message.messageId,
-        error: errorType(error),
+        error,
       });
     } finally {
       this.#worker.claims.delete(message.fence);

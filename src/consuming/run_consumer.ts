@@ -3,7 +3,7 @@ import { clampedConcurrency, defaultReservedSlots } from "../delivery/scheduler/
 import { workerName } from "../util/worker_name.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { MigrationsMissing } from "../errors.ts";
-import { errorType, logger, LogThrottle } from "../util/log.ts";
+import { LogThrottle } from "../util/log.ts";
 import { InboxLeaseRenewer, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
 import { RetryLoop } from "./retry_loop.ts";
@@ -13,9 +13,7 @@ import { Slots } from "./slots.ts";
 import type { IncomingMessage, Subscription } from "../messaging/subscription.ts";
 import { announce } from "./maintenance.ts";
 import { Interrupted } from "./timeout.ts";
-import { checkDatabase } from "../delivery/startup_check.ts";
-
-const log = logger(["consuming"]);
+import { logStorageFailure } from "./storage_failure.ts";
 
 /** Options of {@linkcode runConsumer}. */
 export interface RunConsumerOptions {
@@ -47,7 +45,7 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady"];
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
  * @returns message counts by outcome, after the consumer has stopped and recorded its last outcomes
  * @throws {MigrationsMissing} when the schema is not up to date
- * @throws {Error} with the SQL that repairs it, if row-level security hides work or a sequence lags
+ * @throws {Error} with the SQL that repairs it, if row-level security hides work
  * @throws {TypeError | RangeError} for an option out of range
  * @throws the broker's error if a queue cannot be declared or the broker is unreachable at startup
  * @throws the database's error if it is unreachable at startup
@@ -80,7 +78,7 @@ export async function runConsumer(
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   const graceMs = optional(options.grace, "the option grace");
   const missing = await bound.storage.pendingMigrations();
-  await checkDatabase(bound);
+  await bound.databaseCheck.require();
   if (missing.length > 0) throw new MigrationsMissing(bound.storage, missing);
   await announce(bound);
   if (bound.core) bound.core.liveness.isWriter = true;
@@ -148,9 +146,10 @@ class ConsumerRunner {
       const outcome = await this.#slots.shared(message.topic, () => receive(this.#consumer, message, this.#worker));
       this.#counts[outcome]++;
     } catch (error) {
-      log[this.#logThrottle.level("receive", "warn")](
+      logStorageFailure(
         "consumer {consumer} could not record a message of {topic} ({error}); the broker keeps it",
-        { consumer: this.#consumer.name, topic: message.topic, error: errorType(error) },
+        { consumer: this.#consumer.name, topic: message.topic, error },
+        this.#logThrottle,
       );
       throw error;
     }

@@ -11,7 +11,6 @@ import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
 import { clampedConcurrency } from "./scheduler/slot_pool.ts";
-import { checkDatabaseOnce } from "./startup_check.ts";
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
 
@@ -48,7 +47,7 @@ export interface DeliverPendingOptions {
  * @returns counts by resulting status; empty if nothing was due
  * @throws {RangeError | TypeError} for an option out of range, or limit together with batchSize
  * @throws {MigrationsMissing} if the schema is too old to record outcomes; no receiver has run
- * @throws {Error} with the SQL that repairs it, if row-level security hides work or a sequence lags
+ * @throws {Error} with the SQL that repairs it, if row-level security hides work or a lagging sequence breaks order
  * @throws the database's error if a claim fails, or if a missing privilege, constraint or trigger rejects an outcome
  *
  * @example In a test
@@ -127,7 +126,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   const { lane, limit, once, stop } = request;
   requireLane(core, lane);
   // The check needs a connection, and the caller's transaction may hold the only one.
-  if (!within && !stop?.aborted) await checkDatabaseOnce(core);
+  if (!within && !stop?.aborted) await core.delivery.databaseCheck.requireOnce();
   using pipeline = new DeliveryPipeline(core, {
     ...request,
     within,

@@ -6,7 +6,6 @@ import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
-import { checkDatabaseOnce } from "./startup_check.ts";
 
 const log = logger(["delivery"]);
 
@@ -45,7 +44,7 @@ export async function deliverTask(
   const core = coreOf(outbox, "deliver a task");
   const { deliveryId, claimedBy, claimedAt } = checkedMessage(message);
   options.signal?.throwIfAborted();
-  await checkDatabaseOnce(core);
+  await core.delivery.databaseCheck.requireOnce();
   const [row] = await core.storage.findDeliveries({ deliveryId });
   const receiver = row && core.registry.receivers.get(row.receiverKey);
   // Not an orphan, because the relay that enqueued it lists the receiver. Let the lease lapse.

@@ -2,7 +2,6 @@ import type { Core } from "../core.ts";
 import { workerName } from "../util/worker_name.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./scheduler/slot_pool.ts";
-import { checkDatabaseOnce } from "./startup_check.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
@@ -17,7 +16,9 @@ export async function claimEager(
   receiverKeys: readonly string[],
 ): Promise<() => Promise<void>> {
   // Only order is at risk here: rows that this role cannot see are left to the relay.
-  if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) await checkDatabaseOnce(core);
+  if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
+    await core.delivery.databaseCheck.requireOnce();
+  }
   // Lowered first, or every commit would log the warning.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);
   const pipeline = new DeliveryPipeline(core, {

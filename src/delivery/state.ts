@@ -1,6 +1,8 @@
+import type { ResolvedSettings } from "../declaration/settings.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import type { Clock } from "../util/clock.ts";
 import type { Observers } from "../util/observers.ts";
+import { DatabaseCheck, needsOf } from "./database_check.ts";
 import { FairShare } from "./fetcher/fair_share.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
 import { LocalSlots } from "./limits/local_slots.ts";
@@ -19,6 +21,7 @@ export class DeliveryState {
   /** Whether limited receivers filled the last claim. The others then go first in the next. */
   limitedFilledClaim = false;
   readonly pauses: PauseCache;
+  readonly databaseCheck: DatabaseCheck;
   readonly versionSkew: VersionSkew;
   /**
    * Receivers whose transaction once lasted more than half their lease. On Postgres, other receivers' successes are
@@ -36,9 +39,10 @@ export class DeliveryState {
   readonly #observers: Observers;
   #durations: DurationEstimator | undefined;
 
-  constructor(source: PauseSource, observers: Observers, orphanAfterMs: number) {
+  constructor(source: PauseSource & { settings: ResolvedSettings }, observers: Observers, orphanAfterMs: number) {
     const { clock } = source;
     this.pauses = new PauseCache(source);
+    this.databaseCheck = new DatabaseCheck(source.storage, needsOf(source));
     this.#clock = clock;
     this.#observers = observers;
     this.versionSkew = new VersionSkew(clock, orphanAfterMs);

@@ -52,7 +52,9 @@ export async function checkReadiness(
     : { ok: false, body: { status: "unavailable", problem } };
 }
 
-function findPermanentError({ liveness }: Core): string | undefined {
+function findPermanentError({ liveness, delivery: { databaseCheck } }: Core): string | undefined {
+  // Only a relay repeats the check, and so notices the repair.
+  if (liveness.relays.length > 0 && databaseCheck.fatal) return databaseCheck.fatal.what;
   const loop = liveness.relays.flatMap(({ loops }) => loops).find(({ permanentError }) => permanentError);
   return loop && `the database rejects the relay's statements with ${loop.permanentError}`;
 }

@@ -17,8 +17,8 @@ export interface RunMaintenanceOptions {
 }
 
 /**
- * The relay's second loop: announces this process's receivers, ends stalled sessions, assigns missing ordering keys, and
- * marks rows of unlisted receivers as orphaned.
+ * The relay's second loop: announces this process's receivers, repeats the database check, ends stalled sessions,
+ * assigns missing ordering keys, and marks rows of unlisted receivers as orphaned.
  */
 export async function runMaintenance(
   core: Core,
@@ -29,7 +29,7 @@ export async function runMaintenance(
   // If an announcement grew as old as `orphanAfter`, another relay would orphan this one's rows.
   const intervalMs = Math.min(core.settings.orphanAfterMs / 3, MAX_INTERVAL_MS);
   const backoff = new ErrorBackoff(core.settings.pollMs);
-  while (!signal.aborted) {
+  for (let isFirst = true; !signal.aborted; isFirst = false) {
     let waitMs = intervalMs;
     heartbeat.tick();
     // If this query fails, the next one logs the reason.
@@ -37,6 +37,7 @@ export async function runMaintenance(
     try {
       await core.announce();
       core.recordLastSuccessesIfDue();
+      if (!isFirst) await core.delivery.databaseCheck.refresh();
       await endStalled(core);
       await assignOrderKeys(core);
       const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;

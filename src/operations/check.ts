@@ -7,7 +7,7 @@ import { type Finding, LEVELS } from "./checks/finding.ts";
 import { databaseFindings } from "./checks/database.ts";
 import { receiverFindings } from "./checks/receivers.ts";
 import { backlogFindings } from "./checks/backlog.ts";
-import { needsOf } from "../delivery/startup_check.ts";
+import { needsOf } from "../delivery/database_check.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -106,7 +106,7 @@ function faultFindings(id: string, faults: readonly DatabaseFault[] = []): Findi
     id,
     level: level === "fatal" ? "error" : level,
     what,
-    hint: `Run: ${repair}`,
+    hint: `Run: ${repair};`,
   }));
 }
 

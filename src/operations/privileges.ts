@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { logger } from "../util/log.ts";
-import { needsOf } from "../delivery/startup_check.ts";
+import { needsOf } from "../delivery/database_check.ts";
 import type { MissingRight } from "../storage/operations.ts";
 
 const log = logger(["relay"]);
@@ -11,7 +11,7 @@ export async function missingRights(core: Core): Promise<MissingRight[]> {
   const needs = needsOf(core);
   const missing = [...await operations.missingRights(needs)];
   for (const { level, what, repair } of await operations.rowSecurity?.(needs) ?? []) {
-    if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair}`, hides: true });
+    if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair};`, hides: true });
   }
   const now = missing.map(({ what }) => what).join("; ");
   const before = core.logged.missingPrivileges;

@@ -29,6 +29,8 @@ const SLOW_CLAIM_MS = 50;
 const SETTLEMENT_WAIT_MS = 20;
 /** How long all receivers may be too busy for more rows before the relay logs a warning. */
 const SATURATION_WARNING_MS = 30_000;
+/** How long a claim waits for the database check, whose pool the application may have filled. */
+const CHECK_TIMEOUT_MS = 2_000;
 
 /** The relay's main loop: claims rows while the pipeline has capacity, and sleeps when nothing is due. */
 export class ClaimLoop {
@@ -101,9 +103,10 @@ export class ClaimLoop {
         this.#heartbeat.tick();
         missedRows.scanIfDue(this.#receivers);
         try {
+          if (this.#errorBackoff.ongoing) await this.#recheckDatabase();
           const capacity = this.#capacity();
           const claim = await this.#claim(capacity);
-          await this.#submit(claim, capacity, pass < passes && !this.pipeline.completer.rejections.blockedBy);
+          await this.#submit(claim, capacity, pass < passes && !this.#blockedBy);
           if (claim.rows.length === 0) {
             pruner.onIdle();
             await this.#sleepUntilDue(capacity);
@@ -112,7 +115,7 @@ export class ClaimLoop {
             await this.#sleep(SETTLEMENT_WAIT_MS);
           }
         } catch (error) {
-          const isPermanent = rejectionScope(error) !== undefined;
+          const isPermanent = rejectionScope(error) !== undefined || this.#blockedBy !== undefined;
           this.#heartbeat.permanentError = isPermanent ? errorType(error) : undefined;
           await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
         }
@@ -128,10 +131,23 @@ export class ClaimLoop {
     return this.pipeline.scheduler.capacity(this.#options.batchSize);
   }
 
-  async #claim(capacity: Capacity): Promise<ClaimResult> {
-    const { fetcher, completer } = this.pipeline;
+  /** Why nothing may be claimed until an operator repairs the database. */
+  get #blockedBy(): unknown {
+    const { fatal } = this.#core.delivery.databaseCheck;
     // Deliveries whose outcomes cannot be recorded would run again after every lease.
-    if (completer.rejections.blockedBy && !this.#prefetched) throw completer.rejections.blockedBy;
+    return fatal ? new Error(fatal.what) : this.pipeline.completer.rejections.blockedBy;
+  }
+
+  /** An outage may have been a move to a logical replica, whose sequences would reorder keys. */
+  async #recheckDatabase(): Promise<void> {
+    const { registry, delivery: { databaseCheck } } = this.#core;
+    if (registry.orderedKeys.length === 0 && !databaseCheck.fatal) return;
+    await completesWithin(databaseCheck.refresh(), CHECK_TIMEOUT_MS);
+  }
+
+  async #claim(capacity: Capacity): Promise<ClaimResult> {
+    const { fetcher } = this.pipeline;
+    if (this.#blockedBy && !this.#prefetched) throw this.#blockedBy;
     const claiming = this.#prefetched?.then((claim) => fetcher.completePrefetch(claim, capacity)) ??
       fetcher.fetch(capacity);
     this.#prefetched = undefined;

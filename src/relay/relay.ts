@@ -9,7 +9,6 @@ import { ClaimLoop } from "./claim_loop.ts";
 import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOptions } from "./options.ts";
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
-import { checkDatabase } from "../delivery/startup_check.ts";
 
 const log = logger(["relay"]);
 
@@ -21,7 +20,7 @@ const log = logger(["relay"]);
  * @returns attempt counts by resulting status, once the relay has stopped and its claims are settled or released
  * @throws {MigrationsMissing} when the schema is not up to date
  * @throws {MigrationsDiffer} when a newer release has migrated it, or its record was edited
- * @throws {Error} with the SQL that repairs it, if row-level security hides work or a sequence lags
+ * @throws {Error} with the SQL that repairs it, if row-level security hides work or a lagging sequence breaks order
  * @throws {TypeError | RangeError} for an option out of range
  * @throws the database's error if it is unreachable at startup
  * @throws the error of `onReady`, after stopping the relay
@@ -45,7 +44,7 @@ export async function runRelay(outbox: Outbox, options: RunRelayOptions = {}): P
   // The check is background work too, so that `close()` does not end the pool under it.
   return await inBackground(core.background, async () => {
     const missing = await core.storage.pendingMigrations();
-    await checkDatabase(core);
+    await core.delivery.databaseCheck.require();
     if (missing.length > 0) throw new MigrationsMissing(core.storage, missing);
     return await runUntilStopped(core, resolved);
   });

@@ -38,9 +38,16 @@ interface Restriction extends Guard {
 
 const LEVELS: readonly DatabaseFault["level"][] = ["fatal", "error", "warning", "info"];
 
-/** Commands for starting, announcing and pruning. One-shot runs succeed without them, so a denial is not fatal. */
+/** Commands for starting, announcing, pausing and pruning. Deliveries succeed without them, so a denial is not fatal. */
 const MAINTENANCE =
-  /^(migrations|receivers |receiver_successes|consumers_seen|history (select|delete)|events (update|delete))/;
+  /^(migrations|pauses|receivers |receiver_successes|consumers_seen|history (select|delete)|events (update|delete))/;
+
+/** Typical values for columns that are never null. The ids are valid as UUIDs and as integers. */
+const SAMPLE_ROW = JSON.stringify({
+  ...{ id: "1".padStart(32, "0"), event_id: "1".padStart(32, "0"), version: 1, attempts: 0, max_attempts: 1 },
+  ...{ name: "sample", receiver_key: "sample", consumer: "sample", message_id: "sample", payload: {} },
+  ...{ recorded_at: "now", occurred_at: "now", available_at: "now", owed_since: "now", received_at: "now" },
+});
 
 /** Finds the tables whose row-level security hides rows from the current role, or rejects its writes. */
 export async function rowSecurity(
@@ -71,7 +78,7 @@ export async function rowSecurity(
   return faults;
 }
 
-/** Evaluates a condition on a row of nulls. The result is exact if the condition only tests the role or the session. */
+/** Evaluates a condition on a sample row. The result is exact if the condition only tests the role or the session. */
 async function evaluate(
   connections: Connections<unknown>,
   schema: string,
@@ -79,12 +86,14 @@ async function evaluate(
   { sql, dependsOnRow }: Condition,
 ): Promise<Access> {
   if (sql === "true") return "all";
-  const text = `select (${sql})::text from json_populate_record(null::${quoted(schema)}.${table}, '{}') as ${table}`;
+  const text = `select (${sql})::text from json_populate_record(null::${
+    quoted(schema)
+  }.${table}, $1::text::json) as ${table}`;
   try {
     const [row] = await connections.cold(
       "check row-level security",
       { name: "owed_evaluate_policy", text },
-      [],
+      [SAMPLE_ROW],
       connections.deadlineMs,
     );
     if (row?.[0] === "true") return dependsOnRow ? "likely" : "all";

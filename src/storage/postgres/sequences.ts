@@ -1,6 +1,6 @@
 import type { DatabaseFault, Workload } from "../operations.ts";
 import type { Connections } from "./connection/connections.ts";
-import type { Statement } from "./drivers/client.ts";
+import type { Row, Statement } from "./drivers/client.ts";
 import { isStatementError } from "./drivers/errors.ts";
 import { literal, quoted } from "./identifiers.ts";
 import { highestId, type IdentityTable } from "./statements/inspect.ts";
@@ -16,12 +16,12 @@ export async function laggingSequences(
   const faults: DatabaseFault[] = [];
   for (const row of await connections.cold("check sequences", statements.sequences, [schema], connections.deadlineMs)) {
     const [table, sequence, method] = row.map(String) as [IdentityTable, string, string];
-    const isBehind = method === "read"
+    const [isBehind, overtakes] = method === "read"
       ? await read(connections, statements.readSequence[table])
       : await probe(connections, statements.probeSequence[table]);
-    if (!isBehind) continue;
-    // Stopping a relay only helps if it could deliver a key out of order.
-    const isFatal = workload === "consumer" ? table !== "deliveries" : table === "deliveries" && workload.ordered;
+    if (isBehind !== "true") continue;
+    // Only a wrong order is silent. Otherwise the application works, apart from inserts that fail with an error.
+    const isFatal = overtakes === "true" && workload !== "consumer" && workload.ordered;
     faults.push({
       level: isFatal ? "fatal" : "error",
       what: `the sequence ${sequence} is behind the ids in use, as after a move by logical replication: inserts ` +
@@ -32,38 +32,38 @@ export async function laggingSequences(
   return faults;
 }
 
-async function read(connections: Connections<unknown>, statement: Statement): Promise<boolean> {
+async function read(connections: Connections<unknown>, statement: Statement): Promise<Row> {
   try {
-    return (await connections.cold("check sequences", statement, [], connections.deadlineMs))[0]?.[0] === "true";
+    return (await connections.cold("check sequences", statement, [], connections.deadlineMs))[0] ?? [];
   } catch (error) {
     // Other checks report a table that is missing or cannot be read.
-    if (isStatementError(error)) return false;
+    if (isStatementError(error)) return [];
     throw error;
   }
 }
 
 /** A role that may not read a sequence can still draw an id from it, by inserting a row and rolling back. */
-async function probe(connections: Connections<unknown>, statement: Statement): Promise<boolean> {
+async function probe(connections: Connections<unknown>, statement: Statement): Promise<Row> {
   const rollback = new Error("Roll back the probe");
-  let isBehind = false;
+  let lag: Row = [];
   try {
     await connections.transaction(async (tx) => {
-      isBehind = (await tx.run(statement, [], false))[0]?.[0] === "true";
+      lag = (await tx.run(statement, [], false))[0] ?? [];
       throw rollback;
     });
   } catch (error) {
     // The application's own constraint or policy may reject the row, which says nothing about the sequence.
     if (error !== rollback && !isStatementError(error)) throw connections.translateError("check sequences", error);
   }
-  return isBehind;
+  return lag;
 }
 
 /** One statement that is safe to repeat and to run under load: the lock keeps inserts from passing the new value. */
 function repairOf(owed: string, table: IdentityTable, sequence: string): string {
   const steps = [
     `lock table ${owed}.${table} in exclusive mode`,
-    `select last_value into used from ${sequence}`,
-    `perform setval(${literal(sequence)}, greatest(used, ${highestId(owed, table)}))`,
+    `select last_value - (not is_called)::int into used from ${sequence}`,
+    `perform setval(${literal(sequence)}, greatest(1, used, ${highestId(owed, table)}))`,
     ...table === "deliveries" ? [renumberDeliveries(owed)] : [],
   ];
   return `do ${literal(`declare used bigint; low bigint; begin ${steps.join("; ")}; end`)}`;

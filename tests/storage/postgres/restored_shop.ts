@@ -13,6 +13,7 @@ import {
   receiveMessage,
   receiver,
   runRelay,
+  type Settings,
 } from "../../../mod.ts";
 import { roleOf } from "../../../src/storage/postgres/roles.ts";
 import { bunSql, type Driver, pg, postgresJs } from "../../suite/storage/open_postgres.ts";
@@ -57,12 +58,17 @@ export class Shop implements AsyncDisposable {
   }
 
   /** Starts a new process of the application. */
-  open(role: Role, options: { ordered?: boolean; eager?: boolean } = { ordered: true }): Outbox {
+  open(
+    role: Role,
+    options: { ordered?: boolean; eager?: boolean } = { ordered: true },
+    settings: Settings = {},
+  ): Outbox {
     const url = new URL(this.place.url);
     if (role !== "owner") url.username = `${this.schema}_${role}_login`;
     const driver = this.connect(url.href);
     const outbox = createOutbox({
       storage: driver.storage(this.schema),
+      settings,
       receivers: [receiver(Changed, "sync", ({ state }) => this.#handle(state), options)],
     });
     this.#cleanups.push(() => outbox.close(), driver.end);
@@ -74,11 +80,10 @@ export class Shop implements AsyncDisposable {
     return consumer("billing", { storage, handlers });
   }
 
-  /** Runs the SQL that `check` prints for a finding. */
+  /** Runs the SQL that `check` prints for a finding, pasted as one script. */
   async repair(outbox: Outbox, findingId: string): Promise<void> {
-    for (const { id, hint } of await checkOutbox(outbox)) {
-      if (id === findingId) await this.run(hint.replace("Run: ", ""));
-    }
+    const findings = (await checkOutbox(outbox)).filter(({ id }) => id === findingId);
+    await this.run(findings.map(({ hint }) => hint.replace("Run: ", "")).join("\n"));
     assert.deepEqual(await levelsOf(outbox, findingId), []);
   }
 

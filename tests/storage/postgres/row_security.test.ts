@@ -27,6 +27,11 @@ const CASES: readonly [title: string, sql: string, level?: string][] = [
     "info",
   ],
   ["a tenant filter that exempts the role", policy(`using (current_user = '{}_relay_login' or ${TENANT})`), "info"],
+  [
+    "a condition that every row meets",
+    policy("using (id is not null and name <> '' and recorded_at <= now())"),
+    "info",
+  ],
   ["a tenant filter", policy(`using (${TENANT})`), "warning"],
   ["a filter on a setting that is not defined", policy("using (actor = current_setting('app.actor'))"), "warning"],
   ["forced security for the owner", `${OWN}; alter table {}.events force row level security`, "error"],
@@ -76,6 +81,15 @@ describe("row-level security", () => {
       assert.deepEqual(shop.seen, ["paid", "billed"]);
     });
   }
+
+  it("on pauses alone is reported, but stops nothing", async () => {
+    await using shop = await Shop.migrated(url);
+    await shop.run("alter table {}.pauses enable row level security");
+    const relay = shop.open("relay");
+    await change(relay, "paid");
+    assert.deepEqual(await levelsOf(relay, "P002"), ["error"]);
+    assert.deepEqual(await deliverPending(relay), { succeeded: 1 });
+  });
 
   it("makes a relay unready if it is enabled after startup", async () => {
     await using shop = await Shop.migrated(url);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkOutbox, deliverOne, deliverPending, fire, replayEvents, retryParked } from "../../../mod.ts";
+import { checkOutbox, deliverOne, deliverPending, deliverTask, fire, replayEvents, runRelay } from "../../../mod.ts";
+import { createHealthApp } from "../../../src/http/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -45,11 +46,11 @@ for (const mayRead of [true, false]) {
       });
     }
 
-    it("is found when only history holds the next id, and does not stop unordered delivery", async () => {
+    it("is found when only history holds the next id, and then stops nothing", async () => {
       await using shop = await Shop.migrated(url);
       if (!mayRead) await shop.run(REVOKE);
       await change(shop.open("owner", { eager: true }), "a", "b");
-      const relay = shop.open("relay", {});
+      const relay = shop.open("relay");
       for (const [value, levels] of [["2, false", ["error"]], ["1", ["error"]], ["2", []], ["3, false", []]]) {
         await shop.run(`select setval('{}.deliveries_id_seq', ${value})`);
         assert.deepEqual(await levelsOf(relay, "S004"), levels);
@@ -62,16 +63,18 @@ for (const mayRead of [true, false]) {
     });
 
     for (const table of ["inbox", "dead_messages"]) {
-      it(`of ${table} stops consumers but not relays`, async () => {
+      it(`of ${table} is logged by consumers, which keep working while its ids are free`, async () => {
         await using shop = await Shop.migrated(url);
         if (!mayRead) await shop.run(REVOKE);
         const before = shop.consumerOn(shop.open("owner"));
-        for (let n = 0; n < 8; n++) await consume(before, "bad");
+        await shop.run(`alter sequence {}.${table}_id_seq restart 1000`);
+        await consume(before, "bad");
         await shop.run(`alter sequence {}.${table}_id_seq restart`);
         const relay = shop.open("relay");
         const billing = shop.consumerOn(relay);
-        await assert.rejects(consume(billing, "bad"), new RegExp(`${table}_id_seq is behind`));
-        await assert.rejects(retryParked(billing), /is behind/);
+        const logs = await recordLogs();
+        assert.equal(await consume(billing, "bad"), "dead");
+        assert.match(logs.lines("error").join(), new RegExp(`${table}_id_seq is behind`));
         await startRelay(relay);
         await shop.repair(relay, "S004");
         assert.equal(await consume(billing, "bad"), "dead");
@@ -99,7 +102,73 @@ for (const mayRead of [true, false]) {
   });
 }
 
+describe("a running relay whose sequence falls behind", () => {
+  for (const hasOutage of [true, false]) {
+    it(`is unready and keeps the order, ${hasOutage ? "after a failed claim" : "from its next check"}`, async () => {
+      await using shop = await Shop.migrated(url);
+      const logs = await recordLogs();
+      const owner = shop.open("owner");
+      await shop.run(`${RESET} 1000`);
+      await change(owner, "created");
+      await shop.run("update {}.deliveries set available_at = now() + interval '1 hour'");
+      const settings = { poll: { milliseconds: 20 }, ...!hasOutage && { orphanAfter: { seconds: 1 } } };
+      const relay = shop.open("relay", { ordered: true }, settings);
+      const readiness = async () => await (await createHealthApp(relay).request("/readyz")).text();
+      await new Promise<void>((onReady, reject) => runRelay(relay, { onReady }).catch(reject));
+      if (hasOutage) {
+        await shop.run("alter table {}.ordered_turns rename to away");
+        await waitFor(() => logs.everything.includes("cannot claim"), { what: "a claim to fail" });
+      }
+      await shop.run(RESET);
+      await waitFor(async () => BEHIND.test(await readiness()), { what: "the probe to fail" });
+      if (hasOutage) await shop.run("alter table {}.away rename to ordered_turns");
+      const refusals = () => logs.everything.split("cannot claim").length;
+      const nextRefusal = (before = refusals()) => waitFor(() => refusals() > before, { what: "another pass" });
+      await nextRefusal();
+      await change(owner, "paid");
+      await nextRefusal();
+      assert.equal(logs.lines("error").filter((line) => BEHIND.test(line)).length, 1);
+
+      await shop.run("update {}.deliveries set available_at = now()");
+      await shop.repair(owner, "S004");
+      await waitFor(() => shop.seen.length === 2, { what: "both deliveries" });
+      assert.deepEqual(shop.seen, ["created", "paid"]);
+      assert.match(await readiness(), /"ready"/);
+    });
+  }
+});
+
 describe("the repair of a sequence", () => {
+  it("renumbers nothing if nothing was fired since the move, whatever the clocks of earlier fires", async () => {
+    await using shop = await Shop.migrated(url);
+    const outbox = shop.open("owner");
+    const [first] = await change(outbox, "created", "paid");
+    const ahead = `f${first!.slice(1)}`;
+    await shop.run(`update {}.events set id = '${ahead}' where id = '${first}';
+      update {}.deliveries set event_id = '${ahead}' where id = 1; ${RESET}`);
+    await shop.repair(outbox, "S004");
+    await deliverPending(outbox);
+    assert.deepEqual(shop.seen, ["created", "paid"]);
+  });
+
+  it("keeps the id of a claimed delivery, so that its task still runs", async () => {
+    await using shop = await Shop.migrated(url);
+    const outbox = shop.open("owner", {});
+    await shop.run(`${RESET} 1000`);
+    await change(shop.open("owner", { eager: true }), "old");
+    await shop.run(RESET);
+    await change(outbox, "paid");
+    const [row] = await outbox.storage.claim({
+      worker: "relay",
+      receivers: [{ key: "sync", leaseMs: 600_000 }],
+      limit: 1,
+    });
+    await shop.repair(outbox, "S004");
+    const { id, claimedBy, claimedAt } = row!.fence;
+    await deliverTask(outbox, { v: 1, deliveryId: id, claimedBy, claimedAt: String(claimedAt) });
+    assert.deepEqual(shop.seen, ["old", "paid"]);
+  });
+
   it("waits for a fire that has not committed, and renumbers its delivery", async () => {
     await using shop = await Shop.migrated(url);
     const outbox = shop.open("owner");

@@ -19,6 +19,15 @@ export function highestId(owed: string, table: IdentityTable): string {
   return table === "deliveries" ? `greatest(${own}, (select max(id) from ${owed}.history))` : own;
 }
 
+/** Two columns: whether the id `next` is too low, and whether it would overtake an owed delivery of an ordered key. */
+function lagOf(owed: string, table: IdentityTable, next: string): string {
+  const overtakes = table === "deliveries"
+    ? `exists (select from ${owed}.deliveries where id >= ${next} and completed_at is null and order_key is not null)`
+    : "false";
+  const isBehind = `${next} <= ${highestId(owed, table)}`;
+  return `(${isBehind})::text, case when ${isBehind} then (${overtakes})::text end`;
+}
+
 function perIdentityTable(build: (table: IdentityTable) => Statement): Record<IdentityTable, Statement> {
   return { deliveries: build("deliveries"), inbox: build("inbox"), dead_messages: build("dead_messages") };
 }
@@ -206,7 +215,7 @@ where method is not null order by 1`,
     readSequence: perIdentityTable((table) =>
       named(
         "read_sequence",
-        `select (last_value + is_called::int <= ${highestId(owed, table)})::text from ${owed}.${table}_id_seq`,
+        `select ${lagOf(owed, table, "last_value + is_called::int")} from ${owed}.${table}_id_seq`,
       )
     ),
     probeSequence: perIdentityTable((table) =>
@@ -214,7 +223,7 @@ where method is not null order by 1`,
         "probe_sequence",
         `
 with probe as (insert into ${owed}.${table} ${PROBE_ROWS[table]} on conflict (id) do nothing returning id)
-select (coalesce((select id from probe), 0) <= ${highestId(owed, table)})::text`,
+select ${lagOf(owed, table, "coalesce((select id from probe), 0)")}`,
       )
     ),
 

@@ -1,0 +1,20 @@
+import { rejectionScope } from "../storage/shared/permanent_errors.ts";
+import { errorType, logger, type LogThrottle } from "../util/log.ts";
+
+const log = logger(["consuming"]);
+const ADVICE =
+  '. The database needs a repair: run "relay check", and compare the role with "relay migrate --print --roles"';
+
+/** Logs an outage as a warning, and a failure that waiting cannot fix as an error. */
+export function logStorageFailure(
+  message: string,
+  properties: { readonly error: unknown } & Record<string, unknown>,
+  throttle?: LogThrottle,
+): void {
+  const isPermanent = rejectionScope(properties.error) !== undefined;
+  const level = isPermanent ? "error" : "warn";
+  log[throttle?.level(level, level) ?? level](isPermanent ? message + ADVICE : message, {
+    ...properties,
+    error: errorType(properties.error),
+  });
+}

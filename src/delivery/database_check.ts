@@ -1,0 +1,71 @@
+import type { Registry } from "../declaration/registry.ts";
+import type { ResolvedSettings } from "../declaration/settings.ts";
+import { isGlobal } from "../declaration/receiver_limits.ts";
+import type { DatabaseFault, RelayNeeds, Workload } from "../storage/operations.ts";
+import type { Storage } from "../storage/storage.ts";
+import { logger } from "../util/log.ts";
+
+const log = logger(["storage"]);
+
+/** The relay features that need extra database privileges. */
+export function needsOf({ settings, registry }: { settings: ResolvedSettings; registry: Registry }): RelayNeeds {
+  const limited = [...registry.receivers.values()].some(({ policy }) => isGlobal(policy.limits));
+  return { limited, prunes: settings.prune, ordered: registry.orderedKeys.length > 0 };
+}
+
+/** Looks for row-level security and lagging sequences, which give wrong results without an error. */
+export class DatabaseCheck {
+  readonly #storage: Storage;
+  readonly #workload: Workload;
+  /** The latest result; undefined before the first. */
+  #faults: readonly DatabaseFault[] | undefined;
+  #running: Promise<void> | undefined;
+
+  constructor(storage: Storage, workload: Workload) {
+    this.#storage = storage;
+    this.#workload = workload;
+  }
+
+  /** The fault that stops the workload, as of the latest check. */
+  get fatal(): DatabaseFault | undefined {
+    return this.#faults?.find(({ level }) => level === "fatal");
+  }
+
+  /** @throws {Error} with the SQL that repairs the database, if the workload must not start */
+  async require(): Promise<void> {
+    await this.#run();
+    if (!this.fatal) return;
+    const { name, address } = this.#storage;
+    throw new Error(
+      `Cannot use the ${name} database at ${address}: ${this.#faults!.map(({ what }) => what).join("; ")}. ` +
+        `Run as the owner of the tables:\n${this.#faults!.map(({ repair }) => `${repair};`).join("\n")}`,
+    );
+  }
+
+  /** Like `require`, for functions that are called often. Does not repeat a check that passed. */
+  async requireOnce(): Promise<void> {
+    if (this.#faults === undefined || this.fatal) await this.require();
+  }
+
+  /** Checks again, since the address may now lead to another database. An outage keeps the latest result. */
+  async refresh(): Promise<void> {
+    await this.#run().catch(() => {});
+  }
+
+  #run(): Promise<void> {
+    return this.#running ??= this.#findFaults().finally(() => this.#running = undefined);
+  }
+
+  async #findFaults(): Promise<void> {
+    const { operations } = this.#storage;
+    const faults = [
+      ...await operations.rowSecurity?.(this.#workload) ?? [],
+      ...await operations.laggingSequences?.(this.#workload) ?? [],
+    ].filter(({ level }) => level !== "info");
+    for (const { level, what, repair } of faults) {
+      if (this.#faults?.some((known) => known.what === what)) continue;
+      log[level === "warning" ? "warn" : "error"]("{what}. Run: {repair}", { what, repair: `${repair};` });
+    }
+    this.#faults = faults;
+  }
+}
