@@ -57,7 +57,7 @@ export class Preview {
    */
   static decode(text: string): Preview {
     try {
-      const [takenAt, rows = ""] = text.split(".");
+      const [, takenAt, rows = ""] = /^(\d{0,17})\.(.*)$/.exec(text) ?? [];
       return new Preview(RowSet.decode(rows), takenAt ? BigInt(takenAt) : undefined);
     } catch (cause) {
       throw new TypeError("Cannot confirm the action: its preview is damaged; preview it again", { cause });

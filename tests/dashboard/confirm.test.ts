@@ -141,7 +141,9 @@ it("a form carries 100,000 scattered ids, and changes nothing if they are damage
   const text = preview.encode();
   assert.ok(text.length < 300_000, `${text.length} bytes`);
   const post = (value: string) => shop.post("cancel&receiver=mail", `count=100000&preview=${value}&reason=x`);
-  for (const damaged of [text.slice(0, -100), "x", "1.AAAA"]) assert.equal((await post(damaged)).status, 400);
+  for (const damaged of [text.slice(0, -100), "x", "1.AAAA", "", `99999${text}`, `-${text}`]) {
+    assert.equal((await post(damaged)).status, 400);
+  }
   assert.deepEqual(await statuses(shop.outbox), ["pending", "pending"]);
   await post(text);
   assert.deepEqual(await statuses(shop.outbox), ["cancelled", "pending"]);
