@@ -1,20 +1,14 @@
-import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
 import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, dependsOnCommit, filterCommitted, runAfterCommit } from "./after_commit.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
+import { LOOKUP_TIMEOUT_MS, OpenJoins } from "./open_joins.ts";
 import { TxScope } from "./transaction.ts";
 
 // How long to wait for an unawaited fire after the caller's work returns.
 const UNAWAITED_FIRE_TIMEOUT_MS = 1000;
-
-// How long to wait for a lookup that may be queued behind the caller's own use of a connection.
-const LOOKUP_TIMEOUT_MS = 5000;
-
-/** The id of each task's latest join, since one call may run several transactions concurrently. */
-const latestJoin = new AsyncLocalStorage<symbol>();
 
 /**
  * Runs work that opens and commits its own transactions, then runs post-commit work. The library sees neither those
@@ -28,20 +22,14 @@ export async function joinTransactions<R, Client>(
   signal?.throwIfAborted();
   rejectSelfDeadlock(core as Core, "join a transaction");
   const scopes: TxScope<Client>[] = [];
-  const joinIds: symbol[] = [];
+  const open = new OpenJoins(core.storage.capabilities.singleWriter);
   const deferred: (() => Promise<void>)[] = [];
-  const hasOpenTransaction = (): Promise<boolean> =>
-    isOpen(
-      core.storage.capabilities.singleWriter ? scopes.at(-1) : scopes[joinIds.lastIndexOf(latestJoin.getStore()!)],
-    );
-  const current = withTransaction(core as Core, { hasOpenTransaction, deferred });
+  const current = withTransaction(core as Core, { hasOpenTransaction: () => open.includesCaller(), deferred });
   const join: Join<Client> = (client) => {
     signal?.throwIfAborted();
     const scope = TxScope.join(core, client);
     scopes.push(scope);
-    const id = Symbol();
-    joinIds.push(id);
-    latestJoin.enterWith(id);
+    open.add(scope.storageTx);
     return scope;
   };
   const endedEarly = (): boolean => scopes.some((scope) => scope.storageTx.endedEarly);
@@ -49,6 +37,7 @@ export async function joinTransactions<R, Client>(
   try {
     const result = await core.storage.yielding(() => runWithAmbient(current, () => work(join))).finally(async () => {
       current.transaction.open = false;
+      open.clear();
       for (const run of deferred) await run();
     });
     hasReturned = true;
@@ -73,18 +62,8 @@ export async function joinTransactions<R, Client>(
     if (!hasReturned) await runAfterFailure(core as Core, firedIn(scopes));
     if (error instanceof TransactionEndedEarly) throw error;
     // Any other error would suggest that everything was rolled back.
-    throw endedEarly() ? new TransactionEndedEarly({ cause }) : cause;
-  }
-}
-
-/** False if that cannot be established, so that a correct fire is never rejected. */
-async function isOpen<Client>(scope: TxScope<Client> | undefined): Promise<boolean> {
-  try {
-    const answer = (scope?.storageTx.wrapped ?? scope?.storageTx)?.isStillOpen?.();
-    return answer !== undefined && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
-  } catch {
-    // It is aborted, or the driver or ORM knows that it has ended.
-    return false;
+    const hasNestedCommit = scopes.some(({ storageTx }) => (storageTx.wrapped ?? storageTx).hasNestedCommit);
+    throw endedEarly() || hasNestedCommit ? new TransactionEndedEarly({ cause }) : cause;
   }
 }
 

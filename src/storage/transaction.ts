@@ -11,6 +11,8 @@ export interface StorageTransaction<Client = unknown> {
   readonly hadForeignSavepoints?: boolean;
   /** Whether an inner COMMIT or ROLLBACK ended this joined transaction before its owner did. Read when `joining` ends. */
   readonly endedEarly?: boolean;
+  /** Whether a nested COMMIT ended this joined transaction, and its owner has yet to end it. */
+  readonly hasNestedCommit?: boolean;
   /** Whether this joined transaction is open and can commit. May send a statement, and throw if its client is closed. */
   isStillOpen?(): Promise<boolean>;
   /** The backend's own transaction, if this one wraps it for an ORM. */

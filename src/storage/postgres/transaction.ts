@@ -71,9 +71,16 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#mark?.watch?.endedEarly ?? false;
   }
 
+  get hasNestedCommit(): boolean {
+    return this.#mark?.watch?.hasNestedCommit ?? false;
+  }
+
   async isStillOpen(): Promise<boolean> {
-    if (this.#mark?.watch?.hasEnded) return false;
-    return (await this.joined.run(this.#statements.isJoined, [this.mark(false)], false)).length > 0;
+    const watch = this.#mark?.watch;
+    if (watch?.hasEnded) return false;
+    const rows = await this.joined.run(this.#statements.isJoined, [this.mark(false)], false);
+    // The mark is also lost with the savepoint in which it was set.
+    return watch?.seesEveryEnd ? !watch.hasEnded : rows.length > 0;
   }
 
   /** The errors of its statements so far. Empty for a joined transaction. */

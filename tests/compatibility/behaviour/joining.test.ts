@@ -173,26 +173,64 @@ function joiningOn(name: string, kind: "pg" | "template" | "sqlite", open: () =>
       return;
     }
 
-    const scripts = {
+    /** Runs comma-separated steps. Those that start with "other" use a second connection. */
+    async function run(script: string): Promise<void> {
+      const pool = db.client as Pool;
+      const clients = [await pool.connect(), await pool.connect()];
+      let id = 0;
+      await outbox.joining(async (join) => {
+        for (const text of script.split(", ")) {
+          const step = text.replace("other ", "");
+          const client = clients[step === text ? 0 : 1]!;
+          if (step === "throw") throw failure;
+          if (step.startsWith("fire")) await fire(step === "fire" ? join(client) : outbox, Imported(++id));
+          else if (step === "error") await assert.rejects(client.query("select 1 / 0"));
+          else await client.query(step === "write" ? `insert into ${db.table("notes")} values ('a')` : step);
+        }
+      }).finally(() => clients.forEach((client) => client.release(true)));
+    }
+
+    const accepted = {
       "begin, fire, begin, write, commit, select 1, commit": [1],
       "begin, fire, begin, write, rollback, rollback, begin, fire, commit": [2],
       "begin, fire, begin, write, commit": [1],
       "begin, fire, commit, commit": [1],
       "begin, fire, error, fire outside, rollback, fire outside": [2, 3],
+      "begin, fire, other begin, other fire, other commit, commit, fire outside": [1, 2, 3],
     };
-    for (const [script, committed] of Object.entries(scripts)) {
+    for (const [script, committed] of Object.entries(accepted)) {
       it(`accepts "${script}"`, async () => {
-        const client = await (db.client as Pool).connect();
-        let id = 0;
-        await outbox.joining(async (join) => {
-          for (const step of script.split(", ")) {
-            if (step.startsWith("fire")) await fire(step === "fire" ? join(client) : outbox, Imported(++id));
-            else if (step === "error") await assert.rejects(client.query("select 1 / 0"));
-            else await client.query(step === "write" ? `insert into ${db.table("notes")} values ('a')` : step);
-          }
-        }).finally(() => client.release(true));
+        await run(script);
         await assertCommitted(committed);
       });
+    }
+
+    it("still sees its open transaction after a nested call has joined another", async () => {
+      await outbox.joining((join) =>
+        db.begin(async (outer) => {
+          await fire(join(outer), Imported(1));
+          const client = await (db.client as Pool).connect();
+          await outbox.joining(async (join) => {
+            await client.query("begin");
+            await fire(join(client), Imported(2));
+            await client.query("commit");
+            await assert.rejects(fire(outbox, Imported(0)), /joined transaction is open/);
+          }).finally(() => client.release());
+        })
+      );
+      await assertCommitted([1, 2]);
+    });
+
+    const rejected = {
+      "begin, fire, other begin, other fire, other commit, fire outside": /joined transaction is open/,
+      "begin, savepoint s, fire, rollback to s, fire outside": /joined transaction is open/,
+      "begin, fire, begin, commit, throw": /TransactionEndedEarly/,
+      "begin, fire, begin, commit, error, commit": /TransactionEndedEarly/,
+      "begin, fire, begin, rollback, throw": /^Error: failed on purpose/,
+      "begin, fire, commit, error, throw": /^Error: failed on purpose/,
+    };
+    for (const [script, error] of Object.entries(rejected)) {
+      it(`rejects "${script}"`, () => assert.rejects(run(script), error));
     }
   });
 }

@@ -9,8 +9,11 @@ import { boundariesIn } from "../../shared/boundaries.ts";
 /** The live result of watching one transaction. */
 export interface EndWatch {
   readonly endedEarly: boolean;
-  /** Whether an end was seen. postgres.js 4 and Bun.sql hide their own. */
+  readonly hasNestedCommit?: boolean;
+  /** Whether an end was seen. */
   readonly hasEnded: boolean;
+  /** postgres.js 4 and Bun.sql hide their own ends. */
+  readonly seesEveryEnd?: boolean;
 }
 
 /** Starts watching a driver's open transaction. Returns undefined if the driver exposes nothing to watch. */
@@ -46,6 +49,7 @@ function watchPg(client: PgClient): EndWatch | undefined {
   if (latest === undefined) {
     // Ahead of pg's listeners, whose callbacks may release the client.
     connection.prependListener("commandComplete", ({ text }) => pgWatches.get(connection)!.completed(text));
+    connection.prependListener("errorMessage", () => pgWatches.get(connection)!.failed());
     connection.prependListener("readyForQuery", ({ status }) => pgWatches.get(connection)!.ready(status));
   }
   const watch = new PgWatch(client);
@@ -58,6 +62,7 @@ function watchPg(client: PgClient): EndWatch | undefined {
  * someone still relied on the transaction: a write that it should have covered, or the opposite outcome.
  */
 class PgWatch implements EndWatch {
+  readonly seesEveryEnd = true;
   endedEarly = false;
   readonly #client: PgClient;
   readonly #checkout: unknown;
@@ -78,6 +83,15 @@ class PgWatch implements EndWatch {
 
   get hasEnded(): boolean {
     return this.#outcome !== undefined;
+  }
+
+  get hasNestedCommit(): boolean {
+    return this.#outcome === "COMMIT" && this.#depth > 0;
+  }
+
+  /** Called when a statement fails, which should have aborted the owner's transaction. */
+  failed(): void {
+    this.endedEarly ||= this.hasNestedCommit && this.#client.release === this.#checkout;
   }
 
   /** Takes the server's command tag of each statement. */
