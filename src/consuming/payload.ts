@@ -1,4 +1,5 @@
 // Chooses how a handler reads data that has several readings: long decimals, and JSON labelled as text or bytes.
+import { isDeepStrictEqual } from "node:util";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "../declaration/codec.ts";
 import type { AnyEventDefinition } from "../declaration/event.ts";
 import type { Json } from "../declaration/json.ts";
@@ -12,7 +13,7 @@ type Path = readonly PropertyKey[];
 
 /**
  * Upgrades and validates a message's payload. A schema gets the exact data first, and other readings only if it rejects
- * that. Returns a promise if the schema is asynchronous or other readings are tried.
+ * or mishandles that. May return a promise.
  *
  * @throws the error of the reading that came closest to the schema
  */
@@ -34,14 +35,46 @@ export function payloadFor(
       return undefined;
     }
   };
-  const tryOthers = (error: unknown): Promise<unknown> =>
-    firstAccepted(event, readings(read("exact"), exactDecimals ? undefined : read("rounded")), error);
-  try {
-    const result = decodeJson(event, payload as Json, version);
-    return result instanceof Promise ? result.catch(tryOthers) : result;
-  } catch (error) {
-    return tryOthers(error);
+  const decode = (value: unknown): unknown => decodeJson(event, value as Json, version);
+  const accept = async (value: unknown, decimals: Decimals): Promise<unknown> => {
+    try {
+      return await decode(value);
+    } catch (error) {
+      return await firstAccepted(event, readings(read(decimals), exactDecimals ? undefined : read("rounded")), error);
+    }
+  };
+  const rounded = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
+  if (isDeepStrictEqual(payload, rounded)) return accept(payload, "exact");
+  return accept(payload, "exact").then(async (result) => {
+    try {
+      const fromNumbers = await decode(rounded);
+      if (isDeepStrictEqual(result, fromNumbers)) return result;
+      return corrected(result, fromNumbers, await accept(alternative.read("rounded text"), "rounded text"));
+    } catch {
+      // The schema needs the exact text.
+      return result;
+    }
+  });
+}
+
+/**
+ * A schema's `.catch()` and an upgrade's `+` accept text, but compute something else from it. Replaces the parts of
+ * `result` that differ when the same digits are given as numbers and as text.
+ */
+function corrected(result: unknown, fromNumbers: unknown, fromText: unknown): unknown {
+  if (isDeepStrictEqual(fromNumbers, fromText)) return result;
+  if (typeof fromNumbers === "number") return Number(fromText) === fromNumbers ? result : fromNumbers;
+  if (!isContainer(result) || !isContainer(fromNumbers) || !isContainer(fromText)) {
+    // A fallback value does not depend on the digits. Instances may hold theirs in private fields.
+    return result === fromText ? fromNumbers : result;
   }
+  const inner = (key: string | number): unknown => corrected(result[key], fromNumbers[key], fromText[key]);
+  if (Array.isArray(fromNumbers)) return Object.freeze(fromNumbers.map((_, index) => inner(index)));
+  return Object.freeze({ ...result, ...Object.fromEntries(Object.keys(fromNumbers).map((key) => [key, inner(key)])) });
+}
+
+function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
+  return Array.isArray(value) || value != null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
 /** Yields upgraded payloads, and receives the paths at which the schema rejected each. */

@@ -2,8 +2,8 @@
 const MAY_ROUND = /\d[\d.]{15}|\d[eE][+-]?\d{3,}(?![\w"-])/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 
-/** How to read a decimal that has more digits than a double holds: as its source text, or as the nearest number. */
-export type Decimals = "exact" | "rounded";
+/** How to read a decimal that a double cannot hold: as its source text, as the nearest number, or as that number's text. */
+export type Decimals = "exact" | "rounded" | "rounded text";
 
 /**
  * Quotes the numbers of a valid JSON text that `JSON.parse` would change, so that they parse as their source text.
@@ -18,7 +18,8 @@ export function quoteInexactNumbers(json: string, fromDoubles = false, decimals:
   return json.replace(TOKEN, (token) => {
     if (token === '"') inString = !inString;
     if (inString || !MAY_ROUND.test(token) || fitsDouble(token, fromDoubles)) return token;
-    return decimals === "rounded" && isRoundable(token) ? token : `"${token}"`;
+    if (decimals === "exact" || !isRoundable(token)) return `"${token}"`;
+    return decimals === "rounded" ? token : `"${Number(token)}"`;
   });
 }
 

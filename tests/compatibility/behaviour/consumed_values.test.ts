@@ -111,6 +111,29 @@ describe("a long decimal", () => {
     assert.equal(await upgraded(({ a }) => a + 10), ROUNDED + 10);
   });
 
+  it("is a number where a schema or an upgrade accepts text but mishandles it", async () => {
+    for (const score of [z.number().catch(0), z.number().optional().catch(undefined)]) {
+      assert.deepEqual(await received(own(pair), { schema: mixed.extend({ score }) }), expected);
+      assert.deepEqual(await received(own(`[${THIRD},${THIRD}]`), { schema: z.tuple([score, z.number()]) }), [
+        ROUNDED,
+        ROUNDED,
+      ]);
+    }
+    assert.deepEqual(await received(own(`[${THIRD}]`), { schema: z.array(z.number()).catch([]) }), [ROUNDED]);
+    assert.deepEqual(await received(own(pair), { schema: z.object({ score: z.number() }).nullable().catch(null) }), {
+      score: ROUNDED,
+    });
+    for (const schema of [z.coerce.number(), z.unknown()]) {
+      assert.equal(await received(own(THIRD), { version: 2, upgrade: (a: number) => 10 + a, schema }), 10 + ROUNDED);
+    }
+  });
+
+  it("stays exact for a schema that computes a number from its digits", async () => {
+    const schema = z.coerce.string().transform((text) => parseInt(text));
+    assert.equal(await received(own("0.99999999999999999999"), { schema }), 0);
+    assert.equal(await received(own(THIRD), { schema: z.string().catch("") }), THIRD);
+  });
+
   it("stays exact in a custom decoder unless the schema needs a number", async () => {
     const options: Options = { decode: ({ body }, { parseJson }) => ({ payload: parseJson(body) }) };
     assert.equal(await received(raw(THIRD), {}, options), THIRD);
