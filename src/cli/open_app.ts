@@ -43,6 +43,8 @@ export interface AppRequest {
   readonly fallback: "tables" | "new tables" | "example" | "example on its own database";
   /** Receiver keys to register as placeholders when there is no application. */
   readonly receivers?: readonly string[];
+  /** Whether the command works without connecting. */
+  readonly isOffline?: boolean;
 }
 
 /** The application compiled into a custom executable, if any. */
@@ -59,13 +61,14 @@ export function setBuiltInApp(app: unknown): void {
  *
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
-export async function openApp({ app, fallback, receivers = [] }: AppRequest): Promise<App> {
+export async function openApp({ app, fallback, receivers = [], isOffline }: AppRequest): Promise<App> {
+  const open = (): Promise<OpenedStorage> => openStorage(process.env.DATABASE_URL, !isOffline);
   const isBuiltIn = app === undefined && builtIn !== undefined;
   if (app === undefined && !isBuiltIn) {
     if (fallback === "tables" || fallback === "new tables") {
-      return await openTables(receivers, fallback === "new tables");
+      return await openTables(await open(), receivers, fallback === "new tables");
     }
-    return await openExample(fallback !== "example");
+    return await openExample(await open(), fallback !== "example");
   }
   const name = app ?? "this relay's application";
   const exported = isBuiltIn ? builtIn : await load(urlOf(app!), name);
@@ -74,7 +77,7 @@ export async function openApp({ app, fallback, receivers = [] }: AppRequest): Pr
   if (typeof exported !== "function") {
     return ownApp(requireOutbox(exported, name), name);
   }
-  const opened = await openStorage();
+  const opened = await open();
   // Without this notice, a variable missing in production would run a healthy relay on an empty database.
   if (opened.isDefault) {
     printNotice(`relay: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
@@ -98,9 +101,8 @@ function ownApp(outbox: Outbox, name: string): App {
   };
 }
 
-async function openExample(defaultDatabaseOnly: boolean): Promise<App> {
+async function openExample(opened: OpenedStorage, defaultDatabaseOnly: boolean): Promise<App> {
   const name = "the example shop";
-  const opened = await openStorage();
   if (defaultDatabaseOnly && !opened.migratesItself) {
     throw new UsageError(
       `Cannot do that in ${opened.address} without an application: it would use the declarations of ${name}; name the ` +
@@ -115,8 +117,7 @@ async function openExample(defaultDatabaseOnly: boolean): Promise<App> {
 }
 
 /** Creates an outbox without declarations, for commands that only need the rows. */
-async function openTables(receivers: readonly string[], mayBeNew: boolean): Promise<App> {
-  const opened = await openStorage();
+async function openTables(opened: OpenedStorage, receivers: readonly string[], mayBeNew: boolean): Promise<App> {
   // A new, empty file would misleadingly report that nothing is owed.
   if (opened.isDefault && opened.isNew && !mayBeNew) {
     throw new UsageError(

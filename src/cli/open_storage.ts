@@ -32,14 +32,18 @@ export interface OpenedStorage {
 }
 
 /**
- * Opens the database that `DATABASE_URL` names, or a libSQL file in the working directory. Connects to nothing yet.
+ * Opens the database that `DATABASE_URL` names, or a libSQL file in the working directory.
  *
+ * @param probesTls whether it may connect, to learn if a Postgres server accepts optional TLS
  * @throws {UsageError} for an unsupported URL; the message reveals only its scheme
  */
-export async function openStorage(configured: string = process.env.DATABASE_URL ?? ""): Promise<OpenedStorage> {
+export async function openStorage(
+  configured: string = process.env.DATABASE_URL ?? "",
+  probesTls = false,
+): Promise<OpenedStorage> {
   // Secret files end in a newline, and `docker --env-file` keeps quotes.
   const url = (configured || EMBEDDED).trim().replace(/^(["'])(.*)\1$/, "$2");
-  if (isConnectionString(url)) return await openPostgres(url);
+  if (isConnectionString(url)) return await openPostgres(url, probesTls);
   const path = pathOf(url);
   return {
     storage: await open(url),
@@ -66,8 +70,8 @@ async function open(url: string): Promise<Storage> {
   throw new UsageError(`Cannot use DATABASE_URL: expected ${EXPECTED}, got ${got}`);
 }
 
-async function openPostgres(text: string): Promise<OpenedStorage> {
-  const { connect, address, isPooled } = await postgresTarget(text);
+async function openPostgres(text: string, probesTls: boolean): Promise<OpenedStorage> {
+  const { connect, address, isPooled } = await postgresTarget(text, probesTls);
   const schema = process.env.OWED_SCHEMA;
   const options = { ...schema && { schema }, ...isPooled && { prepare: false }, ...connectionLimit() };
   const shown = withoutSecrets(text);

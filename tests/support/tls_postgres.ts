@@ -10,7 +10,7 @@ export interface TlsPostgres extends PostgresServer {
   readonly folder: string;
 }
 
-/** Starts it with three roles: `postgres` (trusted), `scram` (password `secret`) and `client` (certificate). */
+/** Its roles are `postgres` (trusted), `scram` (password `secret`), `client` (certificate) and `plain` (no TLS). */
 export async function startTlsPostgres(version: number): Promise<TlsPostgres> {
   await using stack = new AsyncDisposableStack();
   const server = stack.use(await startPostgres(version));
@@ -18,6 +18,7 @@ export async function startTlsPostgres(version: number): Promise<TlsPostgres> {
   const folder: string = (await sql`show data_directory`)[0]!.data_directory;
   await sql`create role scram login superuser password 'secret'`;
   await sql`create role client login superuser`;
+  await sql`create role plain login superuser`;
   await sql`alter system set ssl = on`;
   await sql`alter system set ssl_ca_file = 'ca.crt'`;
   await sql`alter system set ssl_max_protocol_version = 'TLSv1.2'`;
@@ -35,7 +36,8 @@ export async function startTlsPostgres(version: number): Promise<TlsPostgres> {
   for (const name of ["server.key", "server.crt", "ca.crt"]) chownSync(join(folder, name), uid, gid);
   writeFileSync(
     join(folder, "pg_hba.conf"),
-    "hostssl all client all cert\nhost all scram all scram-sha-256\nhost all postgres all trust\n",
+    "hostssl all client all cert\nhost all scram all scram-sha-256\nhost all postgres all trust\n" +
+      "hostnossl all plain all trust\n",
   );
   await server.start();
   stack.move();

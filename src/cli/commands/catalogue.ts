@@ -62,7 +62,7 @@ export const catalogueCommand: Command = defineCommand("catalogue", parser, asyn
   if (json && (args.format ?? "json") !== "json") {
     throw new UsageError(`--json is --format json, and --format ${args.format} was given; give one of them`);
   }
-  const { outbox } = await openApp({ app, fallback: "example" });
+  const { outbox } = await openApp({ app, fallback: "example", isOffline: true });
   try {
     const declared = catalogue(outbox);
     const format = args.format ?? (json ? "json" : "markdown");

@@ -49,7 +49,7 @@ export const migrate: Command = defineCommand("migrate", parser, async ({ app, p
       "Cannot use --after without --print, or with --roles: it says where the printed migrations begin",
     );
   }
-  const { outbox } = await openApp({ app, fallback: "new tables" });
+  const { outbox } = await openApp({ app, fallback: "new tables", isOffline: print });
   const { storage } = outbox;
   try {
     if (roles) {

@@ -7,6 +7,8 @@ import { type PostgresClientOptions, postgresStorage } from "../../../src/storag
 import { relay } from "../../cli/command.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { freePort } from "../../support/free_port.ts";
+import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.ts";
 
@@ -14,12 +16,18 @@ import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.t
 const MISSING = "PGSSLROOTCERT=$/missing&PGSSLCERT=$/missing&PGSSLKEY=$/missing";
 const STRAY = "PGSERVICE=other&PGHOSTADDR=127.0.0.1&PGSSLCRL=$/ca.crt&PGREQUIREPEER=other&PGSSLCERTMODE=disable";
 const OTHER_SERVER = "PGSSLMODE=verify-full&PGSSLROOTCERT=$/other.crt";
+const CERTIFICATES = "PGSSLROOTCERT=$/ca.crt&PGSSLCERT=$/client.crt&PGSSLKEY=$/client.key";
 const NEON = "sslmode=require&channel_binding=require";
 
 describe("connection settings of released programs", () => {
-  let server: TlsPostgres;
-  before(async () => void (server = await startTlsPostgres(postgresUrls().at(-1)!.version)), { timeout: 120_000 });
-  after(() => server[Symbol.asyncDispose]());
+  let server: TlsPostgres, plain: PostgresServer;
+  const servers = new AsyncDisposableStack();
+  before(async () => {
+    const { version } = postgresUrls().at(-1)!;
+    server = servers.use(await startTlsPostgres(version));
+    plain = servers.use(await startPostgres(version));
+  }, { timeout: 120_000 });
+  after(() => servers.disposeAsync());
 
   const urlOf = (query: string, host = "localhost") =>
     `postgres://scram:secret@${host}:${server.port}/postgres?${query}`;
@@ -65,6 +73,33 @@ describe("connection settings of released programs", () => {
       });
     }
 
+    it(`a ${name} factory runs without a change to the environment`, async () => {
+      const { env } = process;
+      const seen = new Set<string | undefined>();
+      await usesTls("PGSSLMODE=require", (options) => (seen.add(env.PGSSL), driver(urlOf(""), options)));
+      assert.deepEqual([...seen], [undefined]);
+      assert.ok(process.env === env);
+    });
+
+    it(`a ${name} factory uses certificate variables on loopback only if the server has TLS`, async () => {
+      const connect = (url: string, more = "") => usesTls(`${CERTIFICATES}&${more}`, (options) => driver(url, options));
+      assert.equal(await connect(plain.url), false);
+      assert.equal(await connect(`${plain.url}?sslmode=prefer`), false);
+      const byCertificate = urlOf("").replace("scram", "client");
+      assert.equal(await connect(byCertificate), true);
+      await assert.rejects(connect(urlOf(""), "PGSSLROOTCERT=$/other.crt"), /certificate/i);
+      await assert.rejects(connect(plain.url, "PGSSLMODE=require"));
+      await assert.rejects(connect(`postgres://127.0.0.1:${await freePort()}/postgres`), /DatabaseUnreachable/);
+    });
+
+    it(`an undefined ssl in a ${name} factory does not switch off PGSSLMODE`, async () => {
+      const defaults: object = { ssl: undefined };
+      assert.equal(
+        await usesTls("PGSSLMODE=require", (options) => driver(urlOf(""), { ...defaults, ...options })),
+        true,
+      );
+    });
+
     it(`ssl in the code of a ${name} factory wins over the environment`, async () => {
       for (const variables of [MISSING, OTHER_SERVER, "PGSSLMODE=disable", "PGSSLROOTCERT=$/PG_VERSION"]) {
         for (const ssl of [false, "require", "prefer", { rejectUnauthorized: false }] as const) {
@@ -91,6 +126,24 @@ describe("connection settings of released programs", () => {
     const logs = await recordLogs();
     assert.equal(await usesTls("", (options) => postgres(urlOf(NEON), { ...options, ssl: "require" })), true);
     assert.deepEqual(logs.lines("warning").map((line) => line.includes("less protection")), [true]);
+  });
+
+  it("warns if a CA in the environment is not used", async () => {
+    const logs = await recordLogs();
+    await usesTls("PGSSLROOTCERT=$/other.crt", (options) => postgres(urlOf(""), options));
+    assert.match(logs.lines("warning").join(), /Ignoring PGSSLROOTCERT/);
+  });
+
+  it("the command falls back to plain text only if TLS is optional", async () => {
+    const cases: [url: string, variables: string, connects: boolean][] = [
+      [plain.url, CERTIFICATES, true],
+      [urlOf("").replace("scram", "plain"), "PGSSLMODE=prefer", true],
+      [urlOf("").replace("scram", "plain"), "PGSSLMODE=require", false],
+    ];
+    for (const [DATABASE_URL, variables, connects] of cases) {
+      const { code, stderr } = await relay(["migrate"], { env: { DATABASE_URL, ...envOf(variables) } });
+      assert.equal(code === 0, connects, stderr);
+    }
   });
 
   it("the command ignores a fragment, harmless parameters and stray variables", async () => {

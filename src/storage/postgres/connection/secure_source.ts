@@ -6,7 +6,7 @@ import process from "node:process";
 import { readVariable } from "../../../util/environment.ts";
 import { logger } from "../../../util/log.ts";
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
-import { modeOf, securityOf } from "./security.ts";
+import { modeOf, type Security, securityOf } from "./security.ts";
 
 const log = logger(["storage", "postgres"]);
 const FILES = ["sslrootcert", "sslcert", "sslkey"];
@@ -56,7 +56,7 @@ export function secureSource<Source>(source: Source, env: Environment = readVari
 }
 
 /** Calls the factory again. postgres.js fixes `ssl` at construction, but a client that never connected needs no closing. */
-type Remake = (more?: { ssl: object | string }) => unknown;
+type Remake = (more?: MissingTls["options"]) => unknown;
 
 function optionsOf(client: unknown): DriverOptions | undefined {
   return (client as { options?: DriverOptions } | null | undefined)?.options;
@@ -89,7 +89,7 @@ function secureClient(client: unknown, remake: Remake, parameters: ConnectionPar
 function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
   const options = optionsOf(client)!;
   // The parsed options do not show whether TLS is off by choice or by default.
-  const isDisabled = () => !options.ssl && !optionsOf(withDefaultMode("require", remake))!.ssl;
+  const isDisabled = () => options.ssl === false && optionsOf(withDefaultMode("require", remake))?.ssl === false;
   let missing: MissingTls | undefined;
   try {
     missing = missingTls(options, parameters);
@@ -104,15 +104,19 @@ function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionP
     return withoutTlsParameters(client);
   }
 
-  const secured = remake({ ssl: missing.ssl });
-  const { ssl } = optionsOf(secured)!;
-  if (typeof ssl === "object" || ssl === missing.ssl) return withoutTlsParameters(secured);
+  const secured = remake(missing.options);
+  const { ssl, socket } = optionsOf(secured)!;
+  const isApplied = (typeof ssl === "object" || ssl === missing.options.ssl) && socket === missing.options.socket;
+  if (isApplied) return withoutTlsParameters(secured);
 
   // The factory sets `ssl` itself or drops its options. At most a mode can reach the driver.
   for (const name of TLS_PARAMETERS) if (parameters.get(name)) parameters.skip(name, NOT_PASSED_ON);
   if (options.ssl) return client;
   const mode = needsBinding(options, parameters) ? "verify-full" : modeOf(parameters) ?? "prefer";
-  return withDefaultMode(mode === "no-verify" ? "require" : mode === "allow" ? "prefer" : mode, remake);
+  const withMode = withDefaultMode(mode === "no-verify" ? "require" : mode === "allow" ? "prefer" : mode, remake);
+  if (optionsOf(withMode)?.ssl) return withMode;
+  warnOfIgnored(parameters, parameters.error(missing.parameter, NOT_PASSED_ON));
+  return client;
 }
 
 /** The server would reject them as unknown settings. */
@@ -121,21 +125,31 @@ function withoutTlsParameters(client: unknown): unknown {
   return client;
 }
 
-/** Makes a client under `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. */
+/**
+ * Makes a client that sees `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. The environment
+ * is shared with other threads and is not written: `process.env` is a view of it during this synchronous call.
+ *
+ * @returns undefined if the driver does not read this `process.env`, as in some bundles
+ */
 function withDefaultMode(mode: string, remake: Remake): unknown {
-  const previous = process.env.PGSSL;
-  process.env.PGSSL = mode;
+  const { env } = process;
+  let wasRead = false;
+  const get = (_: unknown, name: string | symbol): unknown => {
+    wasRead ||= name === "PGAPPNAME"; // read for every client
+    return name === "PGSSL" ? mode : Reflect.get(env, name);
+  };
+  Reflect.set(process, "env", new Proxy(env, { get }));
   try {
-    return remake();
+    const client = remake();
+    return wasRead ? client : undefined;
   } finally {
-    if (previous === undefined) delete process.env.PGSSL;
-    else process.env.PGSSL = previous;
+    Reflect.set(process, "env", env);
   }
 }
 
-/** The `ssl` option that a postgres.js client lacks, and a parameter that asks for it. */
+/** The options that a postgres.js client lacks, and a parameter that asks for them. */
 interface MissingTls {
-  readonly ssl: object | "prefer";
+  readonly options: Pick<Security, "ssl" | "socket">;
   readonly parameter: string;
 }
 
@@ -143,14 +157,14 @@ function missingTls(options: DriverOptions, parameters: ConnectionParameters): M
   // TLS options and custom sockets in code take precedence.
   if (typeof options.ssl === "object" || options.socket || options.path) return undefined;
   // Version 4 reads PGSSLMODE, so TLS was disabled explicitly.
-  if (canBind(options) && !options.ssl && parameters.get("sslmode")) return undefined;
-  const { ssl } = securityOf(parameters, options.host as string[], canBind(options));
+  if (canBind(options) && options.ssl === false && parameters.get("sslmode")) return undefined;
+  const { ssl, socket } = securityOf(parameters, options.host as string[], canBind(options));
   const parameter = [
     ...options.ssl || ssl === "prefer" ? [] : ["sslmode", "requiressl"],
     ...TLS_PARAMETERS,
     ...needsBinding(options, parameters) ? ["channel_binding"] : [],
   ].find((name) => parameters.get(name) !== undefined);
-  return ssl && parameter ? { ssl, parameter } : undefined;
+  return (ssl || socket) && parameter ? { options: { ssl, ...socket && { socket } }, parameter } : undefined;
 }
 
 /** Only postgres.js 4 has channel binding and `require_auth`. */

@@ -1,6 +1,7 @@
 import { createPrivateKey } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
+import { type OpenSocket, optionalTls } from "./optional_tls.ts";
 import type { ConnectionParameters } from "./parameters.ts";
 
 const MODES = ["disable", "allow", "prefer", "require", "no-verify", "verify-ca", "verify-full"] as const;
@@ -13,14 +14,16 @@ type Mode = typeof MODES[number];
 export interface Security {
   /** An object makes TLS mandatory. Undefined if nothing mentions TLS. */
   readonly ssl: false | "prefer" | ConnectionOptions | undefined;
+  /** Negotiates TLS in place of the driver, whose `ssl` is then false. */
+  readonly socket?: OpenSocket;
   readonly sslnegotiation?: "direct";
   readonly channel_binding?: "disable" | "prefer" | "require";
   readonly require_auth?: string;
 }
 
 /**
- * Reads every setting that asks for protection. Follows libpq, but the drivers cannot combine certificates with a
- * fallback to plain text, so those make TLS mandatory.
+ * Reads every setting that asks for protection. Follows libpq, but certificates make TLS mandatory. The exception is
+ * certificate variables on loopback, which are usually meant for another server.
  *
  * @param canBind Whether the driver has channel binding. If not, a verified certificate authenticates the server instead.
  * @throws {ConnectionSettingError} if a setting is invalid or cannot be enforced
@@ -29,13 +32,18 @@ export function securityOf(parameters: ConnectionParameters, hosts: readonly str
   const binding = parameters.oneOf("channel_binding", ["disable", "prefer", "require"]);
   const isDirect = parameters.oneOf("sslnegotiation", ["postgres", "direct"]) === "direct";
   const auth = requiredAuth(parameters);
-  const ssl = tlsOf(parameters, hosts, binding === "require" || isDirect, binding === "require" && !canBind);
+  const { ssl, isOptional } = tlsOf(
+    parameters,
+    hosts,
+    binding === "require" || isDirect,
+    binding === "require" && !canBind,
+  );
   rejectUnenforceable(parameters, hosts, ssl);
   if (ssl === false && binding === "require") {
     throw parameters.error("channel_binding", "it needs TLS; use a TCP host and sslmode=require or verify-full");
   }
   return {
-    ssl,
+    ...isOptional && typeof ssl === "object" ? { ssl: false, socket: optionalTls(ssl) } : { ssl },
     ...isDirect && { sslnegotiation: "direct" },
     ...binding && { channel_binding: binding },
     ...auth && { require_auth: auth },
@@ -88,7 +96,7 @@ function tlsOf(
   hosts: readonly string[],
   isNeeded: boolean,
   mustVerify: boolean,
-): Security["ssl"] {
+): { ssl: Security["ssl"]; isOptional?: boolean } {
   const mode = modeOf(parameters);
   const accept = parameters.oneOf("sslaccept", ["strict", "accept_invalid_certs"]);
   const minVersion = parameters.oneOf("ssl_min_protocol_version", TLS_VERSIONS);
@@ -96,23 +104,26 @@ function tlsOf(
   const sendsCertificate = parameters.oneOf("sslcertmode", ["allow", "disable"]) !== "disable";
   const [root, , key] = ["sslrootcert", "sslcert", "sslkey", "sslpassword"].map((name) => parameters.get(name));
   // Postgres has no TLS on Unix sockets, and libpq ignores the mode there.
-  if (mode === "disable" || hosts[0]?.startsWith("/")) return false;
+  if (mode === "disable" || hosts[0]?.startsWith("/")) return { ssl: false };
   // Prisma names the server's CA in sslcert.
   const isPrismaCa = !key && !root && parameters.isGiven("sslcert");
   const ca = isPrismaCa ? readPem(parameters, "sslcert") : rootCertificate(parameters, mode);
   const identity = sendsCertificate && !isPrismaCa ? clientIdentity(parameters) : undefined;
-  const isOptional = mode === undefined || mode === "allow" || mode === "prefer";
-  if (isOptional && !(isNeeded || accept || identity || minVersion || root === "system")) {
-    if (ca === undefined) return mode && "prefer";
-    // A CA in the environment is usually meant for another server than the local one.
-    if (isLoopback(hosts) && !isPrismaCa && !parameters.isGiven("sslrootcert")) return "prefer";
+  const isRequired = !(mode === undefined || mode === "allow" || mode === "prefer") ||
+    isNeeded || accept || minVersion || root === "system";
+  if (!isRequired && !ca && !identity) return { ssl: mode && "prefer" };
+  const isOptional = !isRequired && hosts.length === 1 && isLoopback(hosts) &&
+    !["sslrootcert", "sslcert", "sslkey"].some((name) => parameters.isGiven(name));
+  if (isOptional && !identity) {
+    parameters.skip("sslrootcert", "TLS is optional on loopback; set sslmode=verify-ca to verify the server");
+    return { ssl: "prefer" };
   }
 
   // Anyone can get a certificate from a public CA, so verify-ca without a CA file also checks the name.
   const checksName = mustVerify || mode === "verify-full" || accept === "strict" || root === "system" ||
     mode === "verify-ca" && !ca;
   const optsOut = mode === "no-verify" || accept === "accept_invalid_certs";
-  return {
+  const ssl: ConnectionOptions = {
     rejectUnauthorized: checksName || mode === "verify-ca" || ca !== undefined && !optsOut,
     ...!checksName && { checkServerIdentity: () => undefined },
     // postgres.js 3 passes no name for an IP address, so the certificate would be checked against "localhost".
@@ -123,6 +134,7 @@ function tlsOf(
     ...minVersion === "TLSv1.3" && { minVersion },
     ...maxVersion && { maxVersion },
   };
+  return { ssl, isOptional };
 }
 
 function rootCertificate(parameters: ConnectionParameters, mode: Mode | undefined): string | undefined {
