@@ -134,6 +134,15 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/firing/early_end.test.ts",
     ],
   ]),
+  ...mutantsOf("src/firing/open_joins.ts", OUTBOX, [
+    [
+      "fire(outbox) is refused in an open joined transaction",
+      "    latestOfTask.enterWith(new Map(running).set(this, id));\n",
+      "",
+      "retry loop",
+      "tests/compatibility/behaviour/joining.test.ts",
+    ],
+  ]),
   ...mutantsOf("src/firing/joining.ts", OUTBOX, [
     [
       "a joined transaction that ended early rejects",
@@ -147,13 +156,6 @@ export const ruleMutants: readonly Mutant[] = [
       "runAfterCommit(core, committed)",
       "runAfterCommit(core, fired)",
       "an error of the work passes through",
-    ],
-    [
-      "fire(outbox) is refused in an open joined transaction",
-      "    latestJoin.enterWith(id);\n",
-      "",
-      "retry loop",
-      "tests/compatibility/behaviour/joining.test.ts",
     ],
     [
       "only committed events of a joined transaction trigger follow-up work",
