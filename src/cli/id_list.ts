@@ -93,7 +93,8 @@ async function couldBeFormattedNumber(line: Line, { unknown }: IdFormat): Promis
   if (/\d([,;]+|[^\S \t])\d/.test(text)) return true;
   const spaced = text.split(/[,;\t]| {2,}/).filter((field) => SPACED_NUMBERS.test(field.trim())).join();
   if (spaced === "") return false;
-  if (unknown === undefined || / 0/.test(spaced) || /["']\d+ \d/.test(line.text)) return true;
+  // `1 234` is far more likely one id than two, even if that delivery no longer exists.
+  if (unknown === undefined || / 0|\b\d\d? /.test(spaced) || /["']\d+ \d/.test(line.text)) return true;
   // `echo $ids` prints the same as a spreadsheet, so the database decides.
   const joined = [...new Set(spaced.replaceAll(/ (?=\d{3})/g, "").match(/\d+/g))];
   return (await unknown(joined)).length < joined.length || (await unknown(spaced.match(/\d+/g)!)).length > 0;

@@ -37,7 +37,9 @@ describe("an id list", () => {
     await using given = await shop(temporaryFile());
     await given.fire(551);
     const cancel = (text: string) => given.piped(text, "cancel", "--delivery-id", "-", "--reason", "x", "--yes");
-    for (const text of ["1 101", "2 001"]) assert.match((await cancel(text)).stderr, /line 1 .* one number or several/);
+    for (const text of ["1 101", "2 001", "2 234"]) {
+      assert.match((await cancel(text)).stderr, /line 1 .* one number or several/);
+    }
     await cancel("101 102\n");
     const rows = await given.outbox.storage.findDeliveries({});
     assert.deepEqual(rows.filter(({ status }) => status === "cancelled").map(({ id }) => id), ["101", "102"]);
