@@ -11,16 +11,23 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
     "tests/docs/",
     "tests/e2e/",
     "tests/outbox/as_relay_role",
+    "tests/outbox/builtin_sqlite",
     "tests/outbox/pg",
-    "tests/storage/postgres_drivers_conformance",
+    "tests/storage/builtin_sqlite_conformance",
+    "tests/storage/postgres_conformance",
     "tests/storage/sqlite/",
   ],
   bun: [
     "tests/cli/",
+    "tests/compatibility/types",
+    "tests/consuming/",
     "tests/examples/",
-    "tests/outbox/libsql_memory",
-    "tests/outbox/postgresjs4",
-    "tests/proof/",
+    "tests/outbox/libsql_",
+    "tests/outbox/postgresjs",
+    "tests/proof/limits",
+    "tests/proof/model",
+    "tests/proof/processes",
+    "tests/storage/libsql_conformance",
     "tests/storage/postgres/",
   ],
 };
@@ -30,11 +37,20 @@ export const MATRIX_ONLY: readonly string[] = [
   "tests/brokers/pgbouncer/outbox",
   "tests/brokers/pgbouncer/storage",
   "tests/storage/bun_sql_unprepared",
+  "tests/storage/postgres_drivers_conformance",
   "tests/storage/postgresjs4_conformance",
+  "tests/storage/sqlite/remote_conformance",
 ];
 
 /** Files that take long enough to delay the end of a run. */
-export const SLOWEST: readonly string[] = ["tests/outbox/", "tests/proof/"];
+export const SLOWEST: readonly string[] = [
+  "tests/adapters/orms",
+  "tests/docs/examples",
+  "tests/e2e/ordered",
+  "tests/outbox/",
+  "tests/storage/postgres/outage",
+  "tests/storage/postgres/silence",
+];
 
 /** Fast tests that need no database server or broker. */
 export const QUICK: readonly string[] = [
