@@ -23,7 +23,7 @@ function idsOf(changed: Partial<Inspection>, learnt: Partial<Parameters<typeof d
 
 it("each finding has a section and a table row in the docs", () => {
   const sources = sourceFiles("src/operations").filter(({ path }) => path.includes("check"));
-  const ids = new Set(sources.flatMap(({ text }) => [...text.matchAll(/\bid: "([A-Z]\d{3})"/g)].map(([, id]) => id!)));
+  const ids = new Set(sources.flatMap(({ text }) => [...text.matchAll(/"([A-Z]\d{3})"/g)].map(([, id]) => id!)));
   const page = readText("docs/operations/check.md");
   assert.deepEqual([...page.matchAll(/^### ([A-Z]\d{3}):/gm)].map(([, id]) => id).toSorted(), [...ids].toSorted());
   assert.deepEqual([...page.matchAll(/^\| \[([A-Z]\d{3})\]/gm)].map(([, id]) => id).toSorted(), [...ids].toSorted());

@@ -9,8 +9,8 @@ describe("libSQL: several processes on one file", () => {
     await using given = await GivenFile.migrated();
     const storage = given.storage();
     const script = new URL("./claimer.ts", import.meta.url);
-    await using one = startProcess(script, { args: [given.file.url, "one"] });
-    await using other = startProcess(script, { args: [given.file.url, "other"] });
+    await using one = startProcess(script, { args: [given.file.url, "one", "1000"] });
+    await using other = startProcess(script, { args: [given.file.url, "other", "1000"] });
     await Promise.all([one.line("ready"), other.line("ready")]);
     for (const _ of range(40)) {
       const events = range(50).map(() => anEvent());

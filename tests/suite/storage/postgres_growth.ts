@@ -37,6 +37,9 @@ export function describeGrowth(
               await sql.unsafe(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
             }
             await runHotStatements(storage);
+            // Another test's open transaction would make VACUUM FULL keep the migration's deleted padding rows.
+            await sql.unsafe(`create temporary table kept as table ${schema}.deliveries; truncate ${schema}.deliveries;
+              insert into ${schema}.deliveries overriding system value table kept`);
             await sql.unsafe(`vacuum full analyze ${TABLES.map((table) => `${schema}.${table}`)}`);
             for (const _ of range(WARM_UP_ROUNDS)) {
               await runHotStatements(storage);
