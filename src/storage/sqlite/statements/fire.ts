@@ -39,8 +39,10 @@ export function fireStatements(tables: Tables): FireStatements {
       ${dueAt}, ${availableAt}, ${owedSince}
     from json_each(?1) where exists (select 1 from ${events} e where e.id = ${newDelivery("eventId")} and ${which})`;
   // `available_at` is never in the past, where a claim cursor could skip the row.
-  const due = dueOf("value", nowOr(2));
-  const available = `max(coalesce(${due}, 0), ${nowOr(2)})`;
+  const insertScheduled = (now: string, which?: string): string => {
+    const due = dueOf("value", now);
+    return insertDeliveries(due, `max(coalesce(${due}, 0), ${now})`, which, now);
+  };
   // The clock can tick between two statements, and `waitingSince` recognises a fire's deliveries by this time.
   const recordedAt = `(select recorded_at from ${events} e where e.id = ${newDelivery("eventId")})`;
 
@@ -64,9 +66,9 @@ export function fireStatements(tables: Tables): FireStatements {
     // Skips deliveries of duplicate events. Most deliveries are due immediately, so this variant saves parsing due
     // times.
     appendDeliveries: insertDeliveries("null", nowOr(2)),
-    appendScheduled: insertDeliveries(due, available, "true", recordedAt),
+    appendScheduled: insertScheduled(recordedAt),
     // For replay. Existing deliveries, owed or settled, are unchanged.
-    appendMissing: `${insertDeliveries(due, available, isIntact("e"))}
+    appendMissing: `${insertScheduled(nowOr(2), isIntact("e"))}
     on conflict (event_id, receiver_key, target_digest) do nothing returning 1 as row`,
 
     // There is no cascading foreign key, so deliveries are deleted first.
