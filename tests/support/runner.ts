@@ -145,7 +145,7 @@ async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
 }
 
 function withoutPassedTests(output: string): string {
-  return output.split("\n").filter((line) => !/^\(pass\) |^\s*✔ | \.\.\. ok \(\w+\)$/.test(line)).join("\n");
+  return output.split("\n").filter((line) => !/^\((pass|skip)\) |^\s*✔ | \.\.\. ok \(\w+\)$/.test(line)).join("\n");
 }
 
 /** Starts the servers that both runtimes use. Returns undefined if each needs its own Postgres. */
@@ -191,7 +191,7 @@ function serversOf(servers: { version: number; url: string }[]): Servers {
     names: `Postgres ${servers.map(({ version }) => version).join(", ")} and libSQL`,
     env: {
       OWED_TEST_POSTGRES_SERVERS: JSON.stringify(servers),
-      ...(servers.length > 2 ? { OWED_TEST_EVERY_PAIR: "1" } : {}),
+      ...(servers.length > 1 ? { OWED_TEST_EVERY_PAIR: "1" } : {}),
     },
   };
 }

@@ -13,16 +13,15 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
     "tests/outbox/as_relay_role",
     "tests/outbox/builtin_sqlite",
     "tests/outbox/pg",
-    "tests/storage/builtin_sqlite_conformance",
     "tests/storage/postgres_conformance",
     "tests/storage/sqlite/",
   ],
   bun: [
     "tests/cli/",
-    "tests/compatibility/types",
+    "tests/compatibility/",
     "tests/consuming/",
     "tests/examples/",
-    "tests/outbox/libsql_",
+    "tests/outbox/libsql_file",
     "tests/outbox/postgresjs",
     "tests/proof/limits",
     "tests/proof/model",
@@ -36,6 +35,9 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
 export const MATRIX_ONLY: readonly string[] = [
   "tests/brokers/pgbouncer/outbox",
   "tests/brokers/pgbouncer/storage",
+  "tests/outbox/libsql_memory",
+  "tests/storage/builtin_sqlite_conformance",
+  "tests/storage/bun_sql_conformance",
   "tests/storage/bun_sql_unprepared",
   "tests/storage/postgres_drivers_conformance",
   "tests/storage/postgresjs4_conformance",
@@ -50,6 +52,7 @@ export const SLOWEST: readonly string[] = [
   "tests/outbox/",
   "tests/storage/postgres/outage",
   "tests/storage/postgres/silence",
+  "tests/storage/postgres/switchover",
 ];
 
 /** Fast tests that need no database server or broker. */
