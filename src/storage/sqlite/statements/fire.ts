@@ -44,7 +44,7 @@ export function fireStatements(tables: Tables): FireStatements {
     return insertDeliveries(due, `max(coalesce(${due}, 0), ${now})`, which, now);
   };
   // The clock can tick between two statements, and `waitingSince` recognises a fire's deliveries by this time.
-  const recordedAt = `(select recorded_at from ${events} e where e.id = ${newDelivery("eventId")})`;
+  const recordedAt = `coalesce(?2, (select recorded_at from ${events} e where e.id = ${newDelivery("eventId")}))`;
 
   return {
     // One statement for any number of events. `where true` keeps the parser from reading ON CONFLICT as a join.
