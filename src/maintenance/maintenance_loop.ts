@@ -3,6 +3,7 @@ import { assignOrderKeys } from "../delivery/fetcher/ordered_claims.ts";
 import { type LaneSelection, servesOrphans } from "../delivery/lanes.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { missingRights } from "../operations/privileges.ts";
+import { trackInBackground } from "../util/background.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
 import { endStalled } from "./stalled_sessions.ts";
@@ -37,7 +38,8 @@ export async function runMaintenance(
     try {
       await core.announce();
       core.recordLastSuccessesIfDue();
-      if (!isFirst) await core.delivery.databaseCheck.refresh();
+      // Not awaited: a late announcement restarts the grace period of orphans.
+      if (!isFirst) trackInBackground(core.background, core.delivery.databaseCheck.refresh());
       await endStalled(core);
       await assignOrderKeys(core);
       const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;

@@ -94,7 +94,8 @@ export const laneCases: Cases = {
     };
     const outbox = given.outbox([onOrder("stock"), onOrder("mail", () => {}, mailLane)], {
       storage: given.changed({ announce }),
-      settings: { orphanAfter: { milliseconds: 50 } },
+      // A pass that takes over a sixth of this restarts the grace period.
+      settings: { orphanAfter: { milliseconds: 600 } },
     });
     await using _mail = await given.relay(outbox, { lane: "mail" });
     // The scan runs three times per grace period.
