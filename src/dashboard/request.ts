@@ -36,7 +36,7 @@ export async function readFields(request: Request, { allowsPreview = false } = {
   const body = request.method === "POST" ? await readBody(request, maxBytes) : "";
   if (body.replace(/(^|&)preview=[^&]*/, "").length > MAX_FORM_BYTES) throw new RequestError(413, TOO_LARGE);
   const form = new URLSearchParams(body);
-  // If it were omitted like other empty fields, the action would apply to rows that nobody previewed.
+  // If it were omitted like other empty fields, the action would apply to rows outside the preview.
   if (form.get("preview") === "") throw new RequestError(400, "The preview is empty. Preview the action again.");
   const entries = [...form, ...new URL(request.url).searchParams].filter(([, value]) => value !== "");
   if (entries.some(([, value]) => value.includes("\0"))) {
