@@ -23,6 +23,8 @@ for (const { version, url } of postgresUrls()) {
       return plans.length;
     };
     assert.equal(await acknowledgeAndCountPlans(10), 1);
+    // Another test's open transaction would make VACUUM FULL keep the deleted rows, and the table large.
+    await given.query(`truncate ${given.table("deliveries")}`);
     await given.query(`vacuum full analyze ${given.table("deliveries")}`);
     assert.equal(await acknowledgeAndCountPlans(10), 1);
     assert.equal(await acknowledgeAndCountPlans(3_000), 2);
