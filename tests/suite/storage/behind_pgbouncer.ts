@@ -42,6 +42,8 @@ const unwokenRelays: Skip = {
     "probes: /livez fails when one loop has crashed",
     "relay lifecycle: notifyRelay wakes it for rows that became due by other means",
     "ordered receivers: a waiting key causes no busy polling",
+    "starvation: a suspended lane is probed during another lane's backlog",
+    "pausing: a running relay obeys another process's pause within a poll, and its resume at once",
   ],
 };
 
