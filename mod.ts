@@ -37,6 +37,7 @@ export type {
   OnDead,
   RateLimit,
   ReceiverOptions,
+  TargetLimits,
   TargetsFunction,
 } from "./src/declaration/receiver_options.ts";
 export type { ReceiverLimits } from "./src/declaration/receiver_limits.ts";

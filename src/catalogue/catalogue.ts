@@ -58,6 +58,8 @@ export interface CataloguedDelivery {
     readonly concurrency: number | null;
     readonly globalConcurrency: number | null;
     readonly rateLimit: { readonly max: number; readonly perSeconds: number } | null;
+    /** The limits of each target; absent if there are none. */
+    readonly perTarget?: CataloguedDelivery["limits"];
   };
   /** Attempts before a delivery is dead. */
   readonly maxAttempts: number | LeftToSetting;
@@ -181,12 +183,7 @@ const policies: {
   publishes: ({ publishes }) => ({ publishes: publishes === undefined ? null : publishingOf(publishes) }),
   site: ({ site }) => ({ site }),
   lane: ({ lane }) => ({ lane }),
-  limits: ({ limits }) => {
-    if (limits === undefined) return {};
-    const { concurrency = null, globalConcurrency = null, rate } = limits;
-    const rateLimit = rate ? { max: rate.max, perSeconds: rate.perMs / 1000 } : null;
-    return { limits: { concurrency, globalConcurrency, rateLimit } };
-  },
+  limits: ({ limits }) => limits === undefined ? {} : { limits: limitsOf(limits) },
   maxAttempts: ({ maxAttempts }) => ({ maxAttempts: maxAttempts ?? { setting: "maxAttempts" } }),
   eager: ({ eager }) => ({ eager }),
   leaseMs: ({ leaseMs }) => ({ leaseSeconds: secondsOr(leaseMs, "lease") }),
@@ -203,6 +200,12 @@ const policies: {
   batch: ({ batch }) => ({ batch: batch ? { max: batch.max, lingerSeconds: batch.lingerMs / 1000 } : null }),
   onFailure: ({ onFailure }) => ({ onFailure: nameOf(onFailure, "onFailure") }),
 };
+
+function limitsOf(limits: NonNullable<ReceiverPolicy["limits"]>): NonNullable<CataloguedDelivery["limits"]> {
+  const { concurrency = null, globalConcurrency = null, rate, perTarget } = limits;
+  const rateLimit = rate ? { max: rate.max, perSeconds: rate.perMs / 1000 } : null;
+  return { concurrency, globalConcurrency, rateLimit, ...perTarget && { perTarget: limitsOf(perTarget) } };
+}
 
 function publishingOf({ broker, format, topic, key, alsoAs }: Publishing): CataloguedPublishing {
   const versions = alsoAs.map(({ name, version, topic, schema }) => ({

@@ -85,7 +85,6 @@ function seenBlocks(seen: readonly ConsumerSeen[]): string[] {
 function optionNotes(key: string, delivery: CataloguedDelivery): string[] {
   const { leaseSeconds, timeoutSeconds, backoffBaseSeconds, backoffCapSeconds, giveUpAfterSeconds } = delivery;
   const { due, ordered, onDead, targets, onFailure, publishes, batch } = delivery;
-  const { concurrency, globalConcurrency, rateLimit } = delivery.limits ?? {};
   const usesSetting = (value: unknown) => typeof value === "object" && value !== null;
   const parts = [
     ...publishes === null ? [] : [publishingText(publishes)],
@@ -103,12 +102,20 @@ function optionNotes(key: string, delivery: CataloguedDelivery): string[] {
     ...ordered ? [`each key is delivered in order${onDead === "block" ? ", and stops at a dead one" : ""}`] : [],
     ...targets === null ? [] : [`it fans out to what ${functionText(targets)} gives`],
     ...batch === null ? [] : [`it takes up to ${batch.max} events at a time`],
-    ...concurrency ? [`it runs at most ${concurrency} at a time per process`] : [],
-    ...globalConcurrency ? [`it runs at most ${globalConcurrency} at a time across all processes`] : [],
-    ...rateLimit ? [`it starts at most ${rateLimit.max} in ${secondsText(rateLimit.perSeconds)}`] : [],
+    ...limitNotes("it", delivery.limits),
+    ...limitNotes("each target", delivery.limits?.perTarget),
     ...onFailure === null ? [] : [`${functionText(onFailure)} is told of failures`],
   ];
   return parts.length === 0 ? [] : [`${code(key)}: ${parts.join("; ")}.`];
+}
+
+function limitNotes(subject: string, limits: CataloguedDelivery["limits"]): string[] {
+  const { concurrency, globalConcurrency, rateLimit } = limits ?? {};
+  return [
+    ...concurrency ? [`${subject} runs at most ${concurrency} at a time per process`] : [],
+    ...globalConcurrency ? [`${subject} runs at most ${globalConcurrency} at a time across all processes`] : [],
+    ...rateLimit ? [`${subject} starts at most ${rateLimit.max} in ${secondsText(rateLimit.perSeconds)}`] : [],
+  ];
 }
 
 function publishingText({ broker, format, topic, key, alsoAs }: CataloguedPublishing): string {

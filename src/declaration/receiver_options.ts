@@ -30,6 +30,16 @@ export interface RateLimit {
   readonly per: Duration;
 }
 
+/** Limits that apply to each of a receiver's targets separately. */
+export interface TargetLimits {
+  /** Maximum concurrent deliveries per process (batches per relay, with `batch`), 1 to 1000. Default: no limit. */
+  readonly concurrency?: number;
+  /** Maximum concurrent deliveries across all processes, 1 to 1000. Not with `batch`. Default: no limit. */
+  readonly globalConcurrency?: number;
+  /** Limits how many attempts start across all processes. Default: no limit. */
+  readonly rateLimit?: RateLimit;
+}
+
 /** Options of `receiver`. All except `mode` apply only to durable receivers. */
 // deno-lint-ignore no-explicit-any -- whatever the event's payload is
 export interface ReceiverOptions<Payload = any> {
@@ -59,6 +69,8 @@ export interface ReceiverOptions<Payload = any> {
    * so does each delivery of a batch. Waiting spends no attempt. Default: no limit.
    */
   readonly rateLimit?: RateLimit;
+  /** Limits for each target, such as `{ concurrency: 2 }`, within the receiver's own. Requires `targets`. */
+  readonly perTarget?: TargetLimits;
   /**
    * Delays delivery: a duration after the event is recorded, or a function that returns a duration or an instant. The
    * delivery is written when the event is fired and cannot be claimed until it is due. Default: no delay.

@@ -80,6 +80,7 @@ const OPTIONS = [
   "concurrency",
   "globalConcurrency",
   "rateLimit",
+  "perTarget",
   "due",
   "targets",
   "ordered",

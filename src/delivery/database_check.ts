@@ -1,6 +1,6 @@
 import type { Registry } from "../declaration/registry.ts";
 import type { ResolvedSettings } from "../declaration/settings.ts";
-import { isGlobal } from "../declaration/receiver_limits.ts";
+import { hasGlobalLimits } from "../declaration/receiver_limits.ts";
 import type { DatabaseFault, RelayNeeds, Workload } from "../storage/operations.ts";
 import type { Storage } from "../storage/storage.ts";
 import { logger } from "../util/log.ts";
@@ -9,7 +9,7 @@ const log = logger(["storage"]);
 
 /** The relay features that need extra database privileges. */
 export function needsOf({ settings, registry }: { settings: ResolvedSettings; registry: Registry }): RelayNeeds {
-  const limited = [...registry.receivers.values()].some(({ policy }) => isGlobal(policy.limits));
+  const limited = [...registry.receivers.values()].some(({ policy }) => hasGlobalLimits(policy.limits));
   return { limited, prunes: settings.prune, ordered: registry.orderedKeys.length > 0 };
 }
 

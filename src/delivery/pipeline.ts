@@ -58,6 +58,15 @@ export class DeliveryPipeline implements Disposable {
     this.#options = options;
     this.#serial = serial;
     this.fetcher = new Fetcher(core, { ...options, within }, {
+      targets: {
+        isStrict: concurrency === 1,
+        holdsAny: () => false,
+        waitMs: () => 0,
+        quotas: (_key, candidates, limit) => {
+          const chosen = [...candidates].slice(0, limit);
+          return Promise.resolve(new Map(chosen.map((target, i) => [target, Math.ceil((limit - i) / chosen.length)])));
+        },
+      },
       startable: (key) => this.scheduler.startable(key),
       release: (rows) => this.submit({ rows, sentAt: performance.now() }, { signal: AbortSignal.abort() }),
     });

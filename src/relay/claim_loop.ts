@@ -250,6 +250,6 @@ export class ClaimLoop {
   }
 }
 
-function keysIn({ receivers, probes }: Capacity): string[] {
-  return [...receivers, ...probes.flat()];
+function keysIn({ receivers, separate }: Capacity): string[] {
+  return [...receivers, ...separate.flatMap((group) => group.receivers)];
 }

@@ -13,10 +13,10 @@ export interface RetryAfterOptions {
    */
   readonly counts?: boolean;
   /**
-   * Whether a deferral suspends the lane for the same time. Use `false` if deliveries have independent destinations.
-   * Default true.
+   * What a deferral suspends for the same time: the lane (`true`), this delivery's target (`"target"`; the receiver, if
+   * it has no targets), or nothing (`false`). Default true.
    */
-  readonly pauses?: boolean;
+  readonly pauses?: boolean | "target";
 }
 
 /**
@@ -71,6 +71,8 @@ export class RetryAfter extends Error {
   readonly counts: boolean;
   /** Whether a deferral suspends the lane. */
   readonly pauses: boolean;
+  /** Whether a deferral suspends only its target. */
+  readonly pausesTarget?: boolean;
 
   /**
    * Requests a retry after `wait`.
@@ -88,7 +90,8 @@ export class RetryAfter extends Error {
     }
     this.waitMs = waitMs;
     this.counts = counts;
-    this.pauses = pauses;
+    this.pauses = pauses !== "target" && pauses;
+    this.pausesTarget = pauses === "target";
   }
 }
 

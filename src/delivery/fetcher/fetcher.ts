@@ -6,6 +6,7 @@ import type { Fence } from "../../storage/settlement.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, Position, StorageTransaction } from "../../storage/storage.ts";
 import type { Instant } from "../../util/instant.ts";
+import type { TargetGate } from "../admission/target_gate.ts";
 import { type Attempt, leaseOf } from "../attempt.ts";
 import { laneOf } from "../lanes.ts";
 import { Limiter, type LimiterHooks } from "../limits/limiter.ts";
@@ -30,8 +31,8 @@ export interface Capacity {
   readonly receivers: readonly string[];
   /** The maximum number of rows across `receivers`. */
   readonly limit: number;
-  /** Groups of receivers whose suspension has just ended. One row of each group tests its destination. */
-  readonly probes: readonly (readonly string[])[];
+  /** Groups that are claimed by themselves: slow receivers, and those whose suspension has just ended. */
+  readonly separate: readonly Omit<Capacity, "separate">[];
 }
 
 /** Options of {@linkcode Fetcher}. */
@@ -64,7 +65,7 @@ export class Fetcher {
   readonly #core: Core;
   readonly #options: FetcherOptions;
 
-  constructor(core: Core, options: FetcherOptions, hooks: LimiterHooks) {
+  constructor(core: Core, options: FetcherOptions, hooks: LimiterHooks & { readonly targets: TargetGate }) {
     this.#core = core;
     this.#options = options;
     // A transaction may see outdated pauses, which must not reach other pipelines.
@@ -82,7 +83,7 @@ export class Fetcher {
   }
 
   /** Claims due rows, oldest first; receivers of fair lanes get equal shares. */
-  async fetch({ receivers, limit, probes }: Capacity): Promise<ClaimResult> {
+  async fetch({ receivers, limit, separate }: Capacity): Promise<ClaimResult> {
     const { clock } = this.#core;
     const refreshing = this.pauses.refreshForClaim();
     if (refreshing) await refreshing;
@@ -91,26 +92,26 @@ export class Fetcher {
     this.#options.cursors?.begin(began);
     try {
       const rows = await this.#claimWithinLimits(receivers, limit);
-      for (const keys of probes) rows.push(...await this.#claimWithinLimits(keys, 1));
+      for (const group of separate) rows.push(...await this.#claimWithinLimits(group.receivers, group.limit));
       return { rows: this.limiter ? await this.limiter.admit(rows) : rows, sentAt };
     } finally {
       this.#options.cursors?.end(began, clock.monotonic());
     }
   }
 
-  /** Claims ahead of need. Omits limited receivers and probes, which are claimed when the result is used. */
+  /** Claims ahead of need. Omits limited receivers and separate groups, which are claimed when the result is used. */
   prefetch(capacity: Capacity): Promise<ClaimResult> {
     const receivers = capacity.receivers.filter((key) => !this.limiter?.applies(key));
-    return this.fetch({ ...capacity, receivers, probes: [] });
+    return this.fetch({ ...capacity, receivers, separate: [] });
   }
 
   /** Adds the rows that `prefetch` omits. */
-  async completePrefetch(claim: ClaimResult, { receivers, limit, probes }: Capacity): Promise<ClaimResult> {
+  async completePrefetch(claim: ClaimResult, { receivers, limit, separate }: Capacity): Promise<ClaimResult> {
     const { limiter } = this;
-    if (!limiter && probes.length === 0) return claim;
+    if (!limiter && separate.length === 0) return claim;
     const limited = this.#unpaused(receivers).filter((key) => limiter?.applies(key));
     const rows = await limiter?.claimLimited(limited, limit) ?? [];
-    for (const keys of probes) rows.push(...await this.#claimWithinLimits(keys, 1));
+    for (const group of separate) rows.push(...await this.#claimWithinLimits(group.receivers, group.limit));
     return { ...claim, rows: [...await limiter?.admit(rows) ?? rows, ...claim.rows] };
   }
 
@@ -153,8 +154,13 @@ export class Fetcher {
   }
 
   /** Milliseconds until a row within the capacity is due; null when none is owed. */
-  nextDue({ receivers, probes }: Capacity): Promise<number | null> {
-    return nextDue(this.#core, [...receivers, ...probes.flat()], this.#now, this.#options.cursors?.positions);
+  nextDue({ receivers, separate }: Capacity): Promise<number | null> {
+    return nextDue(
+      this.#core,
+      [...receivers, ...separate.flatMap((group) => group.receivers)],
+      this.#now,
+      this.#options.cursors?.positions,
+    );
   }
 
   /** Returns whether the attempt's settlement may have made a row claimable sooner than expected. */

@@ -5,6 +5,7 @@ import { errorClass } from "../../retry/error_text.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import { logger } from "../../util/log.ts";
+import type { Hold } from "../admission/hold.ts";
 import { type Attempt, retryContextOf } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
@@ -48,6 +49,8 @@ export interface WaitLimits {
 
 /** Decides what may be claimed and when it starts. Each receiver has a queue, and the oldest eligible attempt is next. */
 export class Scheduler {
+  /** How many attempts have started. */
+  started = 0;
   readonly #core: Core;
   readonly #options: SchedulerOptions;
   readonly #output: SchedulerOutput;
@@ -93,7 +96,20 @@ export class Scheduler {
       const rowsPerSlot = state.receiver!.policy.batch?.max ?? 1;
       limit = Math.min(limit, (this.#slots.availableTo(state) + Math.ceil(state.prefetch / rowsPerSlot)) * rowsPerSlot);
     }
-    return { receivers, limit, probes: [...probes.values()] };
+    return { receivers, limit, separate: [...probes.values()].map((receivers) => ({ receivers, limit: 1 })) };
+  }
+
+  /** Shared slots that are not in use. */
+  get freeSlots(): number {
+    return this.#slots.free;
+  }
+
+  /** The rule that would keep a delivery of the receiver from starting now. */
+  holdOf(key: string, _target?: string): Hold | undefined {
+    const state = this.#stateOf(key);
+    if (this.#fetcher.isPaused(key)) return "paused";
+    if (this.#options.breaker?.isSuspended(state.circuit!)) return "suspended";
+    return this.#slots.availableTo(state) > 0 ? undefined : "slots";
   }
 
   /** How many of the receiver's rows could start now. At least one, or it would starve while others fill the queue. */
@@ -252,6 +268,7 @@ export class Scheduler {
       return void this.#output.release(attempt, this.#core.settings.pollMs);
     }
     if (circuit !== undefined) attempt.probe = breaker?.startProbe(circuit);
+    this.started++;
     this.#running.add(attempt);
     if (!this.#output.batches.join(attempt)) this.#slots.acquire(state);
     this.#output.start(attempt);
