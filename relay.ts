@@ -14,6 +14,7 @@
  * @module
  */
 import process from "node:process";
+import { exitCodes } from "./src/cli/exit_codes.ts";
 import { main } from "./src/cli/main.ts";
 import type { Outbox } from "./src/core.ts";
 import type { Storage } from "./src/storage/storage.ts";
@@ -48,4 +49,9 @@ export function relay(args: readonly string[], options: RelayCommandOptions = {}
   return main(args, options.app);
 }
 
-if (import.meta.main) process.exit(await relay(process.argv.slice(2)));
+// No top-level await: require() cannot load a module that has one.
+if (import.meta.main) {
+  // If the event loop empties first, the command did not finish.
+  process.once("beforeExit", () => process.exitCode = exitCodes.failed);
+  relay(process.argv.slice(2)).then((code) => process.exit(code));
+}

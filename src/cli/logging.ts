@@ -3,6 +3,7 @@ import {
   getAnsiColorFormatter,
   getConfig,
   getJsonLinesFormatter,
+  getLogger,
   getLogLevels,
   getTextFormatter,
   type LogLevel,
@@ -28,7 +29,7 @@ export function logLevel(): LogLevel | null {
  * application has configured LogTape.
  */
 export async function configureLogging(level: LogLevel | null): Promise<void> {
-  if (getConfig() !== null) return;
+  if (isConfigured()) return;
   const format = formatter();
   await configure({
     sinks: { stderr: (record) => printNotice(format(record).trimEnd()) },
@@ -37,6 +38,11 @@ export async function configureLogging(level: LogLevel | null): Promise<void> {
       { category: ["logtape", "meta"], lowestLevel: "warning", parentSinks: "override", sinks: ["stderr"] },
     ],
   });
+}
+
+/** A CommonJS application loads another build of LogTape, which shares its loggers but not `getConfig()`. */
+function isConfigured(): boolean {
+  return getConfig() !== null || [["owed"], ["logtape", "meta"]].some((name) => getLogger(name).isEnabledFor("fatal"));
 }
 
 function formatter(): TextFormatter {

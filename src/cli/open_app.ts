@@ -190,12 +190,18 @@ async function load(url: string, name: string): Promise<unknown> {
   } catch (error) {
     throw new Error(`Cannot load the application "${name}": its module does not load`, { cause: error });
   }
+  // A CommonJS module's exports arrive as its default export, and Node detects only some of their names.
+  if (module.outbox === undefined && isCommonJsExports(module.default)) module = module.default;
   const exported = module.outbox ?? module.default;
   if (exported === undefined) {
     const names = Object.keys(module).join(", ") || "nothing";
     throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; it exports ${names}`);
   }
   return exported;
+}
+
+function isCommonJsExports(value: unknown): value is object {
+  return typeof value === "object" && value !== null && ["__esModule", "outbox", "default"].some((key) => key in value);
 }
 
 // deno-lint-ignore ban-types -- whatever function the module exports; what it returns is checked
