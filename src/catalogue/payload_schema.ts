@@ -1,4 +1,5 @@
 import type { StandardSchema } from "../declaration/schema.ts";
+import { isPlainObject } from "../util/realm.ts";
 
 /** A draft 7 JSON Schema, the draft that AsyncAPI supports. */
 export type JsonSchema = { readonly [keyword: string]: unknown };
@@ -92,7 +93,7 @@ function* definitionsOf(part: unknown, seen: Set<unknown>): Generator<object> {
   seen.add(part);
   const { _zod: inner } = part as { readonly _zod?: { readonly def?: object; readonly innerType?: unknown } };
   if (inner?.def === undefined) {
-    const isPlain = Array.isArray(part) || [Object.prototype, null].includes(Object.getPrototypeOf(part));
+    const isPlain = Array.isArray(part) || isPlainObject(part);
     if (isPlain) { for (const value of Object.values(part)) yield* definitionsOf(value, seen); }
     return;
   }

@@ -1,6 +1,7 @@
 import process from "node:process";
 import { DatabaseUnreachable } from "../errors.ts";
 import { ConnectionSettingError } from "../storage/postgres/connection/parameters.ts";
+import { isError } from "../util/realm.ts";
 import { UsageError } from "./exit_codes.ts";
 
 /** Advice by the code or message of a driver's error. */
@@ -19,7 +20,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
 /** Turns an error that a connection setting caused into a usage error that names the setting. Returns others as they are. */
 export function withConnectionAdvice(error: unknown): unknown {
   const seen = new Set<Error>();
-  for (let cause = error; cause instanceof Error && !seen.has(cause); cause = cause.cause) {
+  for (let cause = error; isError(cause) && !seen.has(cause); cause = cause.cause) {
     seen.add(cause);
     if (cause instanceof ConnectionSettingError) return new UsageError(cause.message);
     // An error that wraps the application's code may be about any of its services.

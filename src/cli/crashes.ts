@@ -1,6 +1,7 @@
 import process from "node:process";
 import { codeOf, isConnectionLoss } from "../storage/postgres/drivers/errors.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
+import { isError } from "../util/realm.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
 import { redactSecrets } from "./secrets.ts";
@@ -22,7 +23,7 @@ export function surviveDriverCrashes(): Disposable {
       );
       return;
     }
-    const detail = error instanceof Error && error.stack !== undefined ? error.stack : String(error);
+    const detail = isError(error) && error.stack !== undefined ? error.stack : String(error);
     printNotice(`relay: uncaught error: ${redactSecrets(detail)}`);
     process.exit(exitCodes.failed);
   };
@@ -48,7 +49,7 @@ const SOCKET_CODES: readonly unknown[] = ["ECONNRESET", "ECONNREFUSED", "EPIPE",
  * fault of the code that did not await it. Other errors are judged by the innermost frame outside the runtime.
  */
 export function isDriverCrash(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
+  if (!isError(error)) return false;
   if ("query" in error) return STARTUP_QUERY.test(String(error.query));
   const frames = (error.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
   const innermost = frames.find((frame) => !RUNTIME_FRAME.test(frame));

@@ -1,6 +1,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { DatabaseUnreachable, OutcomeUnknown } from "../errors.ts";
 import { logger } from "../util/log.ts";
+import { isError, isInstance } from "../util/realm.ts";
 import { withConnectionAdvice } from "./connection_advice.ts";
 import { exitCodeOf } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
@@ -18,22 +19,22 @@ export function reportFailure(thrown: unknown): number {
 /** Formats an error and its cause on one line, without secrets. */
 export function formatError(error: unknown): string {
   const detail = textOf(error);
-  const cause = error instanceof Error && error.cause !== undefined ? textOf(error.cause) : "";
+  const cause = isError(error) && error.cause !== undefined ? textOf(error.cause) : "";
   const isUnreachable = error instanceof DatabaseUnreachable && !(error instanceof OutcomeUnknown);
   const hint = isUnreachable ? ", and that DATABASE_URL is right" : "";
   return oneLine(cause === "" || detail.includes(cause) ? detail + hint : `${detail}${hint} (${cause})`);
 }
 
 function textOf(error: unknown): string {
-  if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0]);
-  if (!(error instanceof Error)) return String(error);
+  if (isInstance(error, AggregateError) && error.errors.length > 0) return textOf(error.errors[0]);
+  if (!isError(error)) return String(error);
   const { code } = error as { code?: unknown };
   return error.message || (typeof code === "string" ? code : error.name);
 }
 
 function stackOf(error: unknown): string | undefined {
-  if (!(error instanceof Error)) return undefined;
-  return error.cause instanceof Error ? `${error.stack}\ncaused by ${error.cause.stack}` : error.stack;
+  if (!isError(error)) return undefined;
+  return isError(error.cause) ? `${error.stack}\ncaused by ${error.cause.stack}` : error.stack;
 }
 
 function oneLine(text: string): string {

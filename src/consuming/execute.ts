@@ -5,6 +5,7 @@ import type { Core } from "../core.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "../firing/ambient.ts";
 import { ownTransaction } from "../firing/own_transaction.ts";
 import { runScope, TxScope } from "../firing/transaction.ts";
+import { isPromise } from "../util/realm.ts";
 import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { HandlerContext, type MessageAttempt } from "./context.ts";
@@ -149,7 +150,7 @@ export async function prepare(
   }
   try {
     const decoded = payloadFor(handler.event, received.envelope, consumer.policy.exactDecimals);
-    if (!(decoded instanceof Promise)) return { work: { received, handler, payload: decoded } };
+    if (!isPromise(decoded)) return { work: { received, handler, payload: decoded } };
     // An async schema can hang. Its rejection after the timeout must not go unhandled.
     decoded.catch(() => {});
     return { work: { received, handler, payload: await runWithTimeout(consumer, { stop }, () => decoded) } };

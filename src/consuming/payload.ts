@@ -5,6 +5,7 @@ import type { AnyEventDefinition } from "../declaration/event.ts";
 import type { Json } from "../declaration/json.ts";
 import type { Envelope } from "../messaging/decode_envelope.ts";
 import type { Decimals } from "../messaging/exact_json.ts";
+import { isDirectInstance } from "../util/realm.ts";
 
 /** Bounds the validations that each search for a mix of exact and rounded fields may use. */
 const MAX_TRIES = 16;
@@ -74,7 +75,7 @@ function corrected(result: unknown, fromNumbers: unknown, fromText: unknown): un
 }
 
 function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
-  return Array.isArray(value) || value != null && Object.getPrototypeOf(value) === Object.prototype;
+  return Array.isArray(value) || isDirectInstance(value, Object);
 }
 
 /** Yields upgraded payloads, and receives the paths at which the schema rejected each. */
@@ -136,6 +137,6 @@ function merge(exact: unknown, rounded: unknown, keepsText: (path: Path) => bool
   const inner = (value: unknown, key: string | number): unknown =>
     merge(Object(exact)[key], value, keepsText, [...path, key]);
   if (Array.isArray(rounded)) return rounded.map(inner);
-  if (Object.getPrototypeOf(rounded) !== Object.prototype) return rounded;
+  if (!isDirectInstance(rounded, Object)) return rounded;
   return Object.fromEntries(Object.entries(rounded).map(([key, value]) => [key, inner(value, key)]));
 }

@@ -1,3 +1,4 @@
+import { isDirectInstance, isError, isPlainObject, isPromise } from "../util/realm.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
 import type { SchemaIssue, SchemaResult } from "./schema.ts";
@@ -51,7 +52,8 @@ export function decodeJson(
     return definition.upgrade === undefined ? freezeJson(payload) : deepFreeze(raw);
   }
   const result = definition.schema["~standard"].validate(raw);
-  if (result instanceof Promise) return result.then((settled) => valueOf(definition, raw, settled));
+  // Promise.resolve gives callers a promise of this realm.
+  if (isPromise(result)) return Promise.resolve(result).then((settled) => valueOf(definition, raw, settled));
   return valueOf(definition, raw, result);
 }
 
@@ -85,8 +87,8 @@ export function applyUpgrade(definition: AnyEventDefinition, payload: Json, vers
       cause: error,
     });
   }
-  if (result === undefined || typeof result === "function" || result instanceof Promise) {
-    const returned = result instanceof Promise ? "a promise" : typeof result;
+  if (result === undefined || typeof result === "function" || isPromise(result)) {
+    const returned = isPromise(result) ? "a promise" : typeof result;
     throw new PayloadUpgradeFailed(
       `Cannot upgrade ${step}: its upgrade must return the payload, it returned ${returned}`,
     );
@@ -126,7 +128,7 @@ function typeOf(value: unknown): string {
 }
 
 function describeError(error: unknown): string {
-  return error instanceof Error ? `${error.name}: ${error.message}` : `a ${typeof error}`;
+  return isError(error) ? `${error.name}: ${error.message}` : `a ${typeof error}`;
 }
 
 // Fast path: freshly parsed JSON has no frozen parts or cycles to check for.
@@ -140,8 +142,7 @@ function freezeJson(value: Json): Json {
 // Freezes only plain objects and arrays. Dates and class instances built by a schema belong to the receiver.
 function deepFreeze<T>(value: T, frozen?: Set<object>): T {
   if (typeof value !== "object" || value === null) return value;
-  const prototype = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype && prototype !== Array.prototype && prototype !== null) return value;
+  if (!isPlainObject(value) && !isDirectInstance(value, Array)) return value;
   // A schema may return a shallowly frozen or cyclic value.
   if (Object.isFrozen(value)) {
     if (frozen?.has(value)) return value;

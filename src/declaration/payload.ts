@@ -1,4 +1,5 @@
 import { PayloadRefused } from "../errors.ts";
+import { isDate, isPlainObject } from "../util/realm.ts";
 
 /** Size limits of a payload. */
 export interface PayloadLimits {
@@ -82,10 +83,9 @@ function checkContainer(container: object, eventName: string, parent: Parent, ke
     for (let i = 0; i < container.length; i++) check(container[i], eventName, here, i, maxDepth);
     return;
   }
-  const prototype = Object.getPrototypeOf(container);
-  if (prototype !== Object.prototype && prototype !== null) {
-    const type = prototype?.constructor?.name;
-    const hint = container instanceof Date ? ": fire its toISOString()" : "";
+  if (!isPlainObject(container)) {
+    const type = Object.getPrototypeOf(container).constructor?.name;
+    const hint = isDate(container) ? ": fire its toISOString()" : "";
     throw payloadError(
       eventName,
       parent,
@@ -97,7 +97,7 @@ function checkContainer(container: object, eventName: string, parent: Parent, ke
     throw payloadError(eventName, parent, key, "must be JSON, got an object with a symbol as a key");
   }
   for (const name of Object.keys(container)) {
-    const value = (container as Record<string, unknown>)[name];
+    const value = container[name];
     if (value === undefined) continue;
     checkString(name, eventName, here, name);
     check(value, eventName, here, name, maxDepth);

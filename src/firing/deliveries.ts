@@ -6,6 +6,7 @@ import { longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/shared/order_key.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
+import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 
@@ -92,7 +93,7 @@ export async function dueOf(receiver: Receiver, decoded: unknown, context: Inlin
 }
 
 function isInstant(value: unknown): value is InstantLike {
-  return value instanceof Date ||
+  return isDate(value) ||
     (typeof value === "object" && value !== null &&
       typeof (value as { epochMilliseconds?: unknown }).epochMilliseconds === "number");
 }

@@ -15,6 +15,7 @@ import type { FireAllOptions } from "./options.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 import { decodePayload, PayloadUndecodable } from "../declaration/codec.ts";
+import { isPromise } from "../util/realm.ts";
 
 const log = logger(["firing"]);
 // A larger payload is probably a copy of a whole object.
@@ -47,7 +48,7 @@ export async function fireInto(
   const prepared: (Prepared | null)[] = [];
   for (const [index, event] of events.entries()) {
     const one = prepare(scope.core, cause, event, options, options.dedupeKey?.(event, index));
-    prepared.push(one instanceof Promise ? await one : one);
+    prepared.push(isPromise(one) ? await one : one);
   }
   const kept = prepared.filter((one) => one !== null);
   if (kept.length === 0) return prepared.map(() => null);

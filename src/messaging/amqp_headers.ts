@@ -1,3 +1,4 @@
+import { isInstance } from "../util/realm.ts";
 import { fieldText } from "./content.ts";
 
 /** Starts the name of a header that stands in for one whose value the broker's client may have rounded. */
@@ -26,7 +27,7 @@ function mayBeRounded(value: unknown): value is number {
 function textOf(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   if (typeof value !== "object") return String(value);
-  if (value instanceof Uint8Array) return fieldText(value);
+  if (isInstance(value, Uint8Array)) return fieldText(value);
   const { "!": type, value: seconds } = value as Record<string, unknown>;
   return type === "timestamp" ? new Date(Number(seconds) * 1000).toJSON() ?? undefined : undefined;
 }

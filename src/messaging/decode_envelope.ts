@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { PayloadLimits } from "../declaration/payload.ts";
 import type { DeadReason, InboxMessage } from "../storage/inbox.ts";
+import { isDate, isInstance, isPromise } from "../util/realm.ts";
 import { isEventId } from "../util/uuid.ts";
 import {
   binaryAttributes,
@@ -131,7 +132,7 @@ function partsOfCustom(message: IncomingMessage, decode: MessageDecoder): Parts 
     },
   });
   if (decoded === undefined) return undefined;
-  if (decoded instanceof Promise) {
+  if (isPromise(decoded)) {
     decoded.catch(() => {});
     throw new DecodeError("unparseable", "decode returned a promise; make it synchronous");
   }
@@ -142,7 +143,7 @@ function partsOfCustom(message: IncomingMessage, decode: MessageDecoder): Parts 
   if ([id, key].some((value) => typeof value === "number" && !Number.isSafeInteger(value))) {
     throw new DecodeError("unparseable", "decode returned an id or key that is not a safe integer; return a string");
   }
-  const time = occurredAt instanceof Date ? occurredAt.toJSON() : occurredAt;
+  const time = isDate(occurredAt) ? occurredAt.toJSON() : occurredAt;
   const read = (decimals: Decimals): unknown =>
     decode(message, { parseJson: (json) => parseJson(json).reparse(false, decimals) })?.payload;
   const alternative = hasLongNumbers ? { needsSchema: true, read } : undefined;
@@ -266,7 +267,7 @@ function validateEnvelope(
     causationId: storedName(parts.causationId),
     trace: traceOf(message, parts),
     // Bytes cannot be frozen. Copy them, so that a handler cannot change the body that is stored for a retry.
-    payload: payload instanceof Uint8Array ? new Uint8Array(payload) : payload,
+    payload: isInstance(payload, Uint8Array) ? new Uint8Array(payload) : payload,
     alternative: alternative &&
       { ...alternative, read: (decimals) => withinDepth(alternative.read(decimals), maxDepth) },
   };

@@ -5,6 +5,7 @@ import { rejectUnknownOptions, requireFlag } from "../util/validation.ts";
 import { dateOf, dateOrNull, type InstantLike, instantOf } from "../util/instant.ts";
 import type { DeliveryRecord, EventRecord } from "../storage/records.ts";
 import type { Status } from "../storage/states.ts";
+import { isError } from "../util/realm.ts";
 import { isEventId, requireEventId } from "../util/uuid.ts";
 import { explainWaiting, type Waiting } from "./waiting.ts";
 import { type FailedAttempt, failedAttemptOf } from "./attempt_history.ts";
@@ -170,7 +171,7 @@ function payloadOf({ registry }: Core, event: EventRecord): { value: unknown } |
     return { value: redact(definition, storedPayload(definition, event.payload, event.version)) };
   } catch (error) {
     // Omits the message, since an upgrade's error may quote the payload.
-    return { withheld: `it cannot be read by its declaration (${error instanceof Error ? error.name : "an error"})` };
+    return { withheld: `it cannot be read by its declaration (${isError(error) ? error.name : "an error"})` };
   }
 }
 

@@ -6,6 +6,7 @@ import type { EventRecord } from "../storage/records.ts";
 import { isBrokerOutage, isThrown } from "../retry/control_errors.ts";
 import { TopicUnavailable } from "../errors.ts";
 import { otherCopyHint } from "../util/copies.ts";
+import { isPromise } from "../util/realm.ts";
 
 /** An additional version of an event to publish. See {@linkcode PublishOptions.alsoAs}. */
 export interface AlsoAs {
@@ -117,7 +118,7 @@ async function convertPayload(
 ): Promise<string> {
   // Parse again for each version, because `from` may mutate its argument.
   const converted = from(storedPayload(definition, payload, version));
-  if (converted === undefined || converted instanceof Promise) {
+  if (converted === undefined || isPromise(converted)) {
     throw new TypeError(
       `Cannot publish event "${name}" also as version ${event.version}: its from must return the payload, it returned ` +
         `${converted === undefined ? "nothing" : "a promise"}`,

@@ -1,4 +1,5 @@
 import type { ErrorDetail } from "../storage/failures.ts";
+import { isError, isInstance } from "../util/realm.ts";
 
 /** The most errors in one detail, counting causes and members. */
 const MAX_ERRORS = 8;
@@ -24,7 +25,7 @@ function describe(error: unknown, seen: unknown[]): ErrorDetail {
   // JSON APIs nest their reason as `{ error: { message } }`.
   const inner = field(error, "cause") ?? [field(error, "error")].find((value) => typeof value === "object");
   const [cause] = inner == null ? [] : nested(inner);
-  const members = safely(() => error instanceof AggregateError ? [...error.errors] : []) ?? [];
+  const members = safely(() => isInstance(error, AggregateError) ? [...error.errors] : []) ?? [];
   const errors = members.slice(0, MAX_ERRORS).flatMap(nested);
   const omitted = members.length - errors.length + (inner != null && !cause ? 1 : 0);
   const code = textField(error, "code");
@@ -42,14 +43,14 @@ function describe(error: unknown, seen: unknown[]): ErrorDetail {
 
 function nameOf(error: unknown): string {
   if (error === null) return "null";
-  if (!(error instanceof Error)) return textField(error, "name") || typeof error;
+  if (!isError(error)) return textField(error, "name") || typeof error;
   // A subclass that sets no name inherits "Error".
   return [textField(error, "name"), textField(error.constructor, "name")].find((name) => name && name !== "Error") ??
     "Error";
 }
 
 function messageOf(error: unknown): string {
-  if (error instanceof Error) return String(error.message);
+  if (isError(error)) return String(error.message);
   if (!hasNoText(error)) return String(error);
   const reason = REASON_FIELDS.map((name) => textField(error, name)).filter(Boolean).join(" ");
   return reason || `{${Object.keys(error as object).join(", ")}}`;
@@ -58,7 +59,7 @@ function messageOf(error: unknown): string {
 /** Whether a thrown value has an empty message, or converts to nothing better than `[object Object]`. */
 export function hasNoText(error: unknown): boolean {
   return safely(() =>
-    error instanceof Error ? error.message === "" : typeof error === "object" && /^\[object \w+\]$/.test(String(error))
+    isError(error) ? error.message === "" : typeof error === "object" && /^\[object \w+\]$/.test(String(error))
   ) ?? true;
 }
 

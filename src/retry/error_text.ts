@@ -1,4 +1,5 @@
 import type { ErrorDetail } from "../storage/failures.ts";
+import { isError } from "../util/realm.ts";
 import { errorDetail, hasNoText } from "./error_detail.ts";
 
 const MAX_LENGTH = 2000;
@@ -7,7 +8,7 @@ const MAX_CLASS_LENGTH = 200;
 /** The class of whatever was thrown, for a log line. */
 export function errorClass(error: unknown): string {
   try {
-    if (!(error instanceof Error)) return error === null ? "null" : typeof error;
+    if (!isError(error)) return error === null ? "null" : typeof error;
     // User code can set either name to a non-string.
     const names: unknown[] = [error.name, error.constructor.name];
     const name = names.find((name) => typeof name === "string" && name !== "") ?? "Error";
@@ -29,9 +30,7 @@ export function errorText(error: unknown, whose: string): string {
   let text: string;
   try {
     if (hasNoText(error)) text = headline(detail);
-    else {text = error instanceof Error
-        ? `${errorClass(error)}: ${error.message}`
-        : `${errorClass(error)}: ${String(error)}`;}
+    else text = isError(error) ? `${errorClass(error)}: ${error.message}` : `${errorClass(error)}: ${String(error)}`;
     // An AbortError's message does not say what was aborted.
     if (errorClass(error) === "AbortError") text = `${whose} was aborted before it finished: ${text}`;
   } catch {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { isDate, isPlainObject } from "../util/realm.ts";
 
 /** A deeply partial payload. */
 export type PartOf<T> = T extends readonly (infer Element)[] ? readonly PartOf<Element>[]
@@ -10,13 +11,8 @@ export function matches(value: unknown, part: unknown): boolean {
   if (Array.isArray(part)) {
     return Array.isArray(value) && value.length === part.length && part.every((one, i) => matches(value[i], one));
   }
-  if (!isPlain(part)) return isDeepStrictEqual(value, part);
+  if (isDate(part)) return isDate(value) && Object.is(value.getTime(), part.getTime());
+  if (!isPlainObject(part)) return isDeepStrictEqual(value, part);
   return typeof value === "object" && value !== null && !Array.isArray(value) &&
     Object.entries(part).every(([key, one]) => matches((value as Record<string, unknown>)[key], one));
-}
-
-function isPlain(value: unknown): value is Record<string, unknown> {
-  if (typeof value !== "object" || value === null) return false;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
 }

@@ -1,3 +1,5 @@
+import { isDate } from "./realm.ts";
+
 /**
  * Microseconds since the Unix epoch. Storage uses this instead of `Date`, because both databases keep microseconds and
  * fences are compared at that precision.
@@ -33,7 +35,7 @@ export function isoOf(instant: Instant): string {
  * @throws {TypeError} when it is neither a valid `Date` nor has `epochMilliseconds` in a `Date`'s range; `what` names it.
  */
 export function instantOf(value: InstantLike, what: string): Instant {
-  const milliseconds = value instanceof Date
+  const milliseconds = isDate(value)
     ? value.getTime()
     : (value as { epochMilliseconds?: unknown } | null)?.epochMilliseconds;
   if (typeof milliseconds !== "number" || !(Math.abs(milliseconds) <= MAX_MILLISECONDS)) {

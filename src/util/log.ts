@@ -1,4 +1,5 @@
 import { getConfig, getLogger, type Logger } from "@logtape/logtape";
+import { isError } from "./realm.ts";
 
 export type { Logger } from "@logtape/logtape";
 
@@ -21,7 +22,7 @@ const MAX_LENGTH = 200;
 /** Describes an error for logs by class and code. Omits the message, which may contain a payload or password. */
 export function errorType(error: unknown): string {
   try {
-    if (!(error instanceof Error)) return error === null ? "null" : `a thrown ${typeof error}`;
+    if (!isError(error)) return error === null ? "null" : `a thrown ${typeof error}`;
     const { code, errno } = error as { code?: unknown; errno?: unknown };
     const name = String(error.name || error.constructor.name).slice(0, MAX_LENGTH);
     // Bun.sql uses one `code` for many server errors and puts the SQLSTATE in `errno`.

@@ -1,4 +1,5 @@
 import { decodeHeader, encodeHeader } from "../../messaging/cloud_event.ts";
+import { isInstance } from "../../util/realm.ts";
 
 // Internally, binary-mode CloudEvents use the HTTP binding (`ce-`, percent-encoded). The Kafka binding uses `ce_` and
 // plain UTF-8.
@@ -18,7 +19,7 @@ export function fromKafkaHeaders(headers: Readonly<Record<string, unknown>> = {}
   for (const [given, values] of Object.entries(headers)) {
     const value = Array.isArray(values) ? values[0] : values;
     const name = given.toLowerCase();
-    if (!(typeof value === "string" || value instanceof Uint8Array)) continue;
+    if (!(typeof value === "string" || isInstance(value, Uint8Array))) continue;
     const text = typeof value === "string" ? value : new TextDecoder().decode(value);
     if (name.startsWith("ce_")) ours[`ce-${name.slice(3)}`] = encodeHeader(text);
     else ours[name] = text;

@@ -7,6 +7,7 @@ import { fromKafkaHeaders } from "./headers.ts";
 import { fieldText } from "../../messaging/content.ts";
 import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
+import { isInstance } from "../../util/realm.ts";
 
 const COMMIT_EVERY_MS = 1000;
 /** The client throttles these calls to its own `heartbeatInterval`. */
@@ -244,7 +245,7 @@ function isConfluentConsumer(consumer: KafkaConsumer | ConfluentConsumer): consu
 function toIncomingMessage({ key, value, headers: given }: Delivered, topic: string): IncomingMessage {
   const decoded = Object.entries(given ?? {}).map(([name, values]) => {
     const first: unknown = Array.isArray(values) ? values[0] : values;
-    return [name, first instanceof Uint8Array ? fieldText(first) : first];
+    return [name, isInstance(first, Uint8Array) ? fieldText(first) : first];
   });
   const headers = fromKafkaHeaders(Object.fromEntries(decoded));
   const { [ID_HEADER]: id = null } = headers;

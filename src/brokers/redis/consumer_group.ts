@@ -4,6 +4,7 @@ import { BASE64_BODY, callWithTimeout, describeRedisError, type RedisClient } fr
 import { fieldText } from "../../messaging/content.ts";
 import { quoteInexactNumbers } from "../../messaging/exact_json.ts";
 import type { IncomingMessage, Queue } from "../../messaging/subscription.ts";
+import { isInstance } from "../../util/realm.ts";
 import { withByteReplies } from "./ioredis.ts";
 import { TrimMonitor } from "./trim_monitor.ts";
 
@@ -156,13 +157,13 @@ export class ConsumerGroup {
 // flat array, a Map or an object.
 function onlyStreamOf(reply: unknown): unknown {
   if (reply === null || reply === undefined) return [];
-  if (reply instanceof Map) return [...reply.values()][0] ?? [];
+  if (isInstance(reply, Map)) return [...reply.values()][0] ?? [];
   if (!Array.isArray(reply)) return Object.values(reply)[0] ?? [];
   return (Array.isArray(reply[0]) ? reply[0] : reply)[1] ?? [];
 }
 
 function textOf(value: unknown): string {
-  return value instanceof Uint8Array ? fieldText(value) : String(value);
+  return isInstance(value, Uint8Array) ? fieldText(value) : String(value);
 }
 
 const encoder = new TextEncoder();
@@ -179,7 +180,7 @@ function toIncomingMessage(flat: readonly unknown[], topic: string): IncomingMes
 
 function bodyOf(fields: ReadonlyMap<string, unknown>): Uint8Array {
   const body = fields.get("body");
-  if (body instanceof Uint8Array) return body;
+  if (isInstance(body, Uint8Array)) return body;
   if (body !== undefined) return encoder.encode(String(body));
   const encoded = fields.get(BASE64_BODY);
   if (encoded !== undefined) return Buffer.from(textOf(encoded), "base64");

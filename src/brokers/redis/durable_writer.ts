@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { isInstance } from "../../util/realm.ts";
 
 /** Long enough for `appendfsync everysec`, and shorter than the reply timeout. */
 const WAIT_TIMEOUT_MS = 5000;
@@ -51,7 +52,7 @@ export class DurableWriter {
   // CLIENT ID alone could repeat after a restart or failover.
   async #connectionId(): Promise<string> {
     const reply = await this.#call("CLIENT", "INFO");
-    const id = /\bid=\d+ addr=\S+/.exec(String(reply instanceof Uint8Array ? Buffer.from(reply) : reply));
+    const id = /\bid=\d+ addr=\S+/.exec(String(isInstance(reply, Uint8Array) ? Buffer.from(reply) : reply));
     if (id === null) throw new Error("CLIENT INFO did not identify the connection");
     return id[0];
   }

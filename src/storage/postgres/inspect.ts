@@ -1,4 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
+import { isError } from "../../util/realm.ts";
 import { expectedSchemaObjects } from "../shared/schema_objects.ts";
 import type { HeldSnapshot, Inspection } from "../operations.ts";
 import type { EventRecord } from "../records.ts";
@@ -134,7 +135,7 @@ export async function receivesNotifications(
     await received.promise;
     return true;
   } catch (error) {
-    if (isConnectionLoss(error) || error instanceof Error && error.name === "DatabaseUnreachable") throw error;
+    if (isConnectionLoss(error) || isError(error) && error.name === "DatabaseUnreachable") throw error;
     // Some poolers reject LISTEN.
     return false;
   }

@@ -2,6 +2,7 @@
  * Wraps a driver's transaction handle so that it throws once the transaction has ended. Otherwise a receiver could keep
  * writing on a connection that already serves another transaction.
  */
+import { isDirectInstance, isPromise } from "../../util/realm.ts";
 import { boundaryIn, type Dialect } from "./boundaries.ts";
 
 /** The state that a guarded handle checks before each use, and the hooks it reports to. */
@@ -115,7 +116,7 @@ export function guard<Client extends object>(client: Client, state: GuardState):
         if (SCOPES.has(property)) {
           const scope: unknown = Reflect.apply(value, target, args.map((arg) => guardCallback(arg, state)));
           // With concurrent savepoints, rolling back one destroys the other, which then cannot be rolled back.
-          if (scope instanceof Promise) state.observer?.entered(scope);
+          if (isPromise(scope)) state.observer?.entered(scope);
           return state.scopes ? state.scopes.openedByDriver(scope) : scope;
         }
         const result: unknown = Reflect.apply(value, target, BATCHES.has(property) ? args.map(withoutGuards) : args);
@@ -219,13 +220,13 @@ class Scope implements ScopeState {
 
 /** Reports a query's rejection, and keeps a lazy query guarded until it starts. */
 function watchQuery(result: unknown, state: GuardState, isLate = false): unknown {
-  if (!(result instanceof Promise)) return result;
+  if (!isPromise(result)) return result;
   state.observer?.sent(result);
   // The native `then` does not start a lazy query. Without a `failed` hook, the observer's handler is enough.
   if (state.observer === undefined || state.failed) {
     Promise.prototype.then.call(result, undefined, (error) => state.failed?.(error));
   }
-  return Object.getPrototypeOf(result) === Promise.prototype ? result : guardLazyQuery(result, state, isLate);
+  return isDirectInstance(result, Promise) ? result : guardLazyQuery(result, state, isLate);
 }
 
 function guardLazyQuery<Query extends Promise<unknown>>(query: Query, state: GuardState, isLate: boolean): Query {
@@ -258,7 +259,7 @@ function isRunning(query: Promise<unknown>): boolean {
 }
 
 function isIterable(value: unknown): value is AsyncIterable<unknown> {
-  return typeof value === "object" && value !== null && !(value instanceof Promise) && Symbol.asyncIterator in value;
+  return typeof value === "object" && value !== null && !isPromise(value) && Symbol.asyncIterator in value;
 }
 
 /**

@@ -4,6 +4,7 @@
  * driver. Nothing here sends a statement.
  */
 import type { EventEmitter } from "node:events";
+import { isPromise } from "../../../util/realm.ts";
 import { boundariesIn } from "../../shared/boundaries.ts";
 
 /** The live result of watching one transaction. */
@@ -261,7 +262,7 @@ function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
     return parts.reduce((text: string, part: string, index: number) => {
       if (index === 0) return part;
       const value = (query[values] as Query[] | undefined)?.[index - 1];
-      return text + (value instanceof Promise ? textOf(value) : "?") + part;
+      return text + (isPromise(value) ? textOf(value) : "?") + part;
     }, "");
   };
   prototype[method] = function (this: Query, ...args: unknown[]): unknown {

@@ -1,3 +1,4 @@
+import { isPromise } from "../../../util/realm.ts";
 import type { SavepointTracker } from "../../shared/guard.ts";
 import { settlesWithin } from "./timers.ts";
 
@@ -16,7 +17,7 @@ export class OpenSavepoints implements SavepointTracker {
   #sawForeign = false;
 
   opened<Scope>(scope: Scope): Scope {
-    if (scope instanceof Promise && !this.#isOver) {
+    if (isPromise(scope) && !this.#isOver) {
       const open = this.#open ??= new Set();
       const settled = () => void open.delete(scope);
       open.add(scope);

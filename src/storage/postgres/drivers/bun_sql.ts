@@ -1,4 +1,5 @@
 /** The adapter for Bun's built-in SQL client. It resembles postgres.js, but its queries, errors and options differ. */
+import { isPromise } from "../../../util/realm.ts";
 import { codeOf, isAborted, Uncommitted } from "./errors.ts";
 import { replanned } from "../replanned.ts";
 import { settlesWithin } from "../connection/timers.ts";
@@ -222,7 +223,7 @@ function refuseClose(): never {
 
 /** Adds the `strings` and `executed` of a postgres.js query, from which a forgotten `await` is detected before COMMIT. */
 function trackable(query: unknown, strings: readonly string[]): unknown {
-  if (!(query instanceof Promise)) return query;
+  if (!isPromise(query)) return query;
   return Object.defineProperties(query, { strings: { value: strings }, executed: { get: hasStarted } });
 }
 

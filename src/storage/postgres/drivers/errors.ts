@@ -1,4 +1,5 @@
 /** Classifies driver errors, by code where possible: messages vary with the server's language and the runtime. */
+import { isError, isInstance } from "../../../util/realm.ts";
 
 /** Codes of a failed or lost connection. */
 const LOST: ReadonlySet<string> = new Set([
@@ -55,10 +56,10 @@ export function codeOf(error: unknown): string {
 
 /** Whether the connection failed or was lost, leaving the statement's outcome unknown. */
 export function isConnectionLoss(error: unknown): boolean {
-  if (error instanceof AggregateError && error.errors.length > 0) return error.errors.every(isConnectionLoss);
+  if (isInstance(error, AggregateError) && error.errors.length > 0) return error.errors.every(isConnectionLoss);
   const code = codeOf(error);
   if (code !== "") return LOST.has(code) || code.startsWith("08") || code.startsWith("28") || code === "3D000";
-  return error instanceof Error && LOST_TEXTS.test(error.message);
+  return isError(error) && LOST_TEXTS.test(error.message);
 }
 
 /**
@@ -102,7 +103,7 @@ export function isReadOnly(error: unknown): boolean {
 /** Like `isReadOnly`, but also guesses from the causes and message of an ORM's or application's error. */
 export function mentionsReadOnly(error: unknown, depth = 5): boolean {
   try {
-    if (depth === 0 || !(error instanceof Error)) return false;
+    if (depth === 0 || !isError(error)) return false;
     return isReadOnly(error) || /\b25006\b|read-only transaction/.test(error.message) ||
       mentionsReadOnly(error.cause, depth - 1);
   } catch {
@@ -124,7 +125,7 @@ export function isStalePlan(error: unknown): boolean {
 
 /** Whether start-up options were rejected, as poolers do. Their code is generic, so this matches the message. */
 export function isStartupOptionError(error: unknown): boolean {
-  const text = error instanceof Error ? error.message : "";
+  const text = isError(error) ? error.message : "";
   return STARTUP_OPTION_TEXTS.test(text);
 }
 

@@ -1,4 +1,5 @@
 import { DatabaseUnreachable, MigrationsMissing, OutcomeUnknown } from "../../../errors.ts";
+import { isError } from "../../../util/realm.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import type { Migration } from "../../storage.ts";
 import { DatabaseUnavailable } from "../../shared/unavailable.ts";
@@ -186,7 +187,7 @@ export function fileReplaced(address: string): Error {
 
 /** The message of an error, or the empty string. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : "";
+  return isError(error) ? error.message : "";
 }
 
 /** `address` is set only if the user configured one. */

@@ -6,6 +6,7 @@
  *   but never commit. Scripts always finish their statements, so the lock is only ever taken by a script.
  */
 import { logger } from "../../../util/log.ts";
+import { isError } from "../../../util/realm.ts";
 import { codeOf, messageOf } from "./errors.ts";
 import type { DatabaseLocation, OpenTransaction, Row, SqliteClient, Statement } from "./client.ts";
 import type { LibsqlClient, LibsqlResult, LibsqlStatement, LibsqlTransaction } from "./libsql.ts";
@@ -156,7 +157,7 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
 
 /** Corrects a batch error's index for the statement that `write` prepends. */
 function withCallerIndex(error: unknown): unknown {
-  if (error instanceof Error && "statementIndex" in error && typeof error.statementIndex === "number") {
+  if (isError(error) && "statementIndex" in error && typeof error.statementIndex === "number") {
     error.statementIndex -= 1;
   }
   return error;
