@@ -1,14 +1,13 @@
 import {
   configure,
   getAnsiColorFormatter,
-  getConfig,
   getJsonLinesFormatter,
-  getLogger,
   getLogLevels,
   getTextFormatter,
   type LogLevel,
   type TextFormatter,
 } from "@logtape/logtape";
+import { isLoggingSetUp } from "../util/log.ts";
 import { UsageError } from "./exit_codes.ts";
 import { hasColors, isTerminal, printNotice } from "./output.ts";
 import process from "node:process";
@@ -29,7 +28,7 @@ export function logLevel(): LogLevel | null {
  * application has configured LogTape.
  */
 export async function configureLogging(level: LogLevel | null): Promise<void> {
-  if (isConfigured()) return;
+  if (isLoggingSetUp()) return;
   const format = formatter();
   await configure({
     sinks: { stderr: (record) => printNotice(format(record).trimEnd()) },
@@ -38,11 +37,6 @@ export async function configureLogging(level: LogLevel | null): Promise<void> {
       { category: ["logtape", "meta"], lowestLevel: "warning", parentSinks: "override", sinks: ["stderr"] },
     ],
   });
-}
-
-/** A CommonJS application loads another build of LogTape, which shares its loggers but not `getConfig()`. */
-function isConfigured(): boolean {
-  return getConfig() !== null || [["owed"], ["logtape", "meta"]].some((name) => getLogger(name).isEnabledFor("fatal"));
 }
 
 function formatter(): TextFormatter {

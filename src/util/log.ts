@@ -13,7 +13,8 @@ export function logger(category: readonly string[]): Logger {
 
 /** Whether the application has configured logging. Earlier records are dropped. */
 export function isLoggingSetUp(): boolean {
-  return getConfig() !== null;
+  // A CommonJS or bundled application loads another copy of LogTape, which shares its loggers but not `getConfig()`.
+  return getConfig() !== null || [["owed"], ["logtape", "meta"]].some((name) => getLogger(name).isEnabledFor("fatal"));
 }
 
 /** Caps error names and codes, which user code controls. */
