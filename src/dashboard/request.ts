@@ -1,5 +1,5 @@
-import { Buffer } from "node:buffer";
 import type { Core, Outbox } from "../core.ts";
+import { BODY_CONSUMED, readBody } from "../util/request_body.ts";
 
 const MAX_FORM_BYTES = 16_384;
 const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
@@ -33,7 +33,7 @@ export class RequestError extends Error {
 /** Reads the query and any form body. The query wins, so a form cannot change the selection that was previewed. */
 export async function readFields(request: Request, { allowsPreview = false } = {}): Promise<Fields> {
   const maxBytes = MAX_FORM_BYTES + (allowsPreview ? MAX_PREVIEW_BYTES : 0);
-  const body = request.method === "POST" ? await readBody(request, maxBytes) : "";
+  const body = request.method === "POST" ? await readForm(request, maxBytes) : "";
   if (body.replace(/(^|&)preview=[^&]*/, "").length > MAX_FORM_BYTES) throw new RequestError(413, TOO_LARGE);
   const form = new URLSearchParams(body);
   // If it were omitted like other empty fields, the action would apply to rows outside the preview.
@@ -45,15 +45,11 @@ export async function readFields(request: Request, { allowsPreview = false } = {
   return Object.fromEntries(entries);
 }
 
-async function readBody({ body }: Request, maxBytes: number): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > maxBytes) throw new RequestError(413, TOO_LARGE);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+async function readForm(request: Request, maxBytes: number): Promise<string> {
+  const body = request.bodyUsed ? "consumed" : await readBody(request, maxBytes);
+  if (body === "too large") throw new RequestError(413, TOO_LARGE);
+  if (body === "consumed") throw new RequestError(400, `Cannot read the form: ${BODY_CONSUMED}.`);
+  return body.toString();
 }
 
 /** Returns a field, or rejects the request if it is missing. */

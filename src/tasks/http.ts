@@ -18,6 +18,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import type { TaskBackend, TaskMessage } from "../declaration/task.ts";
 import { TaskRefused } from "../errors.ts";
 import { errorType, logger } from "../util/log.ts";
+import { BODY_CONSUMED, readBody } from "../util/request_body.ts";
 
 const log = logger(["tasks"]);
 
@@ -112,9 +113,11 @@ export async function handleTaskRequest(request: Request, options: HandleTaskReq
   if (request.method !== "POST") {
     return Response.json({ error: "expected POST" }, { status: 405, headers: { allow: "POST" } });
   }
-  const body = await bodyOf(request);
-  if (body === undefined) return jsonResponse(400, { error: "the body is incomplete" });
-  if (body === null) return jsonResponse(413, { error: "the body is too large to be a task" });
+  const bytes = await readBody(request, MAX_BODY_BYTES).catch(() => undefined);
+  if (bytes === undefined) return jsonResponse(400, { error: "the body is incomplete" });
+  if (bytes === "too large") return jsonResponse(413, { error: "the body is too large to be a task" });
+  if (bytes === "consumed") return jsonResponse(401, { error: BODY_CONSUMED });
+  const body = bytes.toString();
   if (!isSigned(request.headers.get(SIGNATURE_HEADER), secret, body)) {
     return jsonResponse(401, { error: "wrong signature" });
   }
@@ -139,23 +142,6 @@ async function runTask(message: TaskMessage, work: HandleTaskRequestOptions["wor
       ? jsonResponse(400, { error: "the body is not a task" })
       : jsonResponse(503, { error: "the task could not be run" });
   }
-}
-
-// Returns null if the body is too large, and undefined if reading it failed.
-async function bodyOf(request: Request): Promise<string | null | undefined> {
-  const bytes = [];
-  let length = 0;
-  try {
-    // Stream the body, to reject an oversized one before it is buffered.
-    for await (const chunk of request.body ?? []) {
-      length += chunk.length;
-      if (length > MAX_BODY_BYTES) return null;
-      bytes.push(chunk);
-    }
-  } catch {
-    return undefined;
-  }
-  return Buffer.concat(bytes).toString("utf8");
 }
 
 function signatureOf(secret: string, seconds: number, body: string): string {

@@ -2,8 +2,8 @@
  * Starts the servers, runs the selected test files, and prints progress, failures and a total. Never retries a test.
  * Deno uses the oldest supported Postgres and Bun the newest; with --postgres, both use every listed version.
  * With --all, a runtime or a path, the repeats that `selection.ts` omits run too. --verbose prints all output.
- * Usage: runner.ts [--brokers | --quick | --install] [--deno | --bun | --node] [--all] [--postgres=15,18] [--verbose]
- *                  [part of a path ...]
+ * Usage: runner.ts [--brokers | --quick | --install | --frameworks] [--deno | --bun | --node] [--all] [--postgres=15,18]
+ *                  [--verbose] [part of a path ...]
  * @module
  */
 import { globSync, statfsSync } from "node:fs";
@@ -28,7 +28,17 @@ interface Summary {
 const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
 const paths = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flag = (name: string) => flags.find((given) => given.startsWith(`--${name}=`))?.split("=")[1];
-const SWITCHES = ["--quick", "--brokers", "--install", "--deno", "--bun", "--node", "--all", "--verbose"];
+const SWITCHES = [
+  "--quick",
+  "--brokers",
+  "--install",
+  "--frameworks",
+  "--deno",
+  "--bun",
+  "--node",
+  "--all",
+  "--verbose",
+];
 const unknown = flags.filter((given) => !SWITCHES.includes(given) && !/^--postgres=[\d,]+$/.test(given));
 if (unknown.length > 0) {
   console.error(
@@ -41,7 +51,8 @@ const defaultVersions = { deno: 15, bun: 18, node: 18 };
 const only = (["deno", "bun", "node"] as const).find((runtime) => flags.includes(`--${runtime}`));
 const isQuick = flags.includes("--quick");
 const onBrokers = flags.includes("--brokers");
-const isInstall = flags.includes("--install");
+const onFrameworks = flags.includes("--frameworks");
+const isInstall = flags.includes("--install") || onFrameworks;
 // The install tests start every runtime themselves.
 const runtimes: Runtime[] = only
   ? [only]
@@ -74,7 +85,8 @@ process.exitCode = await main();
 async function main(): Promise<number> {
   const files = globSync("tests/**/*.test.ts", { exclude: ["tests/adapters/orms"] }).sort()
     .filter((file) => file.startsWith("tests/brokers/") === onBrokers)
-    .filter((file) => file.startsWith("tests/install/") === isInstall)
+    .filter((file) => file.startsWith("tests/install/") === flags.includes("--install"))
+    .filter((file) => file.startsWith("tests/frameworks/") === onFrameworks)
     .filter((file) => !isQuick || isListed(file, QUICK))
     .filter((file) => paths.length === 0 || paths.some((path) => file.includes(path.replace(/^\.\//, ""))));
   const sum: Summary = { passed: 0, failures: [] };

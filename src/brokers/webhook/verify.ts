@@ -1,4 +1,4 @@
-import { Buffer } from "node:buffer";
+import { BODY_CONSUMED, readBody } from "../../util/request_body.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { isSigned, webhookKeys } from "./signature.ts";
@@ -96,20 +96,12 @@ export async function verifyWebhook(
 }
 
 async function bodyOf(request: Request, maxBytes: number): Promise<Uint8Array> {
-  const bytes = [];
-  let length = 0;
-  try {
-    // Stream the body, to reject an oversized one before it is buffered.
-    for await (const chunk of request.body ?? []) {
-      length += chunk.length;
-      if (length > maxBytes) break;
-      bytes.push(chunk);
-    }
-  } catch {
+  const body = await readBody(request, maxBytes).catch(() => {
     throw new WebhookRefused(400, "its body is incomplete or was already read");
-  }
-  if (length > maxBytes) throw new WebhookRefused(413, `its body is larger than ${maxBytes} bytes`);
-  return Buffer.concat(bytes);
+  });
+  if (body === "too large") throw new WebhookRefused(413, `its body is larger than ${maxBytes} bytes`);
+  if (body === "consumed") throw new WebhookRefused(401, BODY_CONSUMED);
+  return body;
 }
 
 shareErrorClasses({ WebhookRefused });

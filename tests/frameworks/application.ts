@@ -1,0 +1,42 @@
+/**
+ * Builds applications from docs/guides/frameworks.md and the packed tarball, outside the checkout.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { readText } from "../architecture/source_files.ts";
+import { freshClone, run, workspace } from "../install/project.ts";
+
+/** File contents by relative path. */
+export type Files = Readonly<Record<string, string>>;
+
+let packing: Promise<string> | undefined;
+
+async function pack(): Promise<string> {
+  const output = await run(workspace, "npm", "pack", await freshClone());
+  return join(workspace, output.trim().split("\n").at(-1)!);
+}
+
+/** The blocks marked `file=PATH` between a heading of the guide and the next heading. */
+export function guideFiles(heading: string): Files {
+  const section = readText("docs/guides/frameworks.md").split(/^##+ /m).find((text) => text.startsWith(`${heading}\n`));
+  const blocks = [...section?.matchAll(/^```\w+ file=(\S+)\n([^]*?)^```$/gm) ?? []];
+  assert.ok(blocks.length > 0, `The guide has no files under "${heading}"`);
+  return Object.fromEntries(blocks.map(([, path, code]) => [path, code]));
+}
+
+export function writeFiles(folder: string, files: Files): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+}
+
+/** Writes the files to a new folder, installs the tarball and the packages there, and returns its path. */
+export async function installApplication(packages: readonly string[], files: Files): Promise<string> {
+  const folder = mkdtempSync(join(workspace, "app-"));
+  writeFiles(folder, { "package.json": '{ "type": "module" }', ...files });
+  await run(folder, "npm", "install", "--prefer-offline", await (packing ??= pack()), ...packages);
+  return folder;
+}
