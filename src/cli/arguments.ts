@@ -16,6 +16,23 @@ import process from "node:process";
 /** A parsed command with its arguments, or text to print (help, version, completion). */
 export type Arguments = { readonly command: string } | { readonly shown: string };
 
+/** Separates `--env-file PATH`, which may appear anywhere and repeatedly, from the rest of the command line. */
+export function extractEnvFiles(args: readonly string[]): { envFiles: string[]; line: string[] } {
+  const envFiles: string[] = [];
+  const line: string[] = [];
+  const rest = [...args];
+  while (rest.length > 0 && rest[0] !== "--" && line[0] !== "completion") {
+    const word = rest.shift()!;
+    const flag = /^--env-file(?:=(.*))?$/is.exec(word);
+    if (flag === null) line.push(word);
+    else envFiles.push(flag[1] ?? rest.shift() ?? "");
+  }
+  if (envFiles.some((path) => path === "" || path.startsWith("--"))) {
+    throw new UsageError("--env-file needs a path, as in --env-file .env; see relay --help");
+  }
+  return { envFiles, line: [...line, ...rest] };
+}
+
 /**
  * Reads the command line.
  *
@@ -51,7 +68,8 @@ export function parseArguments(typed: readonly string[]): Arguments {
     description: message`APP is a module that exports, as ${text("outbox")} or by default, an outbox or a function \
 that creates one from a storage. For a function, DATABASE_URL selects the database: ${text(ADDRESSES)}. \
 The default is the libSQL file owed.db in the working directory. Only that file and :memory: are migrated \
-automatically. OWED_LOG sets the log level (default: info). NO_COLOR is respected.`,
+automatically. OWED_LOG sets the log level (default: info). NO_COLOR is respected. \
+Every command accepts --env-file PATH, which loads variables from a file.`,
     examples: examples(
       ["relay ./shop/outbox.ts", "deliver until stopped; see relay run --help"],
       ["relay migrate ./shop/outbox.ts", "before a release"],

@@ -1,7 +1,8 @@
 import process from "node:process";
 import { commands } from "./commands.ts";
-import { parseArguments } from "./arguments.ts";
+import { extractEnvFiles, parseArguments } from "./arguments.ts";
 import { surviveDriverCrashes } from "./crashes.ts";
+import { loadEnvFiles } from "./env_files.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
@@ -20,8 +21,10 @@ export async function main(args: readonly string[], app?: unknown): Promise<numb
   });
   try {
     setBuiltInApp(app);
+    const { envFiles, line } = extractEnvFiles(args);
+    if (line[0] !== "completion") loadEnvFiles(envFiles);
     logLevel(); // validates OWED_LOG before any work starts
-    return await execute(args);
+    return await execute(line);
   } catch (error) {
     return reportFailure(error);
   }

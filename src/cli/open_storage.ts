@@ -8,6 +8,7 @@ import { MIN_CONNECTIONS } from "../storage/postgres/connection/pool_sizes.ts";
 import { postgresStorage } from "../storage/postgres/mod.ts";
 import type { Storage } from "../storage/storage.ts";
 import { DatabaseUnavailable } from "../storage/shared/unavailable.ts";
+import { DEFAULT_FILE, warnOfUnusedDatabase } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { postgresTarget } from "./postgres_client.ts";
 import { withoutSecrets } from "./secrets.ts";
@@ -15,8 +16,6 @@ import { withoutSecrets } from "./secrets.ts";
 import process from "node:process";
 
 const EXPECTED = "postgres://user@host/database, file:path.db, :memory:, libsql://host, http(s)://host or ws(s)://host";
-/** The default database, in the working directory. */
-const EMBEDDED = "file:owed.db";
 
 /** A storage created by the CLI. */
 export interface OpenedStorage {
@@ -41,8 +40,9 @@ export async function openStorage(
   configured: string = process.env.DATABASE_URL ?? "",
   probesTls = false,
 ): Promise<OpenedStorage> {
+  if (configured === "") warnOfUnusedDatabase();
   // Secret files end in a newline, and `docker --env-file` keeps quotes.
-  const url = (configured || EMBEDDED).trim().replace(/^(["'])(.*)\1$/, "$2");
+  const url = (configured || `file:${DEFAULT_FILE}`).trim().replace(/^(["'])(.*)\1$/, "$2");
   if (isConnectionString(url)) return await openPostgres(url, probesTls);
   const path = pathOf(url);
   return {
@@ -98,7 +98,14 @@ function connectionLimit(): { maxConnections?: number } {
 
 async function openLibsql(url: string): Promise<Storage> {
   if (url.includes("://")) requireParsable(url);
-  const { createClient } = await import("@libsql/client");
+  const { createClient } = await import("@libsql/client").catch((cause) => {
+    throw new Error(
+      `Cannot open ${
+        withoutSecrets(url)
+      }: @libsql/client does not load; install it with its optional dependencies, or set DATABASE_URL to a Postgres database`,
+      { cause },
+    );
+  });
   const address = withoutSecrets(url);
   const path = pathOf(url);
   const authToken = /^(libsql|http|ws)/i.test(url) && !/[?&]authToken=/.test(url) &&

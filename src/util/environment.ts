@@ -1,11 +1,22 @@
 import process from "node:process";
 
+type Permission = { name: "env"; variable: string } | { name: "read"; path: string };
+
 interface DenoGlobal {
-  readonly permissions?: { querySync?(descriptor: { name: "env"; variable: string }): { state: string } };
+  readonly permissions?: { querySync?(descriptor: Permission): { state: string } };
 }
 
 /** Reads an optional environment variable. One that Deno's permissions hide counts as unset, without a prompt. */
 export function readVariable(variable: string): string | undefined {
-  const status = (globalThis as { Deno?: DenoGlobal }).Deno?.permissions?.querySync?.({ name: "env", variable });
-  return status === undefined || status.state === "granted" ? process.env[variable] : undefined;
+  return isGranted({ name: "env", variable }) ? process.env[variable] : undefined;
+}
+
+/** Whether Deno's permissions allow reading a file without a prompt. Always true in other runtimes. */
+export function mayRead(path: string): boolean {
+  return isGranted({ name: "read", path });
+}
+
+function isGranted(permission: Permission): boolean {
+  const status = (globalThis as { Deno?: DenoGlobal }).Deno?.permissions?.querySync?.(permission);
+  return status === undefined || status.state === "granted";
 }
