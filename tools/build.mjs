@@ -1,11 +1,11 @@
 /**
  * Compiles the entry points of deno.json into dist/, because Node and Deno refuse TypeScript in node_modules.
- * Package managers run this as `prepare`, where Deno may be missing: hence plain JavaScript and tsc, not `deno pack`.
+ * Package managers run this as `prepare`, where Deno may be missing: hence plain JavaScript, not `deno pack`.
  * @module
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
@@ -14,34 +14,74 @@ const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const entryPoints = Object.values(readJson("deno.json").exports);
 
 rmSync("dist", { recursive: true, force: true });
-const [command, ...args] = compiler();
-execFileSync(command, [
-  ...args,
+
+// Loading a file per source module would double the import time. Entry points share chunks, and so their state.
+runTool("esbuild", "esbuild", [
+  ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", "--target=es2023"],
+  // The application's tsconfig.json may be in a parent folder.
+  ...["--outdir=dist", "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
+  ...entryPoints,
+]);
+runTool("typescript", "tsc", [
   ...["--outDir", "dist", "--rootDir", ".", "--module", "nodenext", "--target", "es2023", "--lib", "esnext"],
   // `deno task check` checks the types. Public types are explicit, so emitting them needs no installed dependency.
-  ...["--declaration", "--noCheck", "--ignoreConfig", "--rewriteRelativeImportExtensions"],
+  ...["--declaration", "--emitDeclarationOnly", "--noCheck", "--ignoreConfig"],
   ...entryPoints,
-], { stdio: ["ignore", 2, 2] });
+]);
 
+const declarations = reachableDeclarations();
 for (const file of readdirSync("dist", { recursive: true })) {
-  if (file.endsWith(".d.ts")) fixDeclarations(join("dist", file));
+  const path = join("dist", file);
+  if (path.endsWith(".js")) restoreClassNames(path);
+  else if (declarations.has(path)) fixDeclarations(path);
+  else if (path.endsWith(".d.ts")) rmSync(path);
 }
 
-/** The command that runs tsc. Without development dependencies, the calling package manager fetches it. */
-function compiler() {
-  const installed = "node_modules/typescript/bin/tsc";
-  if (existsSync(installed)) return [process.execPath, installed];
-  const typescript = `--package=typescript@${readJson("package.json").devDependencies.typescript}`;
-  const manager = process.env.npm_execpath ?? "";
-  if (basename(manager).startsWith("bun")) return [manager, "x", typescript, "tsc"];
-  if (basename(manager).startsWith("npm")) {
-    return [process.execPath, manager, "exec", "--yes", "--no-dry-run", typescript, "--", "tsc"];
+function runTool(name, executable, args) {
+  const [command, ...prefix] = commandFor(name, executable);
+  execFileSync(command, [...prefix, ...args], { stdio: ["ignore", 2, 2] });
+}
+
+/** The command that runs a package's executable. If it is not installed, the calling package manager fetches it. */
+function commandFor(name, executable) {
+  const installed = `node_modules/${name}/bin/${executable}`;
+  if (existsSync(installed)) {
+    // esbuild's install script replaces its launcher with the native program.
+    return readFileSync(installed, "latin1").startsWith("#!") ? [process.execPath, installed] : [installed];
   }
-  throw new Error("Cannot build without TypeScript: install the development dependencies first");
+  const pinned = `--package=${name}@${readJson("package.json").devDependencies[name]}`;
+  const manager = process.env.npm_execpath ?? "";
+  if (basename(manager).startsWith("bun")) return [manager, "x", pinned, executable];
+  if (basename(manager).startsWith("npm")) {
+    const flags = ["--yes", "--no-dry-run", "--include=optional"];
+    return [process.execPath, manager, "exec", ...flags, pinned, "--", executable];
+  }
+  throw new Error(`Cannot build without ${name}: install the development dependencies first`);
+}
+
+/** esbuild names a class `_Name` if it refers to itself. `--keep-names` would add a call wherever a closure is named. */
+function restoreClassNames(path) {
+  let text = readFileSync(path, "utf8");
+  for (const [, name] of text.matchAll(/^var (\w+) = class _\1\b/gm)) {
+    text = text.replace(new RegExp(`\\b_${name}\\b`, "g"), name);
+  }
+  writeFileSync(path, text);
+}
+
+/** The declaration files that the entry points import, directly or not. */
+function reachableDeclarations() {
+  const paths = new Set(entryPoints.map((entry) => join("dist", entry.replace(/\.ts$/, ".d.ts"))));
+  for (const path of paths) {
+    for (const [, module] of readFileSync(path, "utf8").matchAll(/"(\.\.?\/[^"]+)\.[jt]s"/g)) {
+      const imported = join(dirname(path), `${module}.d.ts`);
+      if (existsSync(imported)) paths.add(imported);
+    }
+  }
+  return paths;
 }
 
 function fixDeclarations(path) {
-  // tsc rewrites extensions only in JavaScript. Lines of comments keep theirs.
+  // tsc does not rewrite extensions in declarations. Lines of comments keep theirs.
   const text = readFileSync(path, "utf8").replace(
     /^(?!\s*\/?\*).*$/gm,
     (line) => line.replace(/("\.\.?\/[^"]+)\.ts"/g, '$1.js"'),

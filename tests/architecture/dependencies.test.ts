@@ -6,7 +6,11 @@ import { importsOf, packageOf, readText, sourceFiles } from "./source_files.ts";
 type Versions = Record<string, string>;
 const manifest = JSON.parse(readText("package.json"));
 const deno = JSON.parse(readText("deno.json"));
-const dependencies: Versions = { ...manifest.dependencies, ...manifest.peerDependencies };
+const dependencies: Versions = {
+  ...manifest.dependencies,
+  ...manifest.optionalDependencies,
+  ...manifest.peerDependencies,
+};
 const all: Versions = { ...dependencies, ...manifest.devDependencies };
 
 describe("dependencies", () => {
@@ -15,8 +19,10 @@ describe("dependencies", () => {
     assert.deepEqual(pinned, [], "Write ^x.y.z; the lockfiles keep the tested version");
   });
 
-  it("required peers are also development dependencies, where deno publish reads their range", () => {
-    for (const [name, range] of Object.entries<string>(manifest.peerDependencies)) {
+  it("required peers and optional packages are also development dependencies, where deno publish reads their range", () => {
+    for (
+      const [name, range] of Object.entries<string>({ ...manifest.peerDependencies, ...manifest.optionalDependencies })
+    ) {
       if (manifest.peerDependenciesMeta?.[name]?.optional) continue;
       assert.ok(range.split(" || ").includes(manifest.devDependencies[name]), name);
     }
