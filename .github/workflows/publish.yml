@@ -28,4 +28,5 @@ jobs:
       - name: Check the code and dry-run the publication
         run: deno task check
       - if: github.event_name == 'push'
-        run: deno publish
+        # JSR's npm layer keeps one version per package, so both imports of postgres.js must name the same one.
+        run: deno publish --import-map=tools/jsr_imports.json
