@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { readText } from "../architecture/source_files.ts";
+import { run } from "../install/project.ts";
+import { freshDatabase } from "../support/databases.ts";
+import { node22Path } from "../support/node.ts";
+import { guideFiles, installApplication } from "./application.ts";
+
+const entryPoints = Object.keys(JSON.parse(readText("deno.json")).exports).filter((entry) => entry !== "./relay");
+
+const SANDBOX_TESTS = `
+const { DatabaseSync } = require("node:sqlite");
+const { createOutbox, deadDeliveries, event, fire, receiver } = require("@owed/outbox");
+const { postgresStorage } = require("@owed/outbox/postgres");
+const { sqliteStorage } = require("@owed/outbox/sqlite");
+const { assertFired, drainOutbox } = require("@owed/outbox/testing");
+const url = process.env.DATABASE_URL;
+
+test("loads the entry points", () => {
+  for (const entry of ${JSON.stringify(entryPoints)}) expect(require("@owed/outbox" + entry.slice(1))).not.toEqual({});
+});
+
+test.each([
+  ["node:sqlite", () => sqliteStorage(() => new DatabaseSync(":memory:"))],
+  ["pg", () => postgresStorage((options) => new (require("pg").Pool)({ connectionString: url, ...options }))],
+  ["postgres.js", () => postgresStorage((options) => require("postgres")(url, options), { schema: "second" })],
+])("accepts Node's own objects and errors on %s", async (_name, storage) => {
+  const Uploaded = event("file.uploaded");
+  const read = receiver(Uploaded, "read", ({ path }) => require("node:fs/promises").readFile(path));
+  const outbox = createOutbox({ storage: storage(), receivers: [read] });
+  try {
+    await outbox.storage.migrate();
+    const payload = await Response.json({ path: "missing.txt", size: 1 }).json();
+    await outbox.transaction((tx) => fire(tx, Uploaded(payload), { occurredAt: structuredClone(new Date()) }));
+    await assertFired(outbox, Uploaded, { payload: structuredClone({ size: 1 }) });
+    expect(await drainOutbox(outbox)).toEqual({ failed: 4, dead: 1 });
+    expect((await deadDeliveries(outbox))[0].example.error).toMatch(/^Error: ENOENT/);
+  } finally {
+    await outbox.close();
+  }
+}, 120_000);`;
+
+const cwd = await installApplication(
+  ["jest@30.5.2", "ts-jest@29.4.15", "typescript@6.0.3", "@libsql/client@0.18", "pg@8.23.1", "postgres@3"],
+  {
+    ...guideFiles("Jest"),
+    "package.json": "{}",
+    "tsconfig.json": '{ "compilerOptions": { "module": "nodenext", "target": "es2023", "isolatedModules": true } }',
+    "orders.test.ts": guideFiles("Vitest")["orders.test.ts"]!.replace("vitest", "@jest/globals").replace(
+      /\bvi\b/g,
+      "jest",
+    ),
+    "sandbox.test.js": SANDBOX_TESTS,
+  },
+);
+
+const JEST = ["node_modules/.bin/jest", "--json", "--runInBand", "--cacheDirectory=.cache"];
+const COMMANDS = {
+  "compiles the package under Node 22": [node22Path(), ...JEST],
+  "compiles the package under Node 24": ["node", ...JEST],
+  "loads the package as it is": ["NODE_OPTIONS=--experimental-vm-modules", ...JEST, '--config={"preset":"ts-jest"}'],
+};
+
+for (const [name, command] of Object.entries(COMMANDS)) {
+  it(`Jest ${name}`, async () => {
+    await using database = await freshDatabase();
+    const report = JSON.parse(await run(cwd, "env", `DATABASE_URL=${database.url}`, ...command));
+    assert.equal(report.numPassedTests, 5);
+  });
+}
