@@ -1,0 +1,193 @@
+/** The documented reasons for which a due delivery may wait, computed from a history without the scheduler's code. */
+import type { Call, Deferral, Delivery, History, Pause, Period, Worker } from "./run.ts";
+import { LEASE_MS, type Limits, RATE_PERIOD_MS, type ReceiverSpec } from "./scenario.ts";
+
+/** A target counts as slow once an attempt has run this long. */
+const SLOW_MS = 1_000;
+
+export const RULES = [
+  "pause",
+  "ordering key",
+  "lease of a crashed process",
+  "no relay",
+  "deferral",
+  "trial delivery",
+  "crash suspect",
+  "concurrency",
+  "globalConcurrency",
+  "rateLimit",
+  "perTarget.concurrency",
+  "perTarget.globalConcurrency",
+  "perTarget.rateLimit",
+  "no free slot",
+  "reserved slots",
+  "target's share",
+] as const;
+
+export type Rule = typeof RULES[number];
+
+export function contains({ start, end }: Period, at: number): boolean {
+  return start <= at && at < end;
+}
+
+export function serves({ relay }: Worker, { lane }: ReceiverSpec): boolean {
+  return relay !== undefined && !(relay.defaultLaneOnly && lane);
+}
+
+/** Whether both have the same receiver and target. */
+export function sameQueue(a: Delivery, b: Delivery): boolean {
+  return a.receiver === b.receiver && a.target === b.target;
+}
+
+export function includesQueue(call: Call, delivery: Delivery): boolean {
+  return call.deliveries.some((other) => sameQueue(other, delivery));
+}
+
+export function isPausedBy({ subject }: Pause, { receiver, target }: Delivery): boolean {
+  if (subject.lane) return subject.lane === (receiver.lane ?? "default");
+  return subject.receiver === receiver.key && (subject.target ?? target) === target;
+}
+
+/** Whether the deferral suspends the delivery in this relay. */
+export function suspends(deferral: Deferral, delivery: Delivery, worker: Worker): boolean {
+  const { call, pauses } = deferral;
+  if (call.worker !== worker || call.isEager) return false;
+  if (pauses === "target") return sameQueue(deferral.delivery, delivery);
+  return pauses && call.receiver.lane === delivery.receiver.lane;
+}
+
+export function isSuspect({ deliveries, start }: Call): boolean {
+  return deliveries.some(({ suspectedAt }) => suspectedAt <= start);
+}
+
+/** The state of a run at one instant. */
+export class Moment {
+  readonly #history: History;
+  readonly #started: readonly Call[];
+  readonly running: readonly Call[];
+
+  /** @param started the calls so far, to tell apart those of one millisecond */
+  constructor(history: History, readonly at: number, started = history.calls.filter(({ start }) => start <= at)) {
+    this.#history = history;
+    this.#started = started;
+    this.running = started.filter(({ end }) => end > at);
+  }
+
+  /** Whether the delivery is due and not running. */
+  isWaiting(delivery: Delivery): boolean {
+    return this.at < delivery.succeededAt && this.dueAt(delivery) <= this.at &&
+      !delivery.calls.some((call) => contains(call, this.at));
+  }
+
+  /** When the delivery is due at the latest. Jitter can double a deferral. */
+  dueAt(delivery: Delivery): number {
+    const deferral = this.#history.deferrals.find((one) => one.delivery === delivery && one.start <= this.at);
+    return deferral ? deferral.start + 2 * (deferral.end - deferral.start) : delivery.dueAt;
+  }
+
+  /** The calls that occupy the relay's slots. */
+  inSlots(worker: Worker): Call[] {
+    return this.running.filter((call) => call.worker === worker && !call.isEager);
+  }
+
+  relaysFor({ receiver }: Delivery): Worker[] {
+    return this.#history.workers.filter((worker) => contains(worker, this.at) && serves(worker, receiver));
+  }
+
+  /** The rule that keeps every relay from starting the delivery, if any. */
+  hold(delivery: Delivery): Rule | undefined {
+    const own = this.ownHold(delivery);
+    if (own) return own;
+    const holds = this.relaysFor(delivery).map((relay) =>
+      this.relayHold(delivery, relay) ?? this.reachedLimits(delivery, relay)[0] ?? this.slotHold(delivery, relay)
+    );
+    return holds.includes(undefined) ? undefined : holds[0] ?? "no relay";
+  }
+
+  /** Rules that apply in every relay. */
+  ownHold(delivery: Delivery): Rule | undefined {
+    const { pauses, workers } = this.#history;
+    if (pauses.some((pause) => contains(pause, this.at) && isPausedBy(pause, delivery))) return "pause";
+    if (this.isBehindKey(delivery)) return "ordering key";
+    // The process may have held this delivery, or a global slot that it needs.
+    const { globalConcurrency, perTarget } = delivery.receiver;
+    const since = globalConcurrency || perTarget?.globalConcurrency ? 0 : delivery.dueAt;
+    if (workers.some(({ end }) => since <= end && contains({ start: end, end: end + LEASE_MS }, this.at))) {
+      return "lease of a crashed process";
+    }
+  }
+
+  isBehindKey(delivery: Delivery): boolean {
+    if (!delivery.receiver.ordered) return false;
+    const head = this.#history.deliveries.find((other) =>
+      other.key === delivery.key && sameQueue(other, delivery) && other.succeededAt > this.at
+    );
+    return head !== delivery;
+  }
+
+  /** Rules that stop one relay even if it has free slots. */
+  relayHold(delivery: Delivery, relay: Worker): Rule | undefined {
+    const { calls, deferrals, deliveries } = this.#history;
+    const running = this.inSlots(relay);
+    const isHere = (call: Call): boolean => call.worker === relay && !call.isEager;
+    for (const deferral of deferrals.filter((one) => suspends(one, delivery, relay))) {
+      if (contains(deferral, this.at)) return "deferral";
+      if (deferral.delivery.receiver !== delivery.receiver) continue;
+      const trial = calls.find((call) =>
+        isHere(call) && call.start >= deferral.end && call.receiver === delivery.receiver &&
+        call.deliveries.some((one) => suspends(deferral, one, relay))
+      );
+      if (trial && running.includes(trial)) return "trial delivery";
+    }
+    if (running.some(isSuspect)) return "crash suspect";
+    if (running.length > 0 && deliveries.some((one) => one.suspectedAt <= this.at && this.isWaiting(one))) {
+      // A relay may stop for a suspect only if that is what it runs next.
+      const next = calls.find((call) => isHere(call) && call.start > this.at);
+      if (next === undefined || isSuspect(next)) return "crash suspect";
+    }
+  }
+
+  /** The limits that the delivery's receiver or target has reached, or exceeded by `excess`. */
+  reachedLimits(delivery: Delivery, worker: Worker, excess = 0, periodMs = RATE_PERIOD_MS): Rule[] {
+    const { receiver } = delivery;
+    const reached: Rule[] = [];
+    const check = (prefix: "" | "perTarget.", limits: Limits, counts: (other: Delivery) => boolean): void => {
+      const { concurrency = Infinity, globalConcurrency = Infinity, rate } = limits;
+      const running = this.running.filter(({ deliveries }) => deliveries.some(counts));
+      const local = running.filter((call) => call.worker === worker);
+      if (local.length >= concurrency + excess) reached.push(`${prefix}concurrency`);
+      if (running.length >= globalConcurrency + excess) reached.push(`${prefix}globalConcurrency`);
+      if (rate === undefined) return;
+      const recent = this.#started.filter(({ start }) => start > this.at - periodMs).flatMap((call) => call.deliveries);
+      if (recent.filter(counts).length >= rate + excess) reached.push(`${prefix}rateLimit`);
+    };
+    check("", receiver, (other) => other.receiver === receiver);
+    if (receiver.perTarget) check("perTarget.", receiver.perTarget, (other) => sameQueue(other, delivery));
+    return reached;
+  }
+
+  /** Rules about a relay's slots. They do not excuse one receiver or target that has taken them all. */
+  slotHold(delivery: Delivery, worker: Worker): Rule | undefined {
+    const { slots } = worker.relay!;
+    const { receivers, reservedSlots = Math.min(3, Math.floor(slots / 2)) } = this.#history.scenario;
+    const running = this.inSlots(worker);
+    const own = running.filter(({ receiver }) => receiver === delivery.receiver);
+    const busy = new Set(running.map(({ receiver }) => receiver));
+    const free = slots - running.length;
+    const isIsolated = slots > 1 && reservedSlots > 0 && busy.size === 1;
+    if (own.length === 0) return free === 0 && !isIsolated ? "no free slot" : undefined;
+
+    const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
+    if (isIsolated && own.length > 1 && targets.size === 1 && !targets.has(delivery.target)) return undefined;
+    if (free === 0) return "no free slot";
+    const idle = receivers.filter((receiver) => serves(worker, receiver) && !busy.has(receiver));
+    const available = free - Math.min(reservedSlots, idle.length);
+    if (available <= 0) return "reserved slots";
+    if (!delivery.receiver.perTarget) return undefined;
+
+    const { concurrency = Infinity, globalConcurrency = Infinity } = delivery.receiver;
+    const share = Math.min(own.length + available, concurrency, globalConcurrency);
+    const wasSlow = this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
+    if ((targets.has(delivery.target) || wasSlow) && own.length >= Math.floor(share / 2)) return "target's share";
+  }
+}
