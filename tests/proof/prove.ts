@@ -1,7 +1,7 @@
 /**
- * Runs model-based tests, storms of killed and frozen processes, and fault injection between statements, on both
- * backends and runtimes. A failure prints its seed, which `--seed` reproduces.
- * Usage: prove.ts [--quick] [--seed=N] [--only=model|storm|faults]
+ * Runs model-based tests, storms of killed and frozen processes, fault injection between statements and the progress
+ * checker, on both backends and runtimes. A failure prints its seed, which `--seed` reproduces.
+ * Usage: prove.ts [--quick] [--seed=N] [--only=model|storm|faults|progress]
  *
  * Progress goes to stderr, the summary to stdout. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
  * @module
@@ -12,7 +12,7 @@ import { bunPath } from "../../tools/install.ts";
 import type { Runtime } from "../support/processes.ts";
 import { type Servers, serversForProof } from "./servers.ts";
 
-const PARTS = ["model", "storm", "faults"] as const;
+const PARTS = ["model", "storm", "faults", "progress"] as const;
 
 interface Part {
   readonly part: typeof PARTS[number];
@@ -22,10 +22,10 @@ interface Part {
   readonly count: number;
 }
 
-/** Per backend: model scripts, storms, faults per storm, and injection points. */
+/** Per backend: model scripts, storms, faults per storm, injection points, and progress scenarios. */
 const SIZES = {
-  quick: { scripts: 1_000, storms: 1, faults: 20, points: 80 },
-  whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000 },
+  quick: { scripts: 1_000, storms: 1, faults: 20, points: 80, scenarios: 50 },
+  whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000, scenarios: 500 },
 } as const;
 
 function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number): Part[] {
@@ -40,6 +40,7 @@ function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number): Part[] {
     }
     // One fault per statement comes first. A full run's limit exceeds the number of points.
     parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
+    parts.push({ part: "progress", backend, runtime: "bun", seed, count: size.scenarios });
   }
   return parts;
 }
@@ -50,7 +51,7 @@ interface Result {
 }
 
 async function run({ part, backend, runtime, seed, count }: Part, servers: Servers): Promise<Result> {
-  const script = new URL("./phase.ts", import.meta.url).pathname;
+  const script = new URL(part === "progress" ? "./progress/phase.ts" : "./phase.ts", import.meta.url).pathname;
   const [command, before] = runtime === "deno"
     ? [Deno.execPath(), ["run", "--no-check", "--quiet", "-A"]]
     : [bunPath, ["run"]];

@@ -14,7 +14,12 @@ export async function check(database: Database, scenario: Scenario, applied?: Se
 }
 
 /** Shrinks a failing scenario, and describes the violation with the command that replays it. */
-export async function report(database: Database, backend: string, scenario: Scenario, violation: Violation): Promise<string> {
+export async function report(
+  database: Database,
+  backend: string,
+  scenario: Scenario,
+  violation: Violation,
+): Promise<string> {
   // Continuing at the same index avoids retrying the failed simplifications after each successful one.
   for (let index = 0, simpler; (simpler = [...simplifications(scenario)][index]);) {
     const found = (await check(database, simpler)).find(({ kind }) => kind === violation.kind);

@@ -23,7 +23,7 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   ),
   "a crash suspect beside a limited backlog": oneRelay(
     { key: "a", loads: [{ count: 1, crashes: 2 }] },
-    { key: "b", rate: 1000, loads: [{ count: 300, at: 6_000, takesMs: 100 }] },
+    { key: "b", rate: 1000, loads: [{ count: 800, at: 6_000 }] },
   ),
   "batches with concurrency and rate limits": oneRelay(
     { key: "a", batch: { max: 100 }, concurrency: 1, rate: 1000, loads: [{ count: 500, takesMs: 1_000 }] },
@@ -32,6 +32,7 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "lingering batches with a rate limit": oneRelay(
     { key: "a", batch: { max: 30, lingerMs: 2_000 }, rate: 5, loads: [{ count: 20 }] },
   ),
+  "more eager deliveries than the firing process has slots": oneRelay({ key: "a", eager: true, loads: [hung] }),
   "a limited backlog under constant eager firing": oneRelay(
     { key: "a", eager: true, globalConcurrency: 1, loads: [{ count: 200, everyMs: 20, takesMs: 85 }] },
   ),

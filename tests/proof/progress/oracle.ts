@@ -57,7 +57,9 @@ function* forbiddenStarts(history: History): Generator<Violation> {
         "ordering key": moment.isBehindKey(delivery),
         "crash suspect": inSlots.some(isSuspect) && inSlots.flatMap(({ deliveries }) => deliveries).length > 1,
         "deferral": !isEager && deferred.some((one) => suspends(one, delivery, worker)),
-        "pause": pauses.some((one) => one.start + POLL_MS + SLACK_MS < start && start < one.end && isPausedBy(one, delivery)),
+        "pause": pauses.some((one) =>
+          one.start + POLL_MS + SLACK_MS < start && start < one.end && isPausedBy(one, delivery)
+        ),
       }).flatMap(([rule, isBroken]) => isBroken ? [rule] : []);
       const exceeded = moment.reachedLimits(delivery, worker, 1, RATE_PERIOD_MS - START_DELAY_MS - SLACK_MS);
       for (const rule of [...broken, ...exceeded]) {
@@ -117,7 +119,8 @@ function losesTurn(delivery: Delivery, call: Call, before: Moment, isYounger: bo
   if (!couldStart) return false;
   if (includesQueue(call, delivery)) return isYounger;
   const runningFor = (one: Delivery): number =>
-    before.running.filter((other) => isSameReceiver ? includesQueue(other, one) : other.receiver === one.receiver).length;
+    before.running.filter((other) => isSameReceiver ? includesQueue(other, one) : other.receiver === one.receiver)
+      .length;
   const [own, rival] = [runningFor(delivery), runningFor(call.deliveries[0]!)];
   return (own === 0 && isYounger) || (call.worker.relay?.slots !== 1 && rival > 2 * own);
 }

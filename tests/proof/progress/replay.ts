@@ -33,7 +33,9 @@ async function main([name, text, flag]: string[]): Promise<number> {
     lines.push([start, `${worker.name} runs ${names}${isEager ? " eagerly" : ""} until ${end}`]);
   }
   for (const { start, end, delivery } of history.deferrals) lines.push([start, `${delivery.name} defers until ${end}`]);
-  for (const { start, end, subject } of history.pauses) lines.push([start, `${JSON.stringify(subject)} is paused until ${end}`]);
+  for (const { start, end, subject } of history.pauses) {
+    lines.push([start, `${JSON.stringify(subject)} is paused until ${end}`]);
+  }
   for (const { name, end } of history.workers) if (end < Infinity) lines.push([end, `${name} crashes`]);
   console.log(JSON.stringify(history.scenario));
   for (const [at, line] of lines.sort(([a], [b]) => a - b)) console.log(`${at}`.padStart(6), line);

@@ -203,7 +203,11 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
         producer.outbox.transaction(async (tx) => {
           await owed.fireAll(tx, group.map((payload) => events.get(receiver)!(payload)));
           for (const payload of group) {
-            const times = { dueAt: simulation.now + (receiver.dueMs ?? 0), succeededAt: Infinity, suspectedAt: Infinity };
+            const times = {
+              dueAt: simulation.now + (receiver.dueMs ?? 0),
+              succeededAt: Infinity,
+              suspectedAt: Infinity,
+            };
             const delivery = { ...payload, ...times, receiver, load, isFirst: payload === payloads[0], calls: [] };
             history.deliveries.push(delivery);
             byName.set(payload.name, delivery);
@@ -223,7 +227,9 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
     if (history.pauses.some((other) => JSON.stringify(other.subject) === JSON.stringify(subject))) return;
     history.pauses.push({ subject, start: simulation.now, end: simulation.now + pause.forMs });
     // Pauses take turns to expire and to be resumed.
-    if (history.pauses.length % 2 === 0) return void await owed.pause(operator.outbox, subject, { for: ms(pause.forMs) });
+    if (history.pauses.length % 2 === 0) {
+      return void await owed.pause(operator.outbox, subject, { for: ms(pause.forMs) });
+    }
     await Promise.all([owed.pause(operator.outbox, subject), sleep(pause.forMs)]);
     await owed.resume(operator.outbox, subject);
   }
@@ -238,7 +244,9 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
   for (const receiver of scenario.receivers) {
     for (const [i, load] of receiver.loads.entries()) {
       expected += load.count;
-      for (const script of [fireLoad, pauseLoad]) spawn(operator.process, () => script(receiver, load, receiver.key + i));
+      for (const script of [fireLoad, pauseLoad]) {
+        spawn(operator.process, () => script(receiver, load, receiver.key + i));
+      }
     }
   }
   await simulation.runUntil(() =>

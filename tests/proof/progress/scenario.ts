@@ -81,7 +81,12 @@ export function generate(seed: number): Scenario {
     ...maybe(0.35, { everyMs: pick(30, 100, 250) }),
     ...maybe(hasTargets ? 0.4 : 0, { targets: pick(2, 5, 20) }),
     ...maybe(0.5, { keys: pick(1, 3) }),
-    ...maybe(0.15, { defers: { forMs: pick(500, 3_000), pauses: pick<boolean | "target">(true, false, NEW && hasTargets ? "target" : true) } }),
+    ...maybe(0.15, {
+      defers: {
+        forMs: pick(500, 3_000),
+        pauses: pick<boolean | "target">(true, false, NEW && hasTargets ? "target" : true),
+      },
+    }),
     ...maybe(0.08, { crashes: pick(1, 2) }),
     ...maybe(0.12, {
       pause: {
