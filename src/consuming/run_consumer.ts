@@ -1,5 +1,6 @@
 import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";
-import { clampedConcurrency, defaultReservedSlots } from "../delivery/scheduler/slot_pool.ts";
+import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
+import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { workerName } from "../util/worker_name.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { MigrationsMissing } from "../errors.ts";

@@ -11,7 +11,8 @@ import type { Answer, Settlement } from "../storage/settlement.ts";
 import { waitingSince } from "../storage/shared/claimed.ts";
 import type { Acknowledgement, AcknowledgementLimits, StorageTransaction } from "../storage/storage.ts";
 import { type Isolate, isolate } from "../util/async_context.ts";
-import type { Probe } from "./scheduler/circuit_breaker.ts";
+import type { Probe } from "./admission/circuit_breaker.ts";
+import type { TargetSlot } from "./admission/target_shares.ts";
 
 /** Why an attempt was ended before its handler returned. */
 export type Interruption = { readonly kind: "timeout" | "lost" | "released"; readonly reason: unknown };
@@ -42,8 +43,10 @@ export class Attempt {
   isParked = false;
 
   // Scheduler
-  /** Set when this attempt tests whether a suspended lane has recovered. */
-  probe: Probe | undefined;
+  /** Set when this attempt tests whether a suspended lane or target has recovered. */
+  probes: readonly Probe[] | undefined;
+  /** Set while it runs, if its receiver has targets. */
+  slot: TargetSlot | undefined;
 
   // Executor
   payload: unknown;
@@ -168,6 +171,7 @@ export interface AttemptBatch {
   readonly running: readonly Attempt[];
   readonly transaction: Promise<ReceiverTransaction> | undefined;
   committing: Promise<void> | undefined;
+  slot: TargetSlot | undefined;
   enter(attempt: Attempt): Promise<void>;
   leave(attempt: Attempt): boolean;
   openTransaction(

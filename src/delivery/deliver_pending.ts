@@ -6,11 +6,11 @@ import type { Core, Outbox } from "../core.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesOrphans } from "./lanes.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
-import { CircuitBreaker } from "./scheduler/circuit_breaker.ts";
+import { CircuitBreaker } from "./admission/circuit_breaker.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
-import { clampedConcurrency } from "./scheduler/slot_pool.ts";
+import { clampedConcurrency } from "./concurrency.ts";
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
 
@@ -133,12 +133,12 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     concurrency: clampedConcurrency(core.storage, request.concurrency),
     receivers: receiversOf(core, lane),
     thorough: true,
-    // A single claim must take as many rows as the caller asked for.
-    ...once && { maxBytes: Infinity },
+    // A single claim must take as many rows as the caller asked for, oldest first.
+    ...once && { maxBytes: Infinity, isStrict: true },
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
     breaker: new CircuitBreaker(() => 0),
   });
-  const { fetcher, scheduler, completer } = pipeline;
+  const { fetcher, admission, completer } = pipeline;
   // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.
   if (!within && request.graceMs > 0) {
     core.announceIfDue();
@@ -148,7 +148,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   if (!stop?.aborted) await fetcher.pauses.reload();
   let emptyClaims = 0;
   while (!stop?.aborted && !completer.hasFailed) {
-    const capacity = scheduler.capacity(limit);
+    const capacity = admission.capacity(limit);
     let claim = await fetcher.fetch(capacity);
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);

@@ -57,8 +57,9 @@ export async function deliverTask(
   }
   const worker = workerName(options.workerId, "task-");
   // The relay has applied the global limits.
-  using _slot = receiver?.policy.limits?.concurrency === undefined ? null : await core.delivery.localSlots.acquire(
+  using _slot = receiver?.policy.limits === undefined ? null : await core.delivery.localSlots.acquire(
     receiver,
+    row!.target,
     options.signal ? AbortSignal.any([options.signal, core.closing]) : core.closing,
   );
   using pipeline = new DeliveryPipeline(core, { worker, concurrency: 1, runsTasks: true });

@@ -1,10 +1,15 @@
 import type { Core } from "../core.ts";
 import { workerName } from "../util/worker_name.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
-import { clampedConcurrency } from "./scheduler/slot_pool.ts";
+import { clampedConcurrency } from "./concurrency.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
+/** A delivery that has been due this long is a backlog, not one that another eager call is about to claim. */
+const BACKLOG_MS = 1_000;
+
+/** Monotonic time at which each limited receiver was last fired eagerly. */
+const lastFiredAt = new WeakMap<Core, Map<string, number>>();
 
 /**
  * Claims the rows just committed for eager receivers, and returns a function that delivers them. The claims are ordinary
@@ -26,9 +31,28 @@ export async function claimEager(
     concurrency: clampedConcurrency(core.storage, concurrency),
     settleTimeoutMs: SETTLE_TIMEOUT_MS,
   });
-  const claim = await pipeline.fetcher.fetchOnly(receiverKeys, { eventIds });
+  const claim = await pipeline.fetcher.fetchOnly(await withoutBacklog(core, receiverKeys), { eventIds });
   return async () => {
     using running = pipeline;
     await running.deliver(claim);
   };
+}
+
+/** Omits limited receivers whose backlog would starve, because constant firing would use up their limits. */
+async function withoutBacklog(core: Core, keys: readonly string[]): Promise<readonly string[]> {
+  const { registry, clock, storage } = core;
+  if (!registry.hasLimits) return keys;
+  const firedAt = lastFiredAt.get(core) ?? new Map<string, number>();
+  lastFiredAt.set(core, firedAt);
+  const busy = keys.filter((key) => {
+    const { limits } = registry.receivers.get(key)!.policy;
+    const sinceMs = clock.monotonic() - (firedAt.get(key) ?? -Infinity);
+    firedAt.set(key, clock.monotonic());
+    return limits && sinceMs < Math.max(BACKLOG_MS, limits.rate?.perMs ?? 0, limits.perTarget?.rate?.perMs ?? 0);
+  });
+  if (busy.length === 0) return keys;
+  // Clock skew only shifts the threshold.
+  const before = (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(BACKLOG_MS) * 1000n;
+  const backlogs = await storage.firstDue(busy, before, true);
+  return keys.filter((key) => !backlogs.has(key));
 }

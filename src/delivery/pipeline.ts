@@ -4,21 +4,25 @@ import type { ClaimedDelivery } from "../storage/records.ts";
 import { captureContext } from "../util/async_context.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
+import { Admission, type AdmissionOptions } from "./admission/admission.ts";
+import type { TargetGate } from "./admission/target_gate.ts";
 import { Attempt, Timing } from "./attempt.ts";
 import { Completer, type DeliveryCounts } from "./completer/completer.ts";
 import type { SettlementBatcherOptions } from "./completer/settlement_batcher.ts";
 import { Executor } from "./executor/executor.ts";
 import { groupForBatches } from "./executor/open_batches.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
-import { Scheduler, type SchedulerOptions, type WaitLimits } from "./scheduler/scheduler.ts";
+import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
 
 const log = logger(["delivery"]);
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions
-  extends Omit<FetcherOptions, "within">, Omit<SchedulerOptions, "serial">, SettlementBatcherOptions {
+  extends Omit<FetcherOptions, "within">, Omit<AdmissionOptions, "serial">, SettlementBatcherOptions {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
+  /** Claims in due order across targets. Default: only with one slot. */
+  readonly isStrict?: boolean;
   /** The time recorded with outcomes, for tests. Default: the outbox's clock. */
   readonly settleNow?: Instant | undefined;
   /** Called when more rows may be claimable: a retry was scheduled, a row released, or an ordering key freed. */
@@ -29,7 +33,7 @@ export interface DeliveryPipelineOptions
  * Connects the four components that a delivery passes through:
  *
  * 1. The fetcher claims due rows within their receivers' limits, and renews their leases.
- * 2. The scheduler queues them and decides when each may start.
+ * 2. The scheduler queues them and starts each when `Admission` allows it, which also sizes the claims.
  * 3. The executor decodes the payload and runs the receiver.
  * 4. The completer decides the settlement, records it and reports it.
  *
@@ -37,6 +41,7 @@ export interface DeliveryPipelineOptions
  * `submit`. The methods below follow one delivery from there to its end.
  */
 export class DeliveryPipeline implements Disposable {
+  readonly admission: Admission;
   readonly fetcher: Fetcher;
   readonly scheduler: Scheduler;
   readonly executor: Executor;
@@ -57,26 +62,50 @@ export class DeliveryPipeline implements Disposable {
     this.#core = core;
     this.#options = options;
     this.#serial = serial;
+    const policy = { ...options, concurrency, serial };
+    this.admission = new Admission(policy, {
+      receivers: core.registry.receivers,
+      now: () => core.clock.monotonic(),
+      isPaused: (key) => this.fetcher.isPaused(key),
+      batchRoom: (key) => this.executor.batches.roomOf(key),
+    });
     this.fetcher = new Fetcher(core, { ...options, within }, {
-      targets: {
-        isStrict: concurrency === 1,
-        holdsAny: () => false,
-        waitMs: () => 0,
-        quotas: (_key, candidates, limit) => {
-          const chosen = [...candidates].slice(0, limit);
-          return Promise.resolve(new Map(chosen.map((target, i) => [target, Math.ceil((limit - i) / chosen.length)])));
-        },
-      },
-      startable: (key) => this.scheduler.startable(key),
+      targets: this.#targetGate(options.isStrict ?? concurrency === 1),
+      startable: (key) => this.admission.startable(this.admission.stateOf(key)),
       release: (rows) => this.submit({ rows, sentAt: performance.now() }, { signal: AbortSignal.abort() }),
     });
     this.executor = new Executor(core, this.fetcher.leases, { within, runsTasks: options.runsTasks ?? false });
     this.completer = new Completer(core, options);
-    this.scheduler = new Scheduler(core, { ...options, concurrency, serial }, this.fetcher, {
+    this.scheduler = new Scheduler(core, policy, this.admission, this.fetcher, {
       batches: this.executor.batches,
       start: (attempt) => this.completer.hasFailed ? this.#finish(attempt) : this.#isolate(this.#execute, attempt),
       release: (attempt, delayMs) => this.#release(attempt, delayMs),
+      wake: () => options.onClaimable?.(),
     });
+    this.executor.batches.onClosed = ({ delivery, batch }) => {
+      // Lingering does not make a target slow.
+      if (batch!.slot) this.admission.stateOf(delivery.receiverKey).targets!.resume(batch!.slot);
+      this.fetcher.limiter?.onStarted(delivery);
+    };
+  }
+
+  /** Combines admission's rules for targets with their stored limits. */
+  #targetGate(isStrict: boolean): TargetGate {
+    const { admission } = this;
+    return {
+      isStrict,
+      holdsAny: (key) => {
+        const { receiver, targetBreaker } = admission.stateOf(key);
+        return receiver?.policy.limits?.perTarget !== undefined || (targetBreaker?.suspended().length ?? 0) > 0;
+      },
+      waitMs: (key, target) =>
+        this.fetcher.limiter?.targetWaitMs(key, target) || admission.waitMs(admission.stateOf(key), target),
+      quotas: (key, [...candidates], limit) => {
+        const deal = (capOf?: (target: string) => number): Map<string, number> =>
+          admission.quotas(admission.stateOf(key), candidates, limit, capOf);
+        return this.fetcher.limiter?.targetQuotas(key, deal) ?? Promise.resolve(deal());
+      },
+    };
   }
 
   /**
@@ -88,6 +117,7 @@ export class DeliveryPipeline implements Disposable {
     const { rejections, counts } = this.completer;
     await this.submit(claim, { signal: signal ? AbortSignal.any([signal, rejections.failed]) : rejections.failed });
     await this.scheduler.idle();
+    await this.fetcher.limiter?.flushed;
     if (rejections.firstRejection) throw rejections.firstRejection;
     return counts;
   }
@@ -111,6 +141,7 @@ export class DeliveryPipeline implements Disposable {
   /** Runs an attempt to which the scheduler has given a slot. */
   readonly #execute = (attempt: Attempt): void => {
     if (attempt.receiver?.policy.giveUpAfterMs) attempt.pausedMs = this.fetcher.pauses.pausedMs(attempt.delivery);
+    if (!attempt.batch) this.fetcher.limiter?.onStarted(attempt.delivery);
     if (!this.#serial && this.executor.tryFastPath(attempt, this.#completeFast)) return;
     // Completion is a callback because `aroundDelivery` middleware wraps it together with the handler.
     this.#finishAfter(attempt, this.executor.execute(attempt, () => this.#complete(attempt)));
@@ -138,7 +169,7 @@ export class DeliveryPipeline implements Disposable {
   };
 
   readonly #reportFast = (attempt: Attempt): void => {
-    if (attempt.probe || !attempt.wasRecorded) {
+    if (attempt.probes || !attempt.wasRecorded) {
       return this.#finishAfter(
         attempt,
         this.#isolate(() => this.#report(attempt)),
@@ -151,7 +182,7 @@ export class DeliveryPipeline implements Disposable {
 
   /** Passes the recorded outcome to the circuit breaker, the fetcher, metrics, logs and hooks. */
   async #report(attempt: Attempt): Promise<void> {
-    const wasProbe = attempt.probe !== undefined;
+    const wasProbe = attempt.probes !== undefined;
     this.scheduler.onSettled(attempt);
     if (this.fetcher.onSettled(attempt) || wasProbe) this.#options.onClaimable?.();
     this.completer.count(attempt);

@@ -6,9 +6,10 @@ import { MissedRowScanner } from "../delivery/fetcher/missed_row_scanner.ts";
 import { dependsOnSettlement } from "../delivery/fetcher/ordered_claims.ts";
 import { receiversOf } from "../delivery/lanes.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
-import { CircuitBreaker } from "../delivery/scheduler/circuit_breaker.ts";
+import { CircuitBreaker } from "../delivery/admission/circuit_breaker.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
-import { clampedConcurrency, defaultReservedSlots } from "../delivery/scheduler/slot_pool.ts";
+import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
+import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { Pruner } from "../maintenance/pruner.ts";
 import { rejectionScope } from "../storage/shared/permanent_errors.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
@@ -41,10 +42,9 @@ export class ClaimLoop {
   readonly #receivers: readonly string[];
   readonly #alarm: Alarm;
   readonly #cursors: ClaimCursors;
-  readonly #breaker: CircuitBreaker;
   readonly #pollBackoff: PollBackoff;
   readonly #errorBackoff: ErrorBackoff;
-  /** Whether the loop may claim for some receivers while rows of others wait for slots. */
+  /** Whether the loop may claim for some receivers or targets while rows of others wait for slots. */
   readonly #mayOverlap: boolean;
   /** Claims whose rows are still waiting although the loop has moved on. */
   #waitingClaims = 0;
@@ -60,19 +60,20 @@ export class ClaimLoop {
     this.#receivers = receiversOf(core, options.lane);
     this.#alarm = new Alarm(core.clock);
     this.#cursors = new ClaimCursors(pollMs);
-    this.#breaker = new CircuitBreaker(() => core.clock.monotonic());
     this.#pollBackoff = new PollBackoff(pollMs);
     this.#errorBackoff = new ErrorBackoff(pollMs);
     const concurrency = clampedConcurrency(core.storage, options.concurrency);
+    const hasTargets = this.#receivers.some((key) => core.registry.receivers.get(key)!.policy.targets);
     // Overlap would break the order that `concurrency: 1` promises, and use up `passes` on empty claims.
-    this.#mayOverlap = concurrency > 1 && this.#receivers.length > 1 && options.passes === Infinity;
+    this.#mayOverlap = concurrency > 1 && (this.#receivers.length > 1 || hasTargets) && options.passes === Infinity;
     this.pipeline = new DeliveryPipeline(core, {
       worker: options.worker,
       concurrency,
       reservedSlots: core.settings.reservedSlots ?? defaultReservedSlots(concurrency),
       receivers: this.#receivers,
       cursors: this.#cursors,
-      breaker: this.#breaker,
+      breaker: new CircuitBreaker(() => core.clock.monotonic()),
+      isFair: this.#mayOverlap,
       awaitRepairUntil: options.signal,
       onClaimable: () => this.wake(),
     });
@@ -96,7 +97,7 @@ export class ClaimLoop {
     const missedRows = new MissedRowScanner(this.#core, this.#cursors, signal, () => this.wake());
     try {
       for (let pass = 1; pass <= passes && !signal.aborted; pass++) {
-        if (this.#prefetched === undefined && this.pipeline.scheduler.isSaturated) await this.#waitForCapacity();
+        if (this.#prefetched === undefined && this.#isSaturated) await this.#waitForCapacity();
         if (signal.aborted) break;
         if (this.#alarm.rang) this.#pollBackoff.reset();
         this.#alarm.reset();
@@ -128,7 +129,11 @@ export class ClaimLoop {
   }
 
   #capacity(): Capacity {
-    return this.pipeline.scheduler.capacity(this.#options.batchSize);
+    return this.pipeline.admission.capacity(this.#options.batchSize);
+  }
+
+  get #isSaturated(): boolean {
+    return this.pipeline.admission.isSaturated(this.#options.batchSize);
   }
 
   /** Why nothing may be claimed until an operator repairs the database. */
@@ -167,7 +172,7 @@ export class ClaimLoop {
     const { signal, batchSize } = this.#options;
     const { scheduler } = this.pipeline;
     if (claim.rows.length > 0) this.#pollBackoff.reset();
-    scheduler.growPrefetch(capacity);
+    scheduler.onClaimed(capacity, claim.rows);
     const hasSuspect = claim.rows.some((row) => scheduler.isSuspect(row));
     // A suspect waits until nothing else runs, however long that takes.
     if (hasSuspect) this.#heartbeat.tick(Infinity);
@@ -221,7 +226,7 @@ export class ClaimLoop {
       );
     });
     executor.batches.close();
-    await scheduler.waitUntil(() => !scheduler.isSaturated, signal);
+    await scheduler.waitUntil(() => !this.#isSaturated, signal);
     waited.abort();
   }
 
@@ -231,14 +236,15 @@ export class ClaimLoop {
     const dueMs = await this.pipeline.fetcher.nextDue(capacity);
     const ms = Math.min(
       this.#pollBackoff.sleepMs(dueMs),
-      this.#breaker.nextEndMs ?? Infinity,
+      this.pipeline.admission.nextResumeMs,
       this.#cursors.nextFullScanMs(this.#core.clock.monotonic()) ?? Infinity,
     );
     const queried = new Set(keysIn(capacity));
     if (queried.size === this.#receivers.length) return await this.#sleep(ms);
 
     const awake = new AbortController();
-    const hasGrown = (): boolean => keysIn(this.#capacity()).some((key) => !queried.has(key));
+    const omitted = this.#receivers.filter((key) => !queried.has(key));
+    const hasGrown = (): boolean => this.pipeline.admission.wouldClaim(omitted, this.#options.batchSize);
     void this.pipeline.scheduler.waitUntil(hasGrown, awake.signal).then(() => awake.signal.aborted || this.wake());
     await this.#sleep(ms);
     awake.abort();

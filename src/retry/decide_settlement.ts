@@ -116,12 +116,15 @@ function failed(error: unknown, context: RetryContext, random: number): Settleme
 }
 
 /**
- * How long a deferral suspends the lane: the requested milliseconds without jitter, even if the row is now dead.
+ * How long a deferral suspends the lane or target: the requested milliseconds without jitter, even if the row is now dead.
  * Undefined for other outcomes and for `pauses: false`.
  */
 export function suspensionMs(outcome: Outcome, context: RetryContext): number | undefined {
   if (outcome.kind !== "failed" || !isThrown(outcome.error, RetryAfter)) return undefined;
-  return outcome.error.pauses && isDeferral(outcome.error, context) ? requestedMs(outcome.error, context) : undefined;
+  const { pauses, pausesTarget } = outcome.error;
+  return (pauses || pausesTarget) && isDeferral(outcome.error, context)
+    ? requestedMs(outcome.error, context)
+    : undefined;
 }
 
 /** Whether the attempt failed because its destination was unavailable. Such attempts are not counted. */

@@ -5,7 +5,7 @@ import { event } from "../../src/declaration/event.ts";
 import { receiver } from "../../src/declaration/receiver.ts";
 import { buildRegistry } from "../../src/declaration/registry.ts";
 import { laneOf, lanesOf, receiversOf, requireLane } from "../../src/delivery/lanes.ts";
-import { CircuitBreaker } from "../../src/delivery/scheduler/circuit_breaker.ts";
+import { CircuitBreaker } from "../../src/delivery/admission/circuit_breaker.ts";
 import type { ClaimRequest } from "../../src/storage/storage.ts";
 import { claimed, coreOf } from "./given.ts";
 import { DeliveryPipeline } from "../../src/delivery/pipeline.ts";
@@ -32,7 +32,7 @@ function given(...receivers: Parameters<typeof buildRegistry>[0][number][]) {
       receivers: receiversOf(core, lane),
       breaker: breaker,
     });
-    const { rows } = await pipeline.fetcher.fetch(pipeline.scheduler.capacity(100));
+    const { rows } = await pipeline.fetcher.fetch(pipeline.admission.capacity(100));
     return [asked.splice(0), rows.map(({ receiverKey }) => receiverKey)];
   };
   return { core, clock, breaker, due };

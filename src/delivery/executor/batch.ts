@@ -2,6 +2,7 @@ import type { BatchContext } from "../../declaration/batch.ts";
 import { LeaseLost } from "../../errors.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
 import type { AcknowledgementLimits, StorageTransaction } from "../../storage/storage.ts";
+import type { TargetSlot } from "../admission/target_shares.ts";
 import type { Attempt, AttemptBatch, AttemptContext, ReceiverTransaction } from "../attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
 import { openTransaction } from "./open_transaction.ts";
@@ -16,9 +17,11 @@ type BatchHandler = (payloads: unknown[], ctx: BatchContext) => unknown;
 export class Batch implements AttemptBatch {
   /** The commit of the shared transaction, once the completer has started it. */
   committing: Promise<void> | undefined;
+  /** The slot that its members share, if the receiver has targets. */
+  slot: TargetSlot | undefined;
   readonly #timeouts: AttemptTimeouts;
   readonly #lingerMs: number;
-  readonly #onClose: () => void;
+  readonly #onClose: (members: Iterable<Attempt>) => void;
   /** In claim order. */
   readonly #members = new Set<Attempt>();
   /** Members that are ready for the handler, each with the promise of its outcome. */
@@ -31,7 +34,7 @@ export class Batch implements AttemptBatch {
   #transaction: Promise<ReceiverTransaction> | undefined;
   #isOpening = false;
 
-  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: () => void) {
+  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: (members: Iterable<Attempt>) => void) {
     this.#timeouts = timeouts;
     this.#lingerMs = lingerMs;
     this.#onClose = onClose;
@@ -59,7 +62,7 @@ export class Batch implements AttemptBatch {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#lingering);
-    this.#onClose();
+    this.#onClose(this.#members);
     this.#checkGathered();
   }
 

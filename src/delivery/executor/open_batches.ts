@@ -1,48 +1,60 @@
 import { Batch } from "./batch.ts";
+import type { Target } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
-/** A pipeline's batches that still accept deliveries, at most one per receiver. */
+/** A pipeline's batches that still accept deliveries. */
 export class OpenBatches {
+  /** Called for each member of a batch that stops accepting others. */
+  onClosed: ((attempt: Attempt) => void) | undefined;
   readonly #timeouts: AttemptTimeouts;
-  readonly #open = new Map<string, Batch>();
+  readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
 
   constructor(timeouts: AttemptTimeouts) {
     this.#timeouts = timeouts;
   }
 
   /** Whether the attempt would join an open batch. */
-  hasRoomFor(attempt: Attempt): boolean {
-    return !isLastRetry(attempt) && this.#open.has(attempt.delivery.receiverKey);
+  hasRoomFor(attempt: Attempt, target?: Target): boolean {
+    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(groupOf(attempt, target));
+  }
+
+  /** How many more deliveries the receiver's open batches take. */
+  roomOf(key: string): number {
+    let room = 0;
+    for (const { batch, receiverKey, max } of this.#open.values()) if (receiverKey === key) room += max - batch.size;
+    return room;
   }
 
   /** Adds a batch receiver's attempt to a batch. Returns whether that batch already existed. */
-  join(attempt: Attempt): boolean {
-    const policy = attempt.receiver?.policy.batch;
-    if (policy === undefined) return false;
-    if (isLastRetry(attempt)) {
-      const own = new Batch(this.#timeouts, 0, () => {});
-      own.join(attempt);
-      own.close();
-      return false;
-    }
-    const { receiverKey } = attempt.delivery;
-    const open = this.#open.get(receiverKey);
-    const batch = open ?? new Batch(this.#timeouts, policy.lingerMs, () => this.#open.delete(receiverKey));
-    if (open === undefined) this.#open.set(receiverKey, batch);
+  join(attempt: Attempt, target?: Target): boolean {
+    const policy = attempt.receiver?.policy;
+    if (policy?.batch === undefined) return false;
+    const isAlone = isLastRetry(attempt);
+    const group = isAlone ? attempt : groupOf(attempt, target);
+    const { rate, perTarget } = policy.limits ?? {};
+    const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
+    // A member must reach the handler while its rate limit still counts it.
+    const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
+    const open = this.#open.get(group)?.batch;
+    const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
+      this.#open.delete(group);
+      if (this.onClosed) { for (const member of members) this.onClosed(member); }
+    });
+    if (open === undefined) this.#open.set(group, { batch, receiverKey: attempt.delivery.receiverKey, max });
     batch.join(attempt);
-    if (batch.size === policy.max) batch.close();
+    if (batch.size === max) batch.close();
     return open !== undefined;
   }
 
   /** Starts each batch's `linger` timer. Called when no more attempts are queued. */
   linger(): void {
-    for (const batch of this.#open.values()) batch.linger();
+    for (const { batch } of this.#open.values()) batch.linger();
   }
 
   /** Closes all batches early, because their slots are needed or the pipeline is draining. */
   close(): void {
-    for (const batch of this.#open.values()) batch.close();
+    for (const { batch } of this.#open.values()) batch.close();
   }
 }
 
@@ -57,6 +69,12 @@ export function groupForBatches(attempts: readonly Attempt[]): readonly Attempt[
     else group.push(attempt);
   }
   return [...groups.values()].flat();
+}
+
+/** Targets share batches, but slow ones only with each other. One that timed out or has a `concurrency` gets its own. */
+function groupOf({ receiver, delivery: { receiverKey } }: Attempt, target: Target | undefined): unknown {
+  if (target?.hasTimedOut || receiver?.policy.limits?.perTarget?.concurrency !== undefined) return target;
+  return target?.speed === "slow" ? `${receiverKey}\0slow` : receiverKey;
 }
 
 /** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */

@@ -3,7 +3,7 @@ import { TxScope } from "../../firing/transaction.ts";
 import { TooManyConnections } from "../../storage/shared/too_many_connections.ts";
 import type { Acknowledgement, Storage, StorageTransaction } from "../../storage/storage.ts";
 import type { Attempt, ReceiverTransaction } from "../attempt.ts";
-import { defaultReservedSlots } from "../scheduler/slot_pool.ts";
+import { defaultReservedSlots } from "../admission/slot_pool.ts";
 import { pauseTimeout, resumeTimeout } from "./attempt_timeouts.ts";
 import { type Release, TransactionSlots } from "./transaction_slots.ts";
 
@@ -25,7 +25,9 @@ export async function openTransaction(
   const slots = slotsOf(core);
   // A savepoint needs no connection, and a delivery nested in a transaction could wait for its own caller's slot.
   const isNested = within !== undefined || ambient.transaction.outer?.open;
-  const release = isNested ? () => {} : slots.tryAcquire(receiverKey) ?? await waitForSlot(slots, attempts);
+  const release = isNested
+    ? () => {}
+    : slots.tryAcquire(receiverKey, targetOf(first)) ?? await waitForSlot(slots, attempts);
   if (release === undefined) return null;
   let opened: Acknowledgement | null = null;
   try {
@@ -42,6 +44,10 @@ export async function openTransaction(
   } finally {
     if (opened === null) release();
   }
+}
+
+function targetOf({ receiver, delivery }: Attempt): string | undefined {
+  return receiver?.policy.targets && delivery.target;
 }
 
 function slotsOf({ storage, settings, registry }: Core): TransactionSlots {
@@ -61,7 +67,7 @@ function slotsOf({ storage, settings, registry }: Core): TransactionSlots {
 async function waitForSlot(slots: TransactionSlots, attempts: readonly Attempt[]): Promise<Release | undefined> {
   const { receiverKey, signal } = attempts[0]!.context!;
   attempts.forEach(pauseTimeout);
-  const release = await slots.wait(receiverKey, signal);
+  const release = await slots.wait(receiverKey, signal, targetOf(attempts[0]!));
   attempts.forEach(resumeTimeout);
   return release;
 }

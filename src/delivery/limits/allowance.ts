@@ -5,7 +5,8 @@ import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
 /** Starts within the same hundredth of the period share an entry, which bounds the record's size. */
 const ENTRIES_PER_PERIOD = 100;
 
-type Rate = NonNullable<ReceiverLimits["rate"]>;
+/** A validated rate limit. */
+export type Rate = NonNullable<ReceiverLimits["rate"]>;
 
 /** The limit that keeps a receiver's deliveries waiting. Only a rate limit ends at a known time. */
 export type ReachedLimit =
@@ -49,7 +50,7 @@ export function charge(
 }
 
 /** Removes a start that was charged at `chargedAtMs`. Returns undefined if it has expired anyway. */
-export function refund(usage: LimitUsage, { perMs }: Rate, chargedAtMs: number): LimitRecord | undefined {
+export function refund(usage: LimitUsage, { perMs }: Rate, chargedAtMs: number): LimitUsage | undefined {
   const index = usage.starts.findIndex(([atMs]) => atMs >= chargedAtMs);
   if (index < 0 || chargedAtMs + perMs <= usage.nowMs) return undefined;
   const [atMs, count] = usage.starts[index]!;
@@ -60,7 +61,8 @@ function recentStarts({ perMs }: Rate, { starts, nowMs }: LimitUsage): LimitReco
   return starts.filter(([atMs]) => atMs + perMs > nowMs);
 }
 
-function withStarts(rate: Rate, usage: LimitUsage, count: number): LimitRecord["starts"] {
+/** The recent starts, and `count` more at the present time. */
+export function withStarts(rate: Rate, usage: LimitUsage, count: number): LimitRecord["starts"] {
   const recent = recentStarts(rate, usage);
   const last = recent.at(-1);
   const entryOf = (ms: number): number => Math.floor(ms / (rate.perMs / ENTRIES_PER_PERIOD));

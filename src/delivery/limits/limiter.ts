@@ -1,20 +1,23 @@
 import type { Core } from "../../core.ts";
 import type { Receiver } from "../../declaration/receiver.ts";
-import { isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
-import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
+import { hasGlobalLimits, isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
+import type { LimitUsage } from "../../storage/limits.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
+import { targetKey } from "./target_key.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
-import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { charge, freeSlots, freeStarts, refund } from "./allowance.ts";
+import type { Hold } from "../admission/hold.ts";
+import { MAX_TARGETS } from "../admission/target_shares.ts";
+import { freeSlots, freeStarts, reachedLimit } from "./allowance.ts";
 import { IdleReceivers } from "./idle_receivers.ts";
+import { Ledger } from "./ledger.ts";
 import { readUsage } from "./reached_limits.ts";
 
 const log = logger(["delivery"]);
 
-/** How often a write of the usage may lose to another worker's. Each retry waits a millisecond longer. */
-const MAX_WRITES = 10;
+/** How often a target at a concurrency limit is checked for a slot that another worker has freed. */
+const SLOT_POLL_MS = 100;
 
 /** What the limiter needs from the scheduler. */
 export interface LimiterHooks {
@@ -48,14 +51,19 @@ export class Limiter {
   readonly #options: LimiterOptions;
   /** Rows that hold a local slot. */
   readonly #local = new Set<ClaimedDelivery>();
-  /** When each row was charged to its rate limit. */
-  readonly #chargedAt = new WeakMap<ClaimedDelivery, number>();
+  readonly #receiverLedger: Ledger;
+  readonly #targetLedger: Ledger;
+  /** For each receiver, the monotonic time until which targets are known to be at a global limit. */
+  readonly #heldUntil = new Map<string, Map<string, number>>();
+  /** Lapsed holders of targets' global slots, found during the current claim. */
+  readonly #lapsedOfTargets = new Set<string>();
   readonly #idle: IdleReceivers | undefined;
-  #refunds: Promise<void> = Promise.resolve();
 
   constructor(core: Core, options: LimiterOptions) {
     this.#core = core;
     this.#options = options;
+    this.#receiverLedger = new Ledger(core, "receiver", options.now, options.within);
+    this.#targetLedger = new Ledger(core, "target", options.now, options.within);
     // The lookup sees neither a caller's transaction nor the rows in backoff that `drainOutbox` claims.
     if (!options.within && !options.ignoresRate) {
       this.#idle = new IdleReceivers(
@@ -65,7 +73,7 @@ export class Limiter {
     }
     if (core.storage.limits) return;
     for (const { key, policy } of core.registry.receivers.values()) {
-      if (!isGlobal(policy.limits)) continue;
+      if (!hasGlobalLimits(policy.limits)) continue;
       throw new TypeError(
         `Cannot limit receiver "${key}": the storage has no limits member; forward it in your wrapper`,
       );
@@ -128,9 +136,73 @@ export class Limiter {
     }
     const more = Math.min(allowed - rows.length, freeSlots(limits, usage?.holders ?? []));
     if (more <= 0) return rows;
-    rows.push(...await claimDue(receiver.key, more));
+    this.#lapsedOfTargets.clear();
+    const due = await claimDue(receiver.key, more);
+    const holders = [...this.#lapsedOfTargets].slice(0, more - due.length);
+    rows.push(...holders.length > 0 ? await claimByIds(receiver.key, holders) : [], ...due);
     this.#idle?.onClaimed(receiver.key, rows.length);
     return rows;
+  }
+
+  /** Calls `deal` for the targets' quotas, and lowers those to what their limits leave. */
+  async targetQuotas(
+    key: string,
+    deal: (capOf?: (target: string) => number) => Map<string, number>,
+  ): Promise<Map<string, number>> {
+    const receiver = this.#receiver(key);
+    const limits = this.#targetLimitsOf(receiver);
+    if (limits === undefined) return deal();
+    const left = new Map<string, number>();
+    while (true) {
+      const quotas = deal((target) => Math.min(this.#localRoom(receiver, target), left.get(target) ?? Infinity));
+      const unread = isGlobal(limits) ? [...quotas.keys()].filter((target) => !left.has(target)) : [];
+      if (unread.length === 0) return quotas;
+      const targets = new Map(unread.map((target) => [targetKey(key, target), target]));
+      const usages = await this.#core.storage.limits!.read(
+        [...targets.keys()],
+        this.#options.now(),
+        this.#options.within,
+      );
+      for (const usage of usages) {
+        const target = targets.get(usage.receiverKey)!;
+        const starts = freeStarts(limits, usage);
+        const room = Math.min(starts, freeSlots(limits, usage.holders));
+        left.set(target, room);
+        if (room > 0) continue;
+        for (const id of usage.lapsed.slice(0, starts)) this.#lapsedOfTargets.add(id);
+        const reached = reachedLimit(limits, usage);
+        this.#hold(key, target, reached?.limit === "rateLimit" ? reached.waitMs : SLOT_POLL_MS);
+      }
+    }
+  }
+
+  /** Milliseconds until the target's limits may allow a claim. */
+  targetWaitMs(key: string, target: string): number {
+    if (this.#localRoom(this.#receiver(key), target) <= 0) return SLOT_POLL_MS;
+    const until = this.#heldUntil.get(key)?.get(target);
+    return until === undefined ? 0 : Math.max(0, until - this.#core.clock.monotonic());
+  }
+
+  /** The targets that were at a limit when last checked. */
+  *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
+    const { delivery, clock, settings } = this.#core;
+    for (const full of delivery.localSlots.fullTargets()) yield { ...full, hold: "concurrency" };
+    for (const [receiverKey, held] of this.#heldUntil) {
+      for (const [target, until] of held) {
+        if (until + settings.pollMs > clock.monotonic()) yield { receiverKey, target, hold: "targetLimit" };
+      }
+    }
+  }
+
+  #hold(key: string, target: string, ms: number): void {
+    const held = this.#heldUntil.get(key) ?? new Map<string, number>();
+    held.delete(target);
+    this.#heldUntil.set(key, held.set(target, this.#core.clock.monotonic() + ms));
+    if (held.size > MAX_TARGETS) held.delete(held.keys().next().value!);
+  }
+
+  #localRoom(receiver: Receiver, target: string): number {
+    return this.#runsHere(receiver) ? this.#core.delivery.localSlots.freeForTarget(receiver, target) : Infinity;
   }
 
   /** Returns the claimed rows that may start, and releases the rest. Each returned row must reach `onFinished`. */
@@ -154,20 +226,27 @@ export class Limiter {
 
   /** Refunds the rate limit for a row that was admitted but did not start. Never rejects. */
   async onReleased(row: ClaimedDelivery): Promise<void> {
-    const chargedAt = this.#chargedAt.get(row);
-    if (chargedAt === undefined) return;
-    const rate = this.#receiver(row.receiverKey).policy.limits!.rate!;
-    // One at a time, because concurrent refunds would only conflict.
-    this.#refunds = this.#refunds.then(async () => {
-      await this.#update(row.receiverKey, (usage) => refund(usage, rate, chargedAt));
-    }).catch((error) => log.debug("could not refund a rate limit ({error})", { error: errorType(error) }));
-    await this.#refunds;
+    this.#receiverLedger.correct(row, false);
+    this.#targetLedger.correct(row, false);
+    await this.flushed;
+  }
+
+  /** Called when the row's handler is about to run. */
+  onStarted(row: ClaimedDelivery): void {
+    this.#receiverLedger.correct(row, true);
+    this.#targetLedger.correct(row, true);
+  }
+
+  /** Resolves when refunds and late starts are recorded. */
+  get flushed(): Promise<unknown> {
+    return Promise.all([this.#receiverLedger.flushed, this.#targetLedger.flushed]);
   }
 
   /** Frees the row's local slot. Returns whether it had one. */
   onFinished(row: ClaimedDelivery): boolean {
     if (!this.#local.delete(row)) return false;
-    this.#core.delivery.localSlots.release(this.#receiver(row.receiverKey));
+    this.#core.delivery.localSlots.release(this.#receiver(row.receiverKey), row.target);
+    this.#heldUntil.get(row.receiverKey)?.delete(row.target);
     return true;
   }
 
@@ -188,7 +267,7 @@ export class Limiter {
   #acquireLocal(row: ClaimedDelivery): boolean {
     const receiver = this.#receiver(row.receiverKey);
     if (!this.#runsHere(receiver)) return true;
-    if (!this.#core.delivery.localSlots.tryAcquire(receiver)) return false;
+    if (!this.#core.delivery.localSlots.tryAcquire(receiver, row.target)) return false;
     this.#local.add(row);
     return true;
   }
@@ -196,39 +275,24 @@ export class Limiter {
   /** Returns the rows that fit within the global limits. */
   async #charge(receiver: Receiver, rows: ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
     const limits = this.#limitsOf(receiver);
-    if (rows.length === 0 || !isGlobal(limits)) return rows;
-    let admitted: ClaimedDelivery[] = [];
-    const replaced = await this.#update(receiver.key, (usage) => {
-      const { count, record } = charge(limits, usage, rows.map(({ fence }) => fence.id));
-      admitted = rows.slice(0, count);
-      return count === 0 ? undefined : record;
-    });
-    if (replaced === undefined) return [];
-    if (limits.rate) admitted.forEach((row) => this.#chargedAt.set(row, replaced.nowMs));
-    return admitted;
-  }
-
-  /** Changes a receiver's usage atomically. Returns the usage it replaced, or undefined if it wrote nothing. */
-  async #update(key: string, change: (usage: LimitUsage) => LimitRecord | undefined): Promise<LimitUsage | undefined> {
-    const { now, within } = this.#options;
-    const storage = this.#core.storage.limits!;
-    for (let write = 1; write <= MAX_WRITES; write++) {
-      const [usage] = await storage.read([key], now(), within);
-      const record = change(usage!);
-      if (record === undefined) break;
-      if (await storage.compareAndSet(record, within)) return usage;
-      await realSleep(write);
-    }
-    return undefined;
+    const perTarget = this.#targetLimitsOf(receiver);
+    const fitting = isGlobal(perTarget) ? await this.#targetLedger.charge(perTarget!, rows) : rows;
+    return isGlobal(limits) ? await this.#receiverLedger.charge(limits, fitting) : fitting;
   }
 
   /** Prefetched rows would use up a global limit while they wait, and then start in a burst. */
   #startable(key: string): number {
-    return isGlobal(this.#receiver(key).policy.limits) ? this.#options.startable(key) : Infinity;
+    return hasGlobalLimits(this.#receiver(key).policy.limits) ? this.#options.startable(key) : Infinity;
   }
 
   #limitsOf({ policy: { limits } }: Receiver): ReceiverLimits {
     return this.#options.ignoresRate ? { ...limits!, rate: undefined } : limits!;
+  }
+
+  #targetLimitsOf({ policy: { limits } }: Receiver): ReceiverLimits | undefined {
+    return limits?.perTarget && this.#options.ignoresRate
+      ? { ...limits.perTarget, rate: undefined }
+      : limits?.perTarget;
   }
 
   #runsHere({ policy }: Receiver): boolean {

@@ -1,11 +1,13 @@
 import type { Receiver } from "../../declaration/receiver.ts";
 
 /**
- * Enforces receivers' `concurrency` across the pipelines of one outbox: relays, eager deliveries and tasks. Batches
- * form after the claim, so `SlotPool` limits those.
+ * Enforces the `concurrency` of receivers and targets across the pipelines of one outbox: relays, eager deliveries and
+ * tasks. Batches form after the claim, so `Admission` limits those.
  */
 export class LocalSlots {
   readonly #used = new Map<Receiver, number>();
+  /** Only targets that have a limit and a running delivery. */
+  readonly #usedByTarget = new Map<Receiver, Map<string, number>>();
   readonly #waiters = new Set<() => void>();
 
   /** How many more of the receiver's deliveries may run. */
@@ -14,16 +16,33 @@ export class LocalSlots {
     return batch ? Infinity : (limits?.concurrency ?? Infinity) - (this.#used.get(receiver) ?? 0);
   }
 
+  /** How many more of the target's deliveries its own limit allows. */
+  freeForTarget(receiver: Receiver, target: string): number {
+    const { limits, batch } = receiver.policy;
+    if (batch) return Infinity;
+    return (limits?.perTarget?.concurrency ?? Infinity) - (this.#usedByTarget.get(receiver)?.get(target) ?? 0);
+  }
+
+  /** The targets that have reached their limit. */
+  *fullTargets(): Iterable<{ readonly receiverKey: string; readonly target: string }> {
+    for (const [receiver, used] of this.#usedByTarget) {
+      for (const target of used.keys()) {
+        if (this.freeForTarget(receiver, target) <= 0) yield { receiverKey: receiver.key, target };
+      }
+    }
+  }
+
   /** Takes a slot if one is free. */
-  tryAcquire(receiver: Receiver): boolean {
+  tryAcquire(receiver: Receiver, target: string): boolean {
     if (this.free(receiver) <= 0) return false;
-    this.#used.set(receiver, (this.#used.get(receiver) ?? 0) + 1);
+    if (this.freeForTarget(receiver, target) <= 0) return false;
+    this.#count(receiver, target, 1);
     return true;
   }
 
   /** Waits for a slot, which disposing the result frees. Rejects if the signal aborts first. */
-  async acquire(receiver: Receiver, signal: AbortSignal): Promise<Disposable> {
-    while (!this.tryAcquire(receiver)) {
+  async acquire(receiver: Receiver, target: string, signal: AbortSignal): Promise<Disposable> {
+    while (!this.tryAcquire(receiver, target)) {
       signal.throwIfAborted();
       const { promise, resolve } = Promise.withResolvers<void>();
       const wake = (): void => resolve();
@@ -33,11 +52,21 @@ export class LocalSlots {
       signal.removeEventListener("abort", wake);
       this.#waiters.delete(wake);
     }
-    return { [Symbol.dispose]: () => this.release(receiver) };
+    return { [Symbol.dispose]: () => this.release(receiver, target) };
   }
 
-  release(receiver: Receiver): void {
-    this.#used.set(receiver, this.#used.get(receiver)! - 1);
+  release(receiver: Receiver, target: string): void {
+    this.#count(receiver, target, -1);
     for (const wake of this.#waiters) wake();
+  }
+
+  #count(receiver: Receiver, target: string, change: 1 | -1): void {
+    this.#used.set(receiver, (this.#used.get(receiver) ?? 0) + change);
+    if (receiver.policy.limits?.perTarget?.concurrency === undefined) return;
+    const byTarget = this.#usedByTarget.get(receiver) ?? new Map<string, number>();
+    this.#usedByTarget.set(receiver, byTarget);
+    const used = (byTarget.get(target) ?? 0) + change;
+    if (used === 0) byTarget.delete(target);
+    else byTarget.set(target, used);
   }
 }

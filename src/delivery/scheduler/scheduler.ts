@@ -1,18 +1,19 @@
 import type { Core } from "../../core.ts";
+import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isCrashSuspect } from "../../retry/crash_suspect.ts";
 import { isDestinationUnavailable, suspensionMs } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import { logger } from "../../util/log.ts";
+import type { Admission, AdmissionOptions } from "../admission/admission.ts";
+import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
 import type { Hold } from "../admission/hold.ts";
 import { type Attempt, retryContextOf } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Capacity, Fetcher } from "../fetcher/fetcher.ts";
-import type { CircuitBreaker } from "./circuit_breaker.ts";
-import { QueueEntry, ReceiverState, Submission } from "./receiver_state.ts";
-import { SlotPool, type SlotPoolOptions } from "./slot_pool.ts";
+import { Queue, QueueEntry, Submission } from "./queue.ts";
 import { completesWithin } from "../../util/timeout.ts";
 
 const log = logger(["delivery"]);
@@ -20,25 +21,15 @@ const log = logger(["delivery"]);
 /** Bounds the wait for a release to be written, so that an outage does not stall the caller. */
 const RELEASE_WAIT_MS = 1000;
 
-/** Options of {@linkcode Scheduler}. */
-export interface SchedulerOptions extends SlotPoolOptions {
-  /** The receivers that `capacity` considers. Default: none. */
-  readonly receivers?: readonly string[];
-  /** Without a breaker, deferrals are recorded but suspend nothing. */
-  readonly breaker?: CircuitBreaker;
-  /** Whether an attempt of the receiver is likely to end before the caller's deadline. Default: always. */
-  readonly fitsDeadline?: ((receiverKey: string) => boolean) | undefined;
-}
-
 /** Where attempts go when they leave the queue. Either call must lead to `onFinished`. */
 export interface SchedulerOutput {
   readonly batches: OpenBatches;
   start(attempt: Attempt): void;
   /** Gives up the claim; the row is claimable again after `delayMs`. */
   release(attempt: Attempt, delayMs: number): Promise<void>;
+  /** Called when a target that was left out of claims may have a slot. */
+  wake(): void;
 }
-
-type PauseReader = Pick<Fetcher, "pauses" | "isPaused">;
 
 /** When queued attempts stop waiting for a slot and are released to other workers. */
 export interface WaitLimits {
@@ -47,97 +38,62 @@ export interface WaitLimits {
   readonly slotWaitTimeoutMs?: number;
 }
 
-/** Decides what may be claimed and when it starts. Each receiver has a queue, and the oldest eligible attempt is next. */
+/** Queues claimed attempts, starts each when `Admission` allows it, and tells `Admission` how they end. */
 export class Scheduler {
-  /** How many attempts have started. */
-  started = 0;
   readonly #core: Core;
-  readonly #options: SchedulerOptions;
+  readonly #options: AdmissionOptions;
+  readonly #admission: Admission;
   readonly #output: SchedulerOutput;
-  readonly #fetcher: PauseReader;
-  readonly #slots: SlotPool;
-  readonly #states = new Map<string, ReceiverState>();
-  readonly #served: readonly ReceiverState[];
+  readonly #fetcher: Fetcher;
   readonly #running = new AttemptSet("runningIndex");
   readonly #unfinished = new AttemptSet("unfinishedIndex");
-  /** Attempts that will suspend their circuit once recorded. Nothing on that circuit starts meanwhile. */
-  readonly #suspending = new Set<Attempt>();
+  /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
+  readonly #suspending = new Map<Attempt, readonly [CircuitBreaker, string]>();
   readonly #waiters: (() => void)[] = [];
-  /** Receivers whose queue is not empty. */
-  #queued: ReceiverState[] = [];
+  /** The queues that are not empty. */
+  #queued: Queue[] = [];
   #sequence = 0;
   #isDispatching = false;
-  /** Caps the next claim after lapsed rows. They come in runs, and surplus rows would only be released again. */
-  #recoveryLimit = Infinity;
 
-  constructor(core: Core, options: SchedulerOptions, fetcher: PauseReader, output: SchedulerOutput) {
-    this.#fetcher = fetcher;
+  constructor(core: Core, options: AdmissionOptions, admission: Admission, fetcher: Fetcher, output: SchedulerOutput) {
     this.#core = core;
     this.#options = options;
+    this.#admission = admission;
+    this.#fetcher = fetcher;
     this.#output = output;
-    this.#served = (options.receivers ?? []).map((key) => this.#stateOf(key));
-    this.#slots = new SlotPool(options, this.#served);
-  }
-
-  /** Whose rows the next claim may take, and how many, up to `batchSize`. */
-  capacity(batchSize: number): Capacity {
-    const { breaker, fitsDeadline } = this.#options;
-    const receivers: string[] = [];
-    const probes = new Map<string, string[]>();
-    let limit = Math.min(batchSize, this.#recoveryLimit);
-    for (const state of this.#withRoom()) {
-      if (fitsDeadline?.(state.key) === false) continue;
-      const circuit = state.circuit!;
-      const allowance = breaker?.allowance(circuit) ?? Infinity;
-      if (allowance === 1) probes.set(circuit, [...probes.get(circuit) ?? [], state.key]);
-      if (allowance !== Infinity) continue;
-      receivers.push(state.key);
-      // A batch receiver fills a slot with a whole batch.
-      const rowsPerSlot = state.receiver!.policy.batch?.max ?? 1;
-      limit = Math.min(limit, (this.#slots.availableTo(state) + Math.ceil(state.prefetch / rowsPerSlot)) * rowsPerSlot);
-    }
-    return { receivers, limit, separate: [...probes.values()].map((receivers) => ({ receivers, limit: 1 })) };
   }
 
   /** Shared slots that are not in use. */
   get freeSlots(): number {
-    return this.#slots.free;
+    return this.#admission.slots.free;
   }
 
-  /** The rule that would keep a delivery of the receiver from starting now. */
-  holdOf(key: string, _target?: string): Hold | undefined {
-    const state = this.#stateOf(key);
-    if (this.#fetcher.isPaused(key)) return "paused";
-    if (this.#options.breaker?.isSuspended(state.circuit!)) return "suspended";
-    return this.#slots.availableTo(state) > 0 ? undefined : "slots";
+  /** How many attempts have started. */
+  get started(): number {
+    return this.#admission.started;
   }
 
-  /** How many of the receiver's rows could start now. At least one, or it would starve while others fill the queue. */
-  startable(key: string): number {
-    const state = this.#stateOf(key);
-    return Math.max(1, this.#slots.availableTo(state)) * (state.receiver?.policy.batch?.max ?? 1);
-  }
-
-  /** Whether every receiver is too busy to take more rows. */
-  get isSaturated(): boolean {
-    return this.#served.length > 0 && this.#withRoom().length === 0;
-  }
-
-  #withRoom(): readonly ReceiverState[] {
-    const slots = this.#slots;
-    const hasRoom = (state: ReceiverState): boolean =>
-      state.queue.length === 0 && slots.availableTo(state) + state.prefetch > 0;
-    // With no shared slot free, prefetching for only some receivers would let their rows overtake older ones.
-    const isSharedFull = slots.free === 0 && this.#served.some((state) => slots.isShared(state) && !hasRoom(state));
-    return this.#served.filter((state) => hasRoom(state) && !(isSharedFull && slots.isShared(state)));
-  }
-
-  /** Raises the prefetch of receivers that were part of a claim. A timeout in the queue lowers it again. */
-  growPrefetch({ receivers }: Capacity): void {
-    for (const key of receivers) {
-      const state = this.#stateOf(key);
-      state.prefetch += Math.max(1, Math.floor(state.prefetch / 4));
+  /** The rule that would keep a delivery from starting now. Without `target`, any target's hold counts. */
+  holdOf(key: string, target?: string): Hold | undefined {
+    const hold = this.#admission.holdOf(this.#admission.stateOf(key), target);
+    if (hold !== undefined) return hold;
+    for (const held of this.heldTargets()) {
+      if (held.receiverKey === key && (target === undefined || held.target === target)) return held.hold;
     }
+  }
+
+  /** The targets that are suspended or at a limit. */
+  *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
+    for (const held of this.#admission.suspendedTargets()) yield { ...held, hold: "suspended" };
+    yield* this.#fetcher.limiter?.heldTargets() ?? [];
+  }
+
+  /** Called after each claim. Slots that were kept for a receiver without rows go to the others. */
+  onClaimed(capacity: Capacity, rows: readonly ClaimedDelivery[]): void {
+    const { backlogged } = this.#admission.slots;
+    const before = backlogged.size;
+    this.#admission.onClaimed(capacity, rows);
+    if (backlogged.size < before) this.#onSlotAvailable();
   }
 
   /** Whether the delivery may have crashed a process before, and must therefore run alone. */
@@ -154,24 +110,30 @@ export class Scheduler {
    * @returns how many got a slot within the limits
    */
   async schedule(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
-    this.#recoveryLimit = Infinity;
+    this.#admission.recoveryLimit = Infinity;
     if (!attempts.some(({ delivery, receiver }) => delivery.lapses > 0 && receiver)) {
       return await this.#enqueue(attempts, limits);
     }
     // If one of these crashes the process again, every claim held here lapses with it. So hold few, and a suspect alone.
     const { concurrency } = this.#options;
-    const index = attempts.findIndex(({ delivery }) => this.isSuspect(delivery));
-    const kept = attempts.slice(0, index < 0 ? concurrency : Math.max(1, Math.min(index, concurrency)));
-    this.#recoveryLimit = index < 0 ? concurrency : 1;
+    const suspect = attempts.find(({ delivery }) => this.isSuspect(delivery));
+    // A claim is made of several queries, so younger rows may precede the suspect. They must not take its turn.
+    const ahead = suspect === undefined
+      ? attempts
+      : attempts.slice(0, attempts.indexOf(suspect)).filter(({ delivery }) => isOlder(delivery, suspect.delivery));
+    const kept = ahead.length > 0 ? ahead.slice(0, concurrency) : [suspect!];
+    this.#admission.recoveryLimit = suspect ? 1 : concurrency;
     // The relay may move on during the release, and its shutdown must wait for these too. It always awaits a suspect.
-    if (index !== 0) kept.forEach((attempt) => this.#unfinished.add(attempt));
-    await this.#releaseAll(attempts.slice(kept.length));
-    if (index !== 0) return await this.#enqueue(kept, limits);
+    if (ahead.length > 0) kept.forEach((attempt) => this.#unfinished.add(attempt));
+    await this.#releaseAll(attempts.filter((attempt) => !kept.includes(attempt)));
+    if (ahead.length > 0) return await this.#enqueue(kept, limits);
 
     const { signal } = limits;
+    this.#admission.hasSuspect = true;
     await this.idle(signal);
     const started = await this.#enqueue(kept, { signal });
     await this.idle(signal);
+    this.#admission.hasSuspect = false;
     return started;
   }
 
@@ -181,9 +143,17 @@ export class Scheduler {
       return 0;
     }
     const submission = new Submission(attempts.length);
+    const queues = new Map(this.#queued.map((queue) => [queue.target ?? queue.state, queue]));
     for (const attempt of attempts) {
-      const state = this.#stateOf(attempt.delivery.receiverKey);
-      if (state.queue.push(new QueueEntry(attempt, submission, this.#sequence++)) === 1) this.#queued.push(state);
+      const state = this.#admission.stateOf(attempt.delivery.receiverKey);
+      const target = state.targets?.get(attempt.delivery.target);
+      let queue = queues.get(target ?? state);
+      if (queue === undefined) {
+        this.#queued.push(queue = new Queue(state, target));
+        queues.set(target ?? state, queue);
+      }
+      queue.entries.push(new QueueEntry(attempt, submission, this.#sequence++));
+      this.#admission.onQueued(state, target, 1);
       this.#unfinished.add(attempt);
     }
     const withdraw = (): void => void this.#withdraw(submission);
@@ -201,9 +171,11 @@ export class Scheduler {
 
   /** Withdraws the submission after `ms`, and lowers each late receiver's prefetch to what it finished in that time. */
   #expireAfter(submission: Submission, ms: number): ReturnType<typeof setTimeout> {
-    const endedBefore = new Map(this.#queued.map((state) => [state, state.ended]));
+    const endedBefore = new Map(this.#queued.map(({ state }) => [state, state.ended]));
     return setTimeout(() => {
-      for (const state of this.#withdraw(submission)) state.prefetch = state.ended - endedBefore.get(state)!;
+      for (const { state, target } of this.#withdraw(submission)) {
+        this.#admission.onExpired(state, target, state.ended - endedBefore.get(state)!);
+      }
     }, ms);
   }
 
@@ -214,14 +186,15 @@ export class Scheduler {
     while (this.#queued.length > 0) {
       const yielding = yieldIfDue();
       if (yielding) await yielding;
-      const state = this.#oldestEligible();
-      if (state !== undefined) {
+      const queue = this.#nextEligible();
+      if (queue !== undefined) {
         // The row may have been claimed long ago, before a pause.
         const refreshing: Promise<void> | undefined = isRefreshed ? undefined : this.#fetcher.pauses.refreshForStart();
         isRefreshed = refreshing !== undefined;
         if (refreshing) await refreshing;
-        else this.#startNext(state);
+        else this.#startNext(queue);
       } else {
+        for (const { state, target } of this.#queued) this.#admission.onWaiting(state, target);
         this.#output.batches.close();
         await this.#nextChange();
         isRefreshed = false;
@@ -231,58 +204,71 @@ export class Scheduler {
     this.#isDispatching = false;
   }
 
-  #oldestEligible(): ReceiverState | undefined {
-    let oldest: ReceiverState | undefined;
-    let oldestSequence = Infinity;
-    for (const state of this.#queued) {
-      const { attempt, sequence } = state.queue[0]!;
-      if (sequence > oldestSequence || this.#isSuspending(state)) continue;
-      if (this.#slots.availableTo(state) === 0 && !this.#output.batches.hasRoomFor(attempt)) continue;
-      oldest = state;
-      oldestSequence = sequence;
+  /** The queue with the lowest rank that may start, and among equals the oldest. */
+  #nextEligible(): Queue | undefined {
+    let next: Queue | undefined;
+    let lowest = Infinity;
+    let oldest = Infinity;
+    for (const queue of this.#queued) {
+      const { state, target } = queue;
+      const { attempt, sequence } = queue.entries[0]!;
+      const rank = this.#admission.rankOf(state, target);
+      if (rank > lowest || (rank === lowest && sequence > oldest) || this.#isSuspending(queue)) continue;
+      if (this.#admission.slotHoldOf(state, target) && !this.#output.batches.hasRoomFor(attempt, target)) continue;
+      next = queue;
+      lowest = rank;
+      oldest = sequence;
     }
-    return oldest;
+    return next;
   }
 
-  #isSuspending({ circuit }: ReceiverState): boolean {
-    return this.#suspending.size > 0 &&
-      [...this.#suspending].some(({ delivery }) => this.#stateOf(delivery.receiverKey).circuit === circuit);
+  #isSuspending({ state, entries }: Queue): boolean {
+    if (this.#suspending.size === 0) return false;
+    const target = state.targetOf(entries[0]!.attempt.delivery);
+    return [...this.#suspending.values()].some(([breaker, circuit]) =>
+      breaker === this.#options.breaker
+        ? circuit === state.circuit
+        : breaker === state.targetBreaker && circuit === target
+    );
   }
 
-  #startNext(state: ReceiverState): void {
-    const { attempt, submission } = state.queue.shift()!;
+  #startNext(queue: Queue): void {
+    const { state, target, entries } = queue;
+    const { attempt, submission } = entries.shift()!;
+    this.#admission.onQueued(state, target, -1);
     submission.started++;
     if (--submission.remaining === 0) submission.done.resolve();
-    if (state.queue.length === 0) {
-      this.#queued.splice(this.#queued.indexOf(state), 1);
+    if (entries.length === 0) {
+      this.#queued.splice(this.#queued.indexOf(queue), 1);
       this.#notify();
     }
 
-    const { breaker, fitsDeadline } = this.#options;
-    const { circuit } = state;
-    if (this.#fetcher.isPaused(state.key)) return void this.#output.release(attempt, 0);
-    if (fitsDeadline?.(state.key) === false || (circuit !== undefined && breaker?.isSuspended(circuit))) {
-      return void this.#output.release(attempt, 0);
-    }
+    if (this.#admission.refusalOf(state, attempt.delivery.target)) return void this.#output.release(attempt, 0);
     if (state.receiver?.policy.ordered && this.#core.delivery.orderingKeys.isBlocked(attempt.delivery)) {
       return void this.#output.release(attempt, this.#core.settings.pollMs);
     }
-    if (circuit !== undefined) attempt.probe = breaker?.startProbe(circuit);
-    this.started++;
+    attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery));
     this.#running.add(attempt);
-    if (!this.#output.batches.join(attempt)) this.#slots.acquire(state);
+    if (!this.#output.batches.join(attempt, target)) state.pool.acquire(state);
+    if (target) {
+      const holder = attempt.batch ?? attempt;
+      holder.slot = state.targets!.acquire(target, holder.slot);
+      if (this.#output.batches.hasRoomFor(attempt, target)) holder.slot.since = Infinity;
+    }
     this.#output.start(attempt);
   }
 
-  /** Releases a submission's queued attempts, and returns their receivers. */
-  #withdraw(submission: Submission): ReceiverState[] {
+  /** Releases a submission's queued attempts, and returns their queues. */
+  #withdraw(submission: Submission): Queue[] {
     const isWithdrawn = (entry: QueueEntry): boolean => entry.submission === submission;
-    const affected = this.#queued.filter(({ queue }) => queue.some(isWithdrawn));
-    const entries = affected.flatMap(({ queue }) => queue.filter(isWithdrawn));
-    for (const state of affected) {
-      state.queue = state.queue.filter((entry) => !isWithdrawn(entry));
+    const affected = this.#queued.filter((queue) => queue.entries.some(isWithdrawn));
+    const entries = affected.flatMap((queue) => queue.entries.filter(isWithdrawn));
+    for (const queue of affected) {
+      const kept = queue.entries.filter((entry) => !isWithdrawn(entry));
+      this.#admission.onQueued(queue.state, queue.target, kept.length - queue.entries.length);
+      queue.entries = kept;
     }
-    this.#queued = this.#queued.filter(({ queue }) => queue.length > 0);
+    this.#queued = this.#queued.filter((queue) => queue.entries.length > 0);
     // A claim sent before the release is written would skip these rows and overtake them.
     submission.done.resolve(this.#releaseAll(entries.map(({ attempt }) => attempt)));
     this.#notify();
@@ -305,40 +291,44 @@ export class Scheduler {
     if (!this.#options.breaker || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
     if (isDestinationUnavailable(outcome, retry) || suspensionMs(outcome, retry) !== undefined) {
-      this.#suspending.add(attempt);
+      const state = this.#admission.stateOf(attempt.delivery.receiverKey);
+      const pausesTarget = isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true;
+      this.#suspending.set(attempt, this.#admission.circuitFor(state, state.targetOf(attempt.delivery), pausesTarget));
     }
   }
 
   /** Frees the attempt's slot, if it has one. A batch's slot is freed by its last attempt. */
   freeSlot(attempt: Attempt): void {
     if (!this.#running.delete(attempt)) return;
-    const state = this.#stateOf(attempt.delivery.receiverKey);
+    const state = this.#admission.stateOf(attempt.delivery.receiverKey);
     state.ended++;
-    if (attempt.batch?.leave(attempt) !== false) this.#slots.release(state);
+    if (attempt.batch?.leave(attempt) === false) return;
+    state.pool.release(state);
+    state.targets?.release((attempt.batch ?? attempt).slot!, attempt.interruption?.kind === "timeout");
+    this.#onSlotAvailable();
+  }
+
+  #onSlotAvailable(): void {
+    if (this.#admission.takeTargetWaiting()) this.#output.wake();
     this.#notify();
   }
 
-  /** Updates the circuit breaker. Only a recorded attempt that reached its handler shows the destination's state. */
+  /** Updates the circuits. Only a recorded attempt that reached its handler shows the destination's state. */
   onSettled(attempt: Attempt): void {
-    const { breaker } = this.#options;
     const isConclusive = attempt.wasRecorded && attempt.context !== undefined;
-    const wasSuspending = this.#suspending.delete(attempt);
-    const hasSuspended = wasSuspending && isConclusive && this.#suspend(attempt, breaker!);
-    if (attempt.probe) breaker!.endProbe(attempt.probe, isConclusive && !hasSuspended);
-    attempt.probe = undefined;
-    if (wasSuspending) this.#notify();
+    const suspending = this.#suspending.get(attempt);
+    if (suspending && isConclusive) this.#suspend(attempt, ...suspending);
+    for (const probe of attempt.probes ?? []) probe.breaker.endProbe(probe, isConclusive);
+    attempt.probes = undefined;
+    if (this.#suspending.delete(attempt)) this.#notify();
   }
 
-  #suspend(attempt: Attempt, breaker: CircuitBreaker): boolean {
+  #suspend(attempt: Attempt, breaker: CircuitBreaker, circuit: string): void {
     const { outcome, delivery: { receiverKey } } = attempt;
-    if (outcome?.kind !== "failed") return false;
-    const circuit = this.#stateOf(receiverKey).circuit!;
+    if (outcome?.kind !== "failed") return;
     const requestedMs = suspensionMs(outcome, retryContextOf(this.#core, attempt));
-    if (requestedMs !== undefined) {
-      breaker.suspend(circuit, requestedMs);
-      return true;
-    }
-    const ms = breaker.trip(circuit);
+    if (requestedMs !== undefined) return breaker.suspend(circuit, requestedMs, receiverKey);
+    const ms = breaker.trip(circuit, undefined, receiverKey);
     if (ms !== undefined) {
       log.warn("destination of receiver {receiver} is unavailable ({error}); retrying in {seconds} s", {
         receiver: receiverKey,
@@ -346,13 +336,12 @@ export class Scheduler {
         seconds: Math.round(ms / 100) / 10,
       });
     }
-    return true;
   }
 
   /** Called last for every attempt, including one that skipped the calls above. */
   onFinished(attempt: Attempt): void {
     this.freeSlot(attempt);
-    if (attempt.probe || this.#suspending.size > 0) this.onSettled(attempt);
+    if (attempt.probes || this.#suspending.size > 0) this.onSettled(attempt);
     this.#unfinished.delete(attempt);
     this.#notify();
   }
@@ -392,14 +381,11 @@ export class Scheduler {
     if (this.#waiters.length === 0) return;
     for (const resolve of this.#waiters.splice(0)) resolve();
   }
+}
 
-  #stateOf(key: string): ReceiverState {
-    let state = this.#states.get(key);
-    if (state === undefined) {
-      this.#states.set(key, state = new ReceiverState(key, this.#core.registry.receivers.get(key)));
-    }
-    return state;
-  }
+function isOlder(one: ClaimedDelivery, other: ClaimedDelivery): boolean {
+  if (one.availableAt !== other.availableAt) return one.availableAt < other.availableAt;
+  return BigInt(one.fence.id) < BigInt(other.fence.id);
 }
 
 /** Counts attempts by receiver for a log line, such as `mail (3), stock (1)`. */

@@ -8,8 +8,8 @@ export const connectionMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/executor/transaction_slots.ts", SLOTS, [
     [
       "Connections: some are reserved for idle receivers",
-      "this.#free <= reserved",
-      "this.#free <= 0",
+      "SlotPool(capacity, reserved,",
+      "SlotPool(capacity, 0,",
       "reserves slots",
     ],
     ["Connections: a slot is released once", "if (isReleased) return;", "", "keeps its capacity"],

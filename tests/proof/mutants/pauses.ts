@@ -18,7 +18,7 @@ export const pauseMutants: readonly Mutant[] = [
     ["claims by id omit paused receivers", "unpaused = this.#unpaused(keys)", "unpaused = keys", ENTRY_POINTS],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", SQLITE, [
-    ["a paused row does not start", "this.#fetcher.isPaused(state.key)", "false", CLAIMED],
+    ["a paused row does not start", "this.#admission.refusalOf(state, attempt.delivery.target)", "false", CLAIMED],
     ["old pauses are reread before a start", "this.#fetcher.pauses.refreshForStart()", "undefined", CLAIMED],
   ]),
   ...mutantsOf("src/delivery/pauses/pause_cache.ts", "tests/delivery/pauses.test.ts", [

@@ -61,8 +61,8 @@ export const ruleMutants: readonly Mutant[] = [
       "last chance",
     ],
   ]),
-  ...mutantsOf("src/delivery/scheduler/slot_pool.ts", OUTBOX, [
-    ["slots are reserved for idle receivers", "this.#free - reserved", "this.#free", "beside hung receivers"],
+  ...mutantsOf("src/delivery/admission/slot_pool.ts", OUTBOX, [
+    ["slots are reserved for idle receivers", "this.#free - reserve", "this.#free", "beside hung receivers"],
   ]),
   ...mutantsOf("src/delivery/pipeline.ts", OUTBOX, [
     [
@@ -220,7 +220,7 @@ export const ruleMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("src/consuming/slots.ts", CONSUMING, [
-    ["slots are reserved for idle topics", "this.#free <= reserve", "reserve < 0", "a hung topic"],
+    ["slots are reserved for idle topics", "SlotPool(size, reserved,", "SlotPool(size, 0,", "a hung topic"],
   ]),
   ...mutantsOf("src/consuming/retry_loop.ts", CONSUMING, [
     ["a crash suspect is the only claimed message", "message !== suspect", "!message", "crash suspect"],

@@ -1,0 +1,151 @@
+import type { Receiver } from "../../declaration/receiver.ts";
+import { MAX_TARGETS } from "./target_shares.ts";
+
+const MIN_OUTAGE_WAIT_MS = 1_000;
+const MAX_OUTAGE_WAIT_MS = 30_000;
+/** How long a probe holds back other receivers or targets, which may be faster. */
+const PROBE_PATIENCE_MS = 1_000;
+
+interface Suspension {
+  /** Monotonic time at which it ends. */
+  until: number;
+  probe: Probe | undefined;
+  /** Monotonic time at which another probe may start beside it. */
+  probeUntil: number;
+  /** The receivers that asked for it. Only they can show that it is over, so the others resume without a probe. */
+  readonly causes: Set<string>;
+  /** Consecutive times that the destination was unavailable. */
+  outages: number;
+}
+
+/** The single delivery that is let through after a suspension. */
+export interface Probe {
+  readonly breaker: CircuitBreaker;
+  readonly circuit: string;
+  /** The end of the suspension that it follows. */
+  readonly until: number;
+}
+
+/** Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver. */
+export function circuitOf({ key, policy }: Receiver): string {
+  // No lane name contains NUL.
+  return policy.publishes ? `\0${key}` : policy.lane;
+}
+
+/**
+ * Suspends deliveries to a throttled or unavailable destination, then lets one through at a time until one succeeds.
+ * The state is per process: each relay discovers the problem with one call of its own.
+ */
+export class CircuitBreaker {
+  readonly #now: () => number;
+  readonly #suspensions = new Map<string, Suspension>();
+
+  /** @param now monotonic milliseconds; with a constant, suspensions never end */
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  /** An empty breaker with the same clock. */
+  sibling(): CircuitBreaker {
+    return new CircuitBreaker(this.#now);
+  }
+
+  /** How many circuits have not recovered yet. */
+  get size(): number {
+    return this.#suspensions.size;
+  }
+
+  /** Suspends a circuit for the requested time. Overlapping requests end at the latest one. */
+  suspend(circuit: string, ms: number, receiverKey?: string): void {
+    const suspension = this.#open(circuit, receiverKey);
+    suspension.until = Math.max(suspension.until, this.#now() + ms);
+  }
+
+  /**
+   * Suspends a circuit whose destination is unavailable, for longer after each consecutive outage.
+   *
+   * @returns the length in milliseconds, or undefined if the circuit was already suspended
+   */
+  trip(
+    circuit: string,
+    lengthMs: (outages: number) => number = outageWaitMs,
+    receiverKey?: string,
+  ): number | undefined {
+    const suspension = this.#open(circuit, receiverKey);
+    if (suspension.until > this.#now()) return undefined;
+    const ms = lengthMs(++suspension.outages);
+    suspension.until = this.#now() + ms;
+    return ms;
+  }
+
+  /** Milliseconds until a delivery may start: 0 if one may now, Infinity if a probe must end first. */
+  remainingMs(circuit: string, receiverKey?: string): number {
+    const suspension = this.#affecting(circuit, receiverKey);
+    if (suspension === undefined) return 0;
+    return Math.max(0, Math.max(suspension.until, suspension.probe ? suspension.probeUntil : -Infinity) - this.#now());
+  }
+
+  /** Whether no delivery may start. */
+  isSuspended(circuit: string, receiverKey?: string): boolean {
+    return this.remainingMs(circuit, receiverKey) > 0;
+  }
+
+  /** The circuits on which no delivery may start. */
+  suspended(): string[] {
+    return [...this.#suspensions.keys()].filter((circuit) => this.isSuspended(circuit));
+  }
+
+  /** How many rows may be claimed: 0, 1 (a probe) or Infinity. */
+  allowance(circuit: string, receiverKey?: string): number {
+    if (this.#affecting(circuit, receiverKey) === undefined) return Infinity;
+    return this.isSuspended(circuit) ? 0 : 1;
+  }
+
+  /** Called when a delivery starts. Returns a probe if it is the first after a suspension. */
+  startProbe(circuit: string, receiverKey?: string, hasTargets: boolean = false): Probe | undefined {
+    const suspension = this.#affecting(circuit, receiverKey);
+    if (suspension === undefined) return undefined;
+    suspension.probeUntil = hasTargets || suspension.causes.size > 1 ? this.#now() + PROBE_PATIENCE_MS : Infinity;
+    return suspension.probe = { breaker: this, circuit, until: suspension.until };
+  }
+
+  /** Resumes the circuit if the destination has recovered; otherwise allows the next probe. */
+  endProbe(probe: Probe, hasRecovered: boolean): void {
+    const suspension = this.#suspensions.get(probe.circuit);
+    if (suspension?.probe === probe) suspension.probe = undefined;
+    // This or another delivery may have extended the suspension since.
+    if (hasRecovered && suspension?.until === probe.until) this.#suspensions.delete(probe.circuit);
+  }
+
+  /** Milliseconds until the next suspension ends, or null. */
+  get nextEndMs(): number | null {
+    const now = this.#now();
+    const ends = [...this.#suspensions.values()]
+      .flatMap(({ until, probe, probeUntil }) => probe ? [until, probeUntil] : [until])
+      .filter((end) => end > now && end < Infinity);
+    return ends.length === 0 ? null : Math.min(...ends) - now;
+  }
+
+  #affecting(circuit: string, receiverKey: string | undefined): Suspension | undefined {
+    const suspension = this.#suspensions.get(circuit);
+    if (suspension === undefined || receiverKey === undefined) return suspension;
+    const { causes, until } = suspension;
+    return causes.size === 0 || causes.has(receiverKey) || until > this.#now() ? suspension : undefined;
+  }
+
+  #open(circuit: string, receiverKey: string | undefined): Suspension {
+    const suspension = this.#suspensions.get(circuit) ??
+      { until: -Infinity, probe: undefined, probeUntil: Infinity, causes: new Set<string>(), outages: 0 };
+    if (receiverKey !== undefined) suspension.causes.add(receiverKey);
+    this.#suspensions.delete(circuit);
+    this.#suspensions.set(circuit, suspension);
+    // The circuit that was suspended longest ago is forgotten. At worst, its destination is called early.
+    if (this.#suspensions.size > MAX_TARGETS) this.#suspensions.delete(this.#suspensions.keys().next().value!);
+    return suspension;
+  }
+}
+
+/** Doubles with each outage, with jitter so that relays do not probe together. */
+function outageWaitMs(outages: number): number {
+  return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** (outages - 1), MAX_OUTAGE_WAIT_MS) * (0.75 + Math.random() / 4);
+}

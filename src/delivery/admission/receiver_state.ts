@@ -1,0 +1,54 @@
+import type { Receiver } from "../../declaration/receiver.ts";
+import { type CircuitBreaker, circuitOf } from "./circuit_breaker.ts";
+import { Share, type SlotPool } from "./slot_pool.ts";
+import { TargetShares } from "./target_shares.ts";
+
+/** What admission tracks for one receiver. */
+export class ReceiverState extends Share {
+  readonly key: string;
+  /** Undefined when this process does not list it as a durable receiver; its rows then run no handler. */
+  readonly receiver: Receiver | undefined;
+  readonly circuit: string | undefined;
+  readonly pool: SlotPool;
+  /** A batch receiver fills a slot with a whole batch. */
+  readonly rowsPerSlot: number;
+  readonly targets: TargetShares | undefined;
+  /** A circuit for each suspended target. Rows without a target have the empty one. */
+  targetBreaker: CircuitBreaker | undefined;
+  /** Claimed rows that have not started. */
+  queued = 0;
+  /** Attempts that have given up their slot so far. */
+  ended = 0;
+  /**
+   * How many rows may be claimed beyond the free slots. A fast receiver gets a whole batch. A slow one gets only as many
+   * as start in time, so that its rows do not wait here while another relay could run them.
+   */
+  prefetch = Infinity;
+  /** The number of its latest start among all receivers' starts. */
+  lastStart = 0;
+  /** The pool's `released` when its rows last waited too long. */
+  releasedAtExpiry = 0;
+  /** Whether a target was refused for lack of a slot since the last claim. */
+  hasRefusedTarget = false;
+
+  constructor(key: string, receiver: Receiver | undefined, pool: SlotPool, now: () => number) {
+    const { limits, targets, batch } = receiver?.policy ?? {};
+    super(Math.min(limits?.concurrency ?? Infinity, limits?.globalConcurrency ?? Infinity), targets !== undefined);
+    this.key = key;
+    this.receiver = receiver;
+    this.circuit = receiver && circuitOf(receiver);
+    this.pool = pool;
+    this.rowsPerSlot = batch?.max ?? 1;
+    this.targets = targets && new TargetShares(pool, this, now, limits?.perTarget?.concurrency);
+  }
+
+  /** The row's circuit in `targetBreaker`. Old rows may have a target although the receiver no longer has any. */
+  targetOf({ target }: { readonly target: string }): string {
+    return this.hasTargets ? target : "";
+  }
+
+  /** How many more slots it may take now. */
+  get available(): number {
+    return this.pool.availableTo(this);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Divides slots among owners: a relay's receivers, the receivers that need a connection, or a consumer's topics.
+ *
+ * A running handler cannot be preempted, so some free slots are withheld: one for each idle owner, up to `reserved`, and
+ * an equal share for each owner that is known to have a backlog.
+ */
+export class SlotPool {
+  readonly size: number;
+  readonly reserved: number;
+  /** Owners with more work than slots. They keep their share while their next rows are claimed. */
+  readonly backlogged: Set<Share> = new Set();
+  /** How many slots have been released so far. */
+  released = 0;
+  #free: number;
+  #idle: number;
+  /** Busy owners with targets. Any of them may have an idle target. */
+  #busyWithTargets = 0;
+
+  constructor(size: number, reserved: number, owners: number) {
+    this.size = this.#free = size;
+    this.reserved = reserved;
+    this.#idle = owners;
+  }
+
+  /** Slots that are not in use. */
+  get free(): number {
+    return this.#free;
+  }
+
+  /** How many more slots the owner may take now. */
+  availableTo(share: Share): number {
+    if (this.#free === 0) return 0;
+    const isIdle = share.running === 0;
+    const reserve = this.#reserveFor(this.#idle + this.#busyWithTargets - (isIdle || share.hasTargets ? 1 : 0));
+    const unreserved = this.#free - reserve;
+    const available = this.backlogged.size === 0 ? unreserved : this.#fairPart(share, unreserved, this.size - reserve);
+    return Math.min(Math.max(available, isIdle ? 1 : 0), share.cap - share.running);
+  }
+
+  /** Whether a busy owner may take a reserved slot for an idle target. It never gets more than it could have alone. */
+  mayBorrow({ running, cap }: Share): boolean {
+    const reserve = this.#reserveFor(this.#idle);
+    return this.#free > Math.min(1, reserve) && running < Math.min(cap, this.size - reserve);
+  }
+
+  acquire(share: Share): void {
+    this.#free--;
+    if (share.running++ > 0) return;
+    this.#idle--;
+    if (share.hasTargets) this.#busyWithTargets++;
+  }
+
+  release(share: Share): void {
+    this.#free++;
+    this.released++;
+    if (--share.running > 0) return;
+    this.#idle++;
+    if (share.hasTargets) this.#busyWithTargets--;
+  }
+
+  #reserveFor(owners: number): number {
+    return Math.max(0, Math.min(this.reserved, owners));
+  }
+
+  #fairPart(share: Share, unreserved: number, usable: number): number {
+    const fair = Math.floor(usable / (this.backlogged.size + (this.backlogged.has(share) ? 0 : 1)));
+    // Each owner's first slot comes from the reserve.
+    if (fair <= 1) return unreserved;
+    let owedToOthers = 0;
+    for (const other of this.backlogged) {
+      if (other !== share) owedToOthers += Math.max(0, Math.min(fair, other.cap) - Math.max(1, other.running));
+    }
+    return Math.max(unreserved - owedToOthers, Math.min(unreserved, fair - share.running));
+  }
+}
+
+/** One owner's use of a {@linkcode SlotPool}. */
+export class Share {
+  /** The most slots that it may hold. */
+  readonly cap: number;
+  readonly hasTargets: boolean;
+  /** Slots in use. A batch uses one. */
+  running = 0;
+
+  constructor(cap: number = Infinity, hasTargets: boolean = false) {
+    this.cap = cap;
+    this.hasTargets = hasTargets;
+  }
+}
+
+/** Three slots or 5% of them, whichever is more, but at most half. */
+export function defaultReservedSlots(concurrency: number): number {
+  return Math.min(Math.max(3, Math.floor(concurrency / 20)), Math.floor(concurrency / 2));
+}

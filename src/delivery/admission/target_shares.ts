@@ -1,0 +1,243 @@
+import type { Share, SlotPool } from "./slot_pool.ts";
+
+/** A target is slow from when an attempt has run this long until one ends sooner. */
+const SLOW_MS = 1_000;
+/** How often running attempts are checked for slowness. */
+const RECHECK_MS = 50;
+/** Rows are claimed ahead only if they are likely to start within this time. */
+const LOOKAHEAD_MS = 100;
+const MAX_PREFETCH = 1_000;
+/** How many targets of a receiver are remembered. A forgotten one is treated as new. */
+export const MAX_TARGETS = 10_000;
+
+/** What is known about one target. */
+export class Target {
+  /** Slots in which it has a delivery. */
+  running = 0;
+  /** Claimed rows that have not started. */
+  queued = 0;
+  /** How many slots' worth of rows may be claimed ahead. */
+  prefetch = 0;
+  speed: "unknown" | "fast" | "slow" = "unknown";
+  /** Whether its last attempt timed out. */
+  hasTimedOut = false;
+  /** Shared by untried targets that appeared together and outnumber the slots. Counts those that are running. */
+  crowd: { running: number } | undefined;
+}
+
+/** A slot in use. It has several targets only for a batch. */
+export class TargetSlot {
+  readonly targets: Target[] = [];
+  /** Monotonic time at which the handler was called; Infinity while its batch is open. */
+  since: number;
+  isSlow: boolean;
+
+  constructor(since: number, isSlow: boolean) {
+    this.since = since;
+    this.isSlow = isSlow;
+  }
+}
+
+/** Free slots, by who may take them. */
+interface Room {
+  /** For a target that is idle and not slow. */
+  readonly first: number;
+  /** For targets that already have one. */
+  readonly further: number;
+  /** How many more slots slow targets may hold, once those are free. */
+  readonly slow: number;
+  /** The receiver's slots, in use or available. */
+  readonly part: number;
+}
+
+/**
+ * Divides a receiver's slots among its targets. A fifth is reserved for targets that are idle and not slow. While fast
+ * targets wait for slots, slow ones together get half.
+ */
+export class TargetShares {
+  readonly #pool: SlotPool;
+  readonly #share: Share;
+  readonly #now: () => number;
+  readonly #cap: number;
+  readonly #targets = new Map<string, Target>();
+  readonly #slots: TargetSlot[] = [];
+  #slowSlots = 0;
+  #prefetch = 0;
+  #checkedAt = -Infinity;
+  #fastWaitedAt = -Infinity;
+
+  /**
+   * @param now monotonic milliseconds
+   * @param cap the most slots that one target may hold
+   */
+  constructor(pool: SlotPool, share: Share, now: () => number, cap: number = Infinity) {
+    this.#pool = pool;
+    this.#share = share;
+    this.#now = now;
+    this.#cap = cap;
+  }
+
+  /** How many targets are remembered. */
+  get size(): number {
+    return this.#targets.size;
+  }
+
+  /** Returns the target's state, and remembers it. */
+  get(name: string): Target {
+    let target = this.#targets.get(name);
+    if (target !== undefined) return target;
+    if (this.#targets.size >= MAX_TARGETS) this.#forgetIdle();
+    this.#targets.set(name, target = new Target());
+    return target;
+  }
+
+  /** Like `get`, but does not remember a new target. */
+  peek(name: string): Target {
+    return this.#targets.get(name) ?? new Target();
+  }
+
+  /** Notes which targets have due rows. Many new ones at once may all hang, so they do not get the last slot. */
+  discover(names: readonly string[]): void {
+    const unseen = names.filter((name) => !this.#targets.has(name));
+    const crowd = unseen.length > this.#room().part ? { running: 0 } : undefined;
+    for (const name of unseen) this.get(name).crowd = crowd;
+  }
+
+  /** Orders by the receiver's slots, then by the target's. Slow targets do not count against one that is not. */
+  rankOf({ running, speed }: Target): number {
+    const slots = this.#slots.length;
+    return slots === this.#slowSlots && speed !== "slow" ? 0 : slots + running / (slots + 1);
+  }
+
+  isAtCap(target: Target): boolean {
+    return target.running >= this.#cap;
+  }
+
+  /** Whether the target may take a slot now. */
+  mayStart(target: Target): boolean {
+    if (this.#pool.free === 0 || this.isAtCap(target)) return false;
+    const room = this.#room();
+    if (target.speed === "slow" && room.slow <= 0) return false;
+    return target.running > 0 ? room.further > 0 : room.first > (this.#isCrowded(target, room) ? 1 : 0);
+  }
+
+  /**
+   * Returns a function that adds one row of a target to a claim, if it would start soon.
+   *
+   * @param queued the receiver's claimed rows that have not started
+   * @param batchRoom how many rows can join open batches
+   */
+  budget(queued: number, rowsPerSlot: number, batchRoom: number): (target: Target, granted: number) => boolean {
+    const room = this.#room();
+    const rowsIn = (slots: number): number => Math.max(0, slots) * rowsPerSlot + batchRoom;
+    const ahead = Math.max(0, this.#prefetch * rowsPerSlot - queued);
+    let total = 0;
+    let slow = 0;
+    return (target, granted) => {
+      const own = target.queued + granted;
+      const isCrowded = this.#isCrowded(target, room);
+      if (isCrowded && this.#slowSlots >= room.part - 1) return false;
+      if (total >= rowsIn(room.first - (isCrowded ? 1 : 0)) + ahead) return false;
+      if (own >= rowsIn(this.#cap - target.running)) return false;
+      const ownSlots = (target.running === 0 ? 1 : 0) + (ahead > 0 ? target.prefetch : 0);
+      if (own >= rowsIn(ownSlots) && total >= rowsIn(room.further)) return false;
+      if (target.speed === "slow" && slow++ >= rowsIn(room.slow)) return false;
+      total++;
+      return true;
+    };
+  }
+
+  /** Whether any row may be claimed. */
+  get hasRoom(): boolean {
+    return this.#prefetch > 0 || this.#room().first > 0;
+  }
+
+  /** Called when a claimed row of the target has to wait for a slot. */
+  onWaiting(target: Target): void {
+    if (target.speed === "fast" && this.#slowSlots > 0) this.#fastWaitedAt = this.#now();
+  }
+
+  /** Called when the target's rows are released because they waited too long. */
+  onExpired(target: Target): void {
+    target.prefetch = this.#prefetch = 0;
+  }
+
+  /** Assigns a slot of the receiver to the target, or adds the target to a batch's slot. */
+  acquire(target: Target, slot?: TargetSlot): TargetSlot {
+    if (slot === undefined) {
+      this.#slots.push(slot = new TargetSlot(this.#now(), target.speed === "slow"));
+      if (slot.isSlow) this.#slowSlots++;
+    }
+    if (slot.targets.includes(target)) return slot;
+    slot.targets.push(target);
+    if (target.running++ === 0 && target.crowd) target.crowd.running++;
+    return slot;
+  }
+
+  /** Starts timing a slot whose batch has closed. */
+  resume(slot: TargetSlot): void {
+    slot.since = this.#now();
+  }
+
+  release(slot: TargetSlot, hasTimedOut: boolean = false): void {
+    const tookMs = Math.max(0, this.#now() - slot.since);
+    const isSlow = hasTimedOut || tookMs >= SLOW_MS;
+    if (slot.isSlow) this.#slowSlots--;
+    if (!isSlow) this.#prefetch = nextPrefetch(this.#prefetch, this.#slots.length - this.#slowSlots, tookMs);
+    this.#slots.splice(this.#slots.indexOf(slot), 1);
+    for (const target of slot.targets) {
+      target.speed = isSlow ? "slow" : "fast";
+      target.hasTimedOut = hasTimedOut;
+      target.prefetch = isSlow ? 0 : nextPrefetch(target.prefetch, target.running, tookMs);
+      target.running--;
+      if (target.crowd) target.crowd.running--;
+      target.crowd = undefined;
+    }
+  }
+
+  #room(): Room {
+    const pool = this.#pool;
+    const available = pool.availableTo(this.#share);
+    const part = this.#share.running + available;
+    if (pool.reserved === 0) return { first: available, further: available, slow: Infinity, part };
+    const now = this.#now();
+    if (now - this.#checkedAt >= RECHECK_MS) this.#markSlow(now);
+    const reserve = part < 2 ? 0 : Math.max(1, Math.round(part / 5));
+    const slowPart = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(part / 2) : part - reserve;
+    // Slow targets may hold the receiver's whole part, if it shrank after they started.
+    const borrows = available === 0 && this.#slowSlots === this.#slots.length && pool.mayBorrow(this.#share);
+    return { first: borrows ? 1 : available, further: available - reserve, slow: slowPart - this.#slowSlots, part };
+  }
+
+  #isCrowded({ crowd }: Target, { part }: Room): boolean {
+    return crowd !== undefined && this.#pool.reserved > 0 && crowd.running >= Math.max(2, part - 1);
+  }
+
+  #markSlow(now: number): void {
+    this.#checkedAt = now;
+    for (const slot of this.#slots) {
+      if (slot.isSlow || now - slot.since < SLOW_MS) continue;
+      slot.isSlow = true;
+      this.#slowSlots++;
+      for (const target of slot.targets) {
+        target.speed = "slow";
+        target.prefetch = 0;
+      }
+    }
+  }
+
+  /** Forgets half of the targets. Slow ones go last, because relearning that costs a slot. */
+  #forgetIdle(): void {
+    for (const keepsSlow of [true, false]) {
+      for (const [name, { running, queued, speed }] of this.#targets) {
+        if (this.#targets.size <= MAX_TARGETS / 2) return;
+        if (running + queued === 0 && !(keepsSlow && speed === "slow")) this.#targets.delete(name);
+      }
+    }
+  }
+}
+
+/** Grows by one with each attempt, up to what the slots finish within the lookahead. */
+function nextPrefetch(prefetch: number, slots: number, tookMs: number): number {
+  return Math.min(prefetch + 1, Math.floor(slots * LOOKAHEAD_MS / tookMs), MAX_PREFETCH);
+}

@@ -1,0 +1,115 @@
+import type { Core } from "../../core.ts";
+import type { ReceiverLimits } from "../../declaration/receiver_limits.ts";
+import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import { targetKey } from "./target_key.ts";
+import type { StorageTransaction } from "../../storage/storage.ts";
+import { realSleep } from "../../util/clock.ts";
+import type { Instant } from "../../util/instant.ts";
+import { errorType, logger } from "../../util/log.ts";
+import { charge, type Rate, refund, withStarts } from "./allowance.ts";
+
+const log = logger(["delivery"]);
+
+/** How often a write of the usage may lose to another worker's. Each retry waits a millisecond longer. */
+const MAX_WRITES = 10;
+/** A start that follows its charge later than this is recorded again, or the next period would begin too early. */
+const LATE_START_MS = 50;
+
+/** A start that was counted against a rate limit. */
+interface Charge {
+  readonly key: string;
+  readonly rate: Rate;
+  /** By the database's clock. */
+  readonly atMs: number;
+  readonly monotonicAt: number;
+}
+
+/** Writes the stored usage of receivers, or of targets. Each write is a compare-and-set, so no lock is held. */
+export class Ledger {
+  /** Resolves when the corrections so far are written. Never rejects. */
+  flushed: Promise<void> = Promise.resolve();
+  readonly #core: Core;
+  readonly #scope: "receiver" | "target";
+  readonly #now: () => Instant | undefined;
+  readonly #within: StorageTransaction | undefined;
+  readonly #charges = new WeakMap<ClaimedDelivery, Charge>();
+  readonly #corrections: (Charge & { readonly hasStarted: boolean })[] = [];
+
+  constructor(core: Core, scope: "receiver" | "target", now: () => Instant | undefined, within?: StorageTransaction) {
+    this.#core = core;
+    this.#scope = scope;
+    this.#now = now;
+    this.#within = within;
+  }
+
+  /** Adds one receiver's rows to the usage, and returns those that fit. */
+  async charge(limits: ReceiverLimits, rows: readonly ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
+    const { rate } = limits;
+    const byKey = Map.groupBy(
+      rows,
+      ({ receiverKey, target }) => this.#scope === "target" ? targetKey(receiverKey, target) : receiverKey,
+    );
+    const counts = new Map<string, number>();
+    const replaced = await this.#update([...byKey.keys()], (usage) => {
+      const { count, record } = charge(limits, usage, byKey.get(usage.receiverKey)!.map(({ fence }) => fence.id));
+      counts.set(usage.receiverKey, count);
+      return count === 0 ? undefined : { ...record, expiresAtMs: usage.nowMs + (rate?.perMs ?? 0) };
+    });
+    const monotonicAt = this.#core.clock.monotonic();
+    const admitted = new Set<ClaimedDelivery>();
+    for (const { receiverKey: key, nowMs: atMs } of replaced) {
+      for (const row of byKey.get(key)!.slice(0, counts.get(key))) {
+        admitted.add(row);
+        if (rate) this.#charges.set(row, { key, rate, atMs, monotonicAt });
+      }
+    }
+    return rows.filter((row) => admitted.has(row));
+  }
+
+  /** Refunds the row's start, or moves it to the present if it started late. Corrections share statements. */
+  correct(row: ClaimedDelivery, hasStarted: boolean): void {
+    const charged = this.#charges.get(row);
+    if (charged === undefined) return;
+    // A caller's transaction is about to run the handler's statements.
+    if (hasStarted && (this.#within || this.#core.clock.monotonic() - charged.monotonicAt < LATE_START_MS)) return;
+    if (this.#corrections.push({ ...charged, hasStarted }) > 1) return;
+    this.flushed = this.flushed.then(() => this.#flush())
+      .catch((error) => log.debug("could not correct a rate limit ({error})", { error: errorType(error) }));
+  }
+
+  async #flush(): Promise<void> {
+    const byKey = Map.groupBy(this.#corrections.splice(0), ({ key }) => key);
+    await this.#update([...byKey.keys()], (usage) => {
+      const corrections = byKey.get(usage.receiverKey)!;
+      const { rate } = corrections[0]!;
+      const refunded = corrections.reduce((left, { atMs }) => refund(left, rate, atMs) ?? left, usage);
+      const late = corrections.filter(({ hasStarted }) => hasStarted).length;
+      const starts = late > 0 ? withStarts(rate, refunded, late) : refunded.starts;
+      return starts === usage.starts ? undefined : { ...usage, starts, expiresAtMs: usage.nowMs + rate.perMs };
+    });
+  }
+
+  /** Changes each record atomically. Returns the usages that it replaced. */
+  async #update(keys: string[], change: (usage: LimitUsage) => LimitRecord | undefined): Promise<LimitUsage[]> {
+    const replaced: LimitUsage[] = [];
+    for (let write = 0; write < MAX_WRITES && keys.length > 0; write++) {
+      if (write > 0) await realSleep(write);
+      const usages = await this.#core.storage.limits!.read(keys, this.#now(), this.#within);
+      const records = usages.flatMap((usage) => change(usage) ?? []);
+      const written = await this.#write(records);
+      replaced.push(...usages.filter(({ receiverKey }) => written.has(receiverKey)));
+      keys = records.map(({ receiverKey }) => receiverKey).filter((key) => !written.has(key));
+    }
+    return replaced;
+  }
+
+  async #write(records: readonly LimitRecord[]): Promise<Set<string>> {
+    const storage = this.#core.storage.limits!;
+    const written = new Set<string>();
+    for (const record of records) {
+      if (await storage.compareAndSet(record, this.#within)) written.add(record.receiverKey);
+    }
+    return written;
+  }
+}

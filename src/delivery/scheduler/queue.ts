@@ -1,0 +1,44 @@
+import type { ReceiverState } from "../admission/receiver_state.ts";
+import type { Target } from "../admission/target_shares.ts";
+import type { Attempt } from "../attempt.ts";
+
+/** The progress of one claim's attempts through the queues. */
+export class Submission {
+  /** Attempts that are still queued. */
+  remaining: number;
+  /** Attempts that got a slot. */
+  started = 0;
+  /** Resolves when none remains. */
+  readonly done: PromiseWithResolvers<void> = Promise.withResolvers();
+
+  constructor(size: number) {
+    this.remaining = size;
+  }
+}
+
+/** An attempt that waits for a slot. */
+export class QueueEntry {
+  readonly attempt: Attempt;
+  readonly submission: Submission;
+  /** The order of arrival across all receivers. */
+  readonly sequence: number;
+
+  constructor(attempt: Attempt, submission: Submission, sequence: number) {
+    this.attempt = attempt;
+    this.submission = submission;
+    this.sequence = sequence;
+  }
+}
+
+/** The claimed attempts of one receiver, or of one of its targets, that have not started. */
+export class Queue {
+  readonly state: ReceiverState;
+  readonly target: Target | undefined;
+  /** Oldest first. */
+  entries: QueueEntry[] = [];
+
+  constructor(state: ReceiverState, target: Target | undefined) {
+    this.state = state;
+    this.target = target;
+  }
+}
