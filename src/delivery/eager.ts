@@ -1,10 +1,14 @@
 import type { Core } from "../core.ts";
+import type { ClaimedDelivery } from "../storage/records.ts";
 import { workerName } from "../util/worker_name.ts";
+import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
+/** How long claimed rows wait for a slot before a relay may take them. */
+const SLOT_WAIT_TIMEOUT_MS = 1_000;
 /** A delivery that has been due this long is a backlog, not one that another eager call is about to claim. */
 const BACKLOG_MS = 1_000;
 
@@ -34,8 +38,34 @@ export async function claimEager(
   const claim = await pipeline.fetcher.fetchOnly(await withoutBacklog(core, receiverKeys), { eventIds });
   return async () => {
     using running = pipeline;
-    await running.deliver(claim);
+    await deliver(running, claim);
   };
+}
+
+/** Releases rows that wait behind slow handlers, and claims those that no relay took as slots become free. */
+async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<void> {
+  const { admission, scheduler, fetcher, completer: { rejections } } = pipeline;
+  const released: ClaimedDelivery[] = [];
+  const signal = rejections.failed;
+  await pipeline.submit(claim, {
+    signal,
+    slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
+    onExpired: (row) => released.push(row),
+  });
+  try {
+    for (const [key, rows] of Map.groupBy(released, ({ receiverKey }) => receiverKey)) {
+      const state = admission.stateOf(key);
+      while (rows.length > 0) {
+        await scheduler.waitUntil(() => state.available > 0, signal);
+        if (signal.aborted) break;
+        const deliveryIds = rows.splice(0, state.available).map(({ fence }) => fence.id);
+        await pipeline.submit(await fetcher.fetchOnly([key], { deliveryIds }), { signal });
+      }
+    }
+  } finally {
+    await scheduler.idle();
+  }
+  if (rejections.firstRejection) throw rejections.firstRejection;
 }
 
 /** Omits limited receivers whose backlog would starve, because constant firing would use up their limits. */

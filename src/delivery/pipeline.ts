@@ -82,11 +82,7 @@ export class DeliveryPipeline implements Disposable {
       release: (attempt, delayMs) => this.#release(attempt, delayMs),
       wake: () => options.onClaimable?.(),
     });
-    this.executor.batches.onClosed = ({ delivery, batch }) => {
-      // Lingering does not make a target slow.
-      if (batch!.slot) this.admission.stateOf(delivery.receiverKey).targets!.resume(batch!.slot);
-      this.fetcher.limiter?.onStarted(delivery);
-    };
+    this.executor.batches.onClosed = (attempt) => this.#onBatchClosed(attempt);
   }
 
   /** Combines admission's rules for targets with their stored limits. */
@@ -117,7 +113,6 @@ export class DeliveryPipeline implements Disposable {
     const { rejections, counts } = this.completer;
     await this.submit(claim, { signal: signal ? AbortSignal.any([signal, rejections.failed]) : rejections.failed });
     await this.scheduler.idle();
-    await this.fetcher.limiter?.flushed;
     if (rejections.firstRejection) throw rejections.firstRejection;
     return counts;
   }
@@ -146,6 +141,20 @@ export class DeliveryPipeline implements Disposable {
     // Completion is a callback because `aroundDelivery` middleware wraps it together with the handler.
     this.#finishAfter(attempt, this.executor.execute(attempt, () => this.#complete(attempt)));
   };
+
+  /** A batch may have lingered, so its members are admitted again and timed from here. */
+  #onBatchClosed(attempt: Attempt): void {
+    const { delivery, batch, probes } = attempt;
+    const state = this.admission.stateOf(delivery.receiverKey);
+    if (batch!.slot) state.targets!.resume(batch!.slot);
+    const hold = this.admission.refusalOf(state, delivery.target);
+    if (hold === "paused" || (hold === "suspended" && !probes)) {
+      attempt.interrupt({ kind: "released", reason: new Error(`The delivery was ${hold} before its batch started`) });
+      void this.fetcher.limiter?.onReleased(delivery);
+    } else {
+      this.fetcher.limiter?.onStarted(delivery);
+    }
+  }
 
   /** Records the outcome of an attempt whose handler has ended. */
   async #complete(attempt: Attempt): Promise<void> {

@@ -21,9 +21,22 @@ describe("receiver limits", () => {
     it(`reject an invalid ${option}, naming it and the receiver`, () => {
       for (const value of values) assert.throws(declare({ [option]: value }), new RegExp(`(?=.*"crm").*${option}`));
     });
+
+    it(`reject an invalid perTarget.${option}`, () => {
+      for (const value of values) {
+        assert.throws(
+          declare({ targets: () => [], perTarget: { [option]: value } }),
+          new RegExp(`perTarget.${option}`),
+        );
+      }
+    });
   }
 
   it("reject unsupported combinations", () => {
+    assert.throws(declare({ perTarget: { concurrency: 1 } }), /perTarget requires targets/);
+    for (const perTarget of [2, null, { limit: 2 }]) {
+      assert.throws(declare({ targets: () => [], perTarget }), /perTarget/);
+    }
     assert.throws(declare({ globalConcurrency: 1, batch: { max: 5 } }), /cannot be combined with batch/);
     assert.throws(declare({ concurrency: 1, mode: "inline" }), /requires mode "durable"/);
   });

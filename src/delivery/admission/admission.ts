@@ -1,5 +1,4 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
 import type { Capacity } from "../fetcher/fetcher.ts";
 import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
 import type { Hold } from "./hold.ts";
@@ -217,7 +216,7 @@ export class Admission {
       const { key, pool, circuit } = state;
       const shared = fitsDeadline?.(key) === false ? 0 : breaker?.allowance(circuit!, key) ?? Infinity;
       const allowance = Math.min(shared, state.hasTargets ? Infinity : state.targetBreaker?.allowance("") ?? Infinity);
-      const room = isSharedFull && pool === this.slots ? 0 : this.#roomOf(state);
+      const room = (isSharedFull && pool === this.slots) || this.startable(state) === 0 ? 0 : this.#roomOf(state);
       if (allowance === 0) pool.backlogged.delete(state);
       if (allowance === Infinity && room > 0 && (room >= most || !pool.backlogged.has(state))) {
         limit = Math.min(limit, room);
@@ -251,7 +250,6 @@ export class Admission {
   /** How many of the receiver's rows may be claimed, as far as slots are concerned. */
   #roomOf(state: ReceiverState): number {
     const { key, pool, targets, rowsPerSlot } = state;
-    if (hasGlobalLimits(state.receiver!.policy.limits) && this.startable(state) === 0) return 0;
     const batchRoom = this.#inputs.batchRoom(key);
     if (targets && this.#options.isFair) {
       // Its quotas size the claim.

@@ -16,7 +16,7 @@ import { readUsage } from "./reached_limits.ts";
 
 const log = logger(["delivery"]);
 
-/** How often a target at a concurrency limit is checked for a slot that another worker has freed. */
+/** How often a target at its `globalConcurrency` is checked for a slot that another worker has freed. */
 const SLOT_POLL_MS = 100;
 
 /** What the limiter needs from the scheduler. */
@@ -176,9 +176,9 @@ export class Limiter {
     }
   }
 
-  /** Milliseconds until the target's limits may allow a claim. */
+  /** Milliseconds until the target's limits may allow a claim; Infinity if an attempt in this process must end. */
   targetWaitMs(key: string, target: string): number {
-    if (this.#localRoom(this.#receiver(key), target) <= 0) return SLOT_POLL_MS;
+    if (this.#localRoom(this.#receiver(key), target) <= 0) return Infinity;
     const until = this.#heldUntil.get(key)?.get(target);
     return until === undefined ? 0 : Math.max(0, until - this.#core.clock.monotonic());
   }

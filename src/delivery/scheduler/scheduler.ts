@@ -36,6 +36,8 @@ export interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
   /** In milliseconds. Default: no limit. */
   readonly slotWaitTimeoutMs?: number;
+  /** Called with each row that is released after that time. */
+  readonly onExpired?: (row: ClaimedDelivery) => void;
 }
 
 /** Queues claimed attempts, starts each when `Admission` allows it, and tells `Admission` how they end. */
@@ -137,7 +139,7 @@ export class Scheduler {
     return started;
   }
 
-  async #enqueue(attempts: readonly Attempt[], { signal, slotWaitTimeoutMs }: WaitLimits): Promise<number> {
+  async #enqueue(attempts: readonly Attempt[], { signal, slotWaitTimeoutMs, onExpired }: WaitLimits): Promise<number> {
     if (attempts.length === 0 || signal?.aborted) {
       await this.#releaseAll(attempts);
       return 0;
@@ -162,7 +164,7 @@ export class Scheduler {
     else void this.#dispatch();
     const timer = slotWaitTimeoutMs === undefined || submission.remaining === 0
       ? undefined
-      : this.#expireAfter(submission, slotWaitTimeoutMs);
+      : this.#expireAfter(submission, slotWaitTimeoutMs, onExpired);
     await submission.done.promise;
     clearTimeout(timer);
     signal?.removeEventListener("abort", withdraw);
@@ -170,10 +172,10 @@ export class Scheduler {
   }
 
   /** Withdraws the submission after `ms`, and lowers each late receiver's prefetch to what it finished in that time. */
-  #expireAfter(submission: Submission, ms: number): ReturnType<typeof setTimeout> {
+  #expireAfter(submission: Submission, ms: number, onExpired: WaitLimits["onExpired"]): ReturnType<typeof setTimeout> {
     const endedBefore = new Map(this.#queued.map(({ state }) => [state, state.ended]));
     return setTimeout(() => {
-      for (const { state, target } of this.#withdraw(submission)) {
+      for (const { state, target } of this.#withdraw(submission, onExpired)) {
         this.#admission.onExpired(state, target, state.ended - endedBefore.get(state)!);
       }
     }, ms);
@@ -259,7 +261,7 @@ export class Scheduler {
   }
 
   /** Releases a submission's queued attempts, and returns their queues. */
-  #withdraw(submission: Submission): Queue[] {
+  #withdraw(submission: Submission, onWithdrawn?: WaitLimits["onExpired"]): Queue[] {
     const isWithdrawn = (entry: QueueEntry): boolean => entry.submission === submission;
     const affected = this.#queued.filter((queue) => queue.entries.some(isWithdrawn));
     const entries = affected.flatMap((queue) => queue.entries.filter(isWithdrawn));
@@ -269,6 +271,7 @@ export class Scheduler {
       queue.entries = kept;
     }
     this.#queued = this.#queued.filter((queue) => queue.entries.length > 0);
+    for (const { attempt } of entries) onWithdrawn?.(attempt.delivery);
     // A claim sent before the release is written would skip these rows and overtake them.
     submission.done.resolve(this.#releaseAll(entries.map(({ attempt }) => attempt)));
     this.#notify();
@@ -357,12 +360,13 @@ export class Scheduler {
   }
 
   /** Resolves when every attempt has finished, or the signal aborts. */
-  idle(signal?: AbortSignal): Promise<void> {
-    return this.waitUntil(() => {
+  async idle(signal?: AbortSignal): Promise<void> {
+    await this.waitUntil(() => {
       // No further claim will fill a lingering batch.
       if (this.#queued.length === 0) this.#output.batches.close();
       return this.#unfinished.size === 0;
     }, signal);
+    if (!signal?.aborted) await this.#fetcher.limiter?.flushed;
   }
 
   /** Resolves when the condition holds or the signal aborts. It is checked whenever slots or queues change. */

@@ -20,6 +20,12 @@ it("reserves slots only for other receivers that have none", () => {
   assert.deepEqual(["a", "b", "c", "d", "e"].map((key) => takeAll(slots, key)), [12, 1, 1, 1, 0]);
 });
 
+it("keeps connections for a receiver's other targets", () => {
+  const slots = new TransactionSlots(15, 3, 1);
+  const taken = ["hung", "healthy"].map((target) => range(20).filter(() => slots.tryAcquire("a", target)).length);
+  assert.deepEqual(taken, [12, 1]);
+});
+
 it("serves waiting receivers in turn", async () => {
   const slots = new TransactionSlots(1, 0, 2);
   const release = slots.tryAcquire("a")!;

@@ -29,4 +29,8 @@ export const limitMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/limits/local_slots.ts", SQLITE, [
     ["a local slot must be free", "if (this.free(receiver) <= 0) return false;", "", "wait for a local one"],
   ]),
+  ...mutantsOf("src/delivery/limits/limiter.ts", SQLITE, [
+    ["targets' global limits are charged", "isGlobal(perTarget) ?", "false ?", "obeys a target's limits"],
+    ["a late start is recorded again", "this.#receiverLedger.correct(row, true);", "", "lingering batch from its call"],
+  ]),
 ];

@@ -1,0 +1,179 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { event, receiver, type ReceiverOptions } from "../../../mod.ts";
+import { Admission, type AdmissionOptions } from "../../../src/delivery/admission/admission.ts";
+import { CircuitBreaker } from "../../../src/delivery/admission/circuit_breaker.ts";
+import { MAX_TARGETS } from "../../../src/delivery/admission/target_shares.ts";
+
+const Happened = event<object>("admission.happened");
+const fansOut = { targets: () => [] };
+const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`);
+
+/** The admission policy of a relay with default settings. */
+function given(declared: Record<string, ReceiverOptions>, options: Partial<AdmissionOptions> = {}) {
+  const clock = { now: 0 };
+  const now = () => clock.now;
+  const breaker = new CircuitBreaker(now);
+  const receivers = new Map(
+    Object.entries(declared).map(([key, own]) => [key, receiver(Happened, key, () => {}, own)]),
+  );
+  const asked = new Set<string>();
+  const admission = new Admission(
+    {
+      concurrency: 10,
+      reservedSlots: 3,
+      serial: false,
+      isFair: true,
+      receivers: [...receivers.keys()],
+      breaker,
+      ...options,
+    },
+    { receivers, now, isPaused: (key) => key === "paused", batchRoom: (key) => (asked.add(key), 0) },
+  );
+  const hold = (key: string, target?: string) => admission.holdOf(admission.stateOf(key), target);
+  /** Starts up to `most` deliveries, and returns the functions that end them. */
+  const start = (key: string, name = "", most = Infinity) => {
+    const state = admission.stateOf(key);
+    const ends: (() => void)[] = [];
+    while (ends.length < most && !hold(key, name)) {
+      for (const change of [1, -1]) admission.onQueued(state, undefined, change);
+      admission.onStarted(state, name);
+      state.pool.acquire(state);
+      const slot = state.targets?.acquire(state.targets.get(name));
+      ends.push(() => (state.pool.release(state), state.targets?.release(slot!)));
+    }
+    return ends;
+  };
+  const quotas = (key: string, targets: string[]) =>
+    Object.fromEntries(admission.quotas(admission.stateOf(key), targets, 100));
+  /** Runs one delivery of each target for the given time. */
+  const run = (key: string, targets: string[], ms: number) => {
+    for (const target of targets) {
+      const [end] = start(key, target, 1);
+      clock.now += ms;
+      end!();
+    }
+  };
+  return { admission, clock, breaker, asked, hold, start, quotas, run };
+}
+
+it("names the rule that holds a delivery", () => {
+  const { hold, start, breaker } = given(
+    { paused: {}, late: {}, mail: { lane: "mail" }, capped: { concurrency: 2 }, busy: {}, idle: {} },
+    { fitsDeadline: (key) => key !== "late", reservedSlots: 1 },
+  );
+  breaker.suspend("mail", 10);
+  assert.deepEqual([start("capped").length, start("busy").length], [2, 7]);
+  assert.deepEqual(
+    ["paused", "late", "mail", "capped", "busy", "idle"].map((key) => hold(key)),
+    ["paused", "deadline", "suspended", "concurrency", "reserved", undefined],
+  );
+  start("idle");
+  assert.equal(hold("idle"), "slots");
+});
+
+it("keeps an equal share for a backlogged receiver until a claim finds no rows", () => {
+  const { admission, start } = given({ a: {}, b: {} });
+  admission.onExpired(admission.stateOf("b"), undefined, 0);
+  start("b", "", 1);
+  assert.equal(start("a").length, 5);
+  const capacity = admission.capacity(100);
+  assert.deepEqual(capacity, { receivers: ["a"], limit: 100, separate: [{ receivers: ["b"], limit: 4 }] });
+  admission.onClaimed(capacity, []);
+  assert.equal(start("a").length, 4);
+});
+
+it("gives turns to more backlogged receivers than slots", () => {
+  const { admission, start } = given({ a: {}, b: {}, c: {}, d: {} }, { concurrency: 2, reservedSlots: 1 });
+  for (const key of "abcd") admission.onExpired(admission.stateOf(key), undefined, 0);
+  const turns = names(8).map(() => {
+    const key = admission.capacity(100).separate[0]!.receivers[0]!;
+    start(key, "", 1)[0]!();
+    return key;
+  });
+  assert.equal(turns.join(""), "abcdabcd");
+});
+
+it("does not examine idle receivers", () => {
+  const { admission, start, asked } = given(Object.fromEntries(names(300).map((key) => [key, {}])));
+  start("n7");
+  assert.equal(admission.capacity(100).receivers.length, 300);
+  assert.deepEqual([...asked], ["n7"]);
+});
+
+it("claims nothing for a rate-limited receiver that cannot start it", () => {
+  const { admission, start } = given({ a: { concurrency: 1, rateLimit: { max: 9, per: { hours: 1 } } }, b: {} });
+  start("a");
+  assert.deepEqual(admission.capacity(100).receivers, ["b"]);
+});
+
+it("reserves a fifth of the slots for other targets", () => {
+  const { start, quotas } = given({ hook: fansOut });
+  assert.deepEqual(quotas("hook", ["hung"]), { hung: 8 });
+  assert.equal(start("hook", "hung").length, 8);
+  assert.deepEqual(quotas("hook", ["hung", "healthy"]), { healthy: 1 });
+  assert.equal(given({ hook: fansOut }, { reservedSlots: 0 }).start("hook", "only").length, 10);
+});
+
+it("keeps twenty slow targets out of the reserve, and to half while a fast one waits", () => {
+  const { admission, start, run, clock } = given({ hook: fansOut });
+  const startSlow = () => names(20).flatMap((target) => start("hook", target, 1));
+  run("hook", names(20), 2000);
+  run("hook", ["fast"], 500);
+  const slow = startSlow();
+  assert.deepEqual([slow.length, start("hook", "fast").length], [8, 1]);
+  assert.equal(admission.waitMs(admission.stateOf("hook"), "n19"), Infinity);
+  clock.now += 999;
+  assert.equal(admission.waitMs(admission.stateOf("hook"), "fast"), Infinity);
+  clock.now += 1;
+  for (const end of slow) end();
+  assert.equal(startSlow().length, 5);
+});
+
+it("keeps a slot when twenty new targets hang together", () => {
+  const { start, quotas } = given({ hook: fansOut });
+  quotas("hook", names(20));
+  assert.equal(names(20).flatMap((target) => start("hook", target, 1)).length, 9);
+  assert.deepEqual(quotas("hook", [...names(20), "healthy"]), { healthy: 1 });
+});
+
+it("starts a healthy target after another receiver has taken its reserve", () => {
+  const { start, clock } = given({ hook: fansOut, a: {}, b: {}, c: {}, d: {} });
+  assert.deepEqual([start("hook", "hung").length, start("a").length], [6, 1]);
+  clock.now += 1000;
+  assert.deepEqual(["hung", "healthy", "other"].map((target) => start("hook", target).length), [0, 1, 0]);
+});
+
+it("fills whole claims for fast targets", () => {
+  const { run, quotas } = given({ hook: fansOut });
+  run("hook", Array(100).fill("fast"), 0.1);
+  assert.deepEqual(quotas("hook", ["fast"]), { fast: 100 });
+  assert.deepEqual(Object.values(quotas("hook", names(500))), Array(100).fill(1));
+});
+
+it("probes a lane only with the receiver that suspended it", () => {
+  const { breaker, clock, start, hold } = given({ mail: {}, report: {} });
+  breaker.suspend("default", 500, "mail");
+  assert.equal(hold("report"), "suspended");
+  clock.now = 500;
+  assert.deepEqual([start("report", "", 3).length, start("mail").length], [3, 1]);
+});
+
+it("does not let a hung probe hold other targets", () => {
+  const { breaker, clock, start, hold } = given({ hook: fansOut });
+  breaker.suspend("default", 500, "hook");
+  clock.now = 500;
+  assert.equal(start("hook", "hung").length, 1);
+  clock.now = 1500;
+  assert.equal(hold("hook", "healthy"), undefined);
+});
+
+it("bounds the state of targets, and keeps that of running ones", () => {
+  const { admission, start, quotas } = given({ hook: fansOut });
+  const state = admission.stateOf("hook");
+  start("hook", "hung");
+  quotas("hook", names(3 * MAX_TARGETS));
+  for (const target of names(MAX_TARGETS + 5)) admission.circuitFor(state, target, true)[0].suspend(target, 10);
+  assert.ok(state.targets!.size <= MAX_TARGETS);
+  assert.deepEqual([state.targetBreaker!.size, state.targets!.peek("hung").running], [MAX_TARGETS, 8]);
+});
