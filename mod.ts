@@ -282,6 +282,7 @@ export {
   TransactionEndedEarly,
 } from "./src/errors.ts";
 export { fire, fireAll } from "./src/firing/fire.ts";
+export { joinTransaction } from "./src/firing/join_transaction.ts";
 export { handle } from "./src/consuming/handler.ts";
 export { lazy } from "./src/declaration/lazy.ts";
 export { NotYet, PermanentFailure, RetryAfter } from "./src/retry/control_errors.ts";

@@ -95,13 +95,23 @@ async function run(core: Core, all: readonly AfterCommit[]): Promise<void> {
   }
 }
 
-/** Keeps the entries whose event is in the database. Never throws, because the caller might retry committed work. */
-export async function filterCommitted(core: Core, fired: readonly AfterCommit[]): Promise<readonly AfterCommit[]> {
+/** Event ids sort in firing order, which may alternate between scopes. */
+export function inFiringOrder(fired: readonly AfterCommit[]): AfterCommit[] {
+  return fired.toSorted((a, b) => a.eventId < b.eventId ? -1 : 1);
+}
+
+/** Keeps the entries whose event is in the database. */
+export async function findCommitted(core: Core, fired: readonly AfterCommit[]): Promise<readonly AfterCommit[]> {
   if (fired.length === 0) return [];
+  const found = await core.storage.findEvents({ ids: fired.map((one) => one.eventId) });
+  const ids = new Set(found.map((event) => event.id));
+  return fired.filter((one) => ids.has(one.eventId));
+}
+
+/** Like `findCommitted`, but never throws, because the caller might retry committed work. */
+export async function filterCommitted(core: Core, fired: readonly AfterCommit[]): Promise<readonly AfterCommit[]> {
   try {
-    const found = await core.storage.findEvents({ ids: fired.map((one) => one.eventId) });
-    const ids = new Set(found.map((event) => event.id));
-    return fired.filter((one) => ids.has(one.eventId));
+    return await findCommitted(core, fired);
   } catch (error) {
     log.error("could not verify which events were committed ({error}); skipping their on-commit receivers", {
       error: errorType(error),

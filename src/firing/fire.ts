@@ -103,7 +103,8 @@ function fireEvents<R>(
     return Promise.reject(
       new TypeError(
         "Cannot fire: the first argument must be the tx of outbox.transaction, or a receiver's context; for a " +
-          "transaction of your driver or ORM, use fire(join(trx), event) inside outbox.joining((join) => ...)" +
+          "transaction of your driver or ORM, use fire(joinTransaction(outbox, trx), event), or inside outbox.joining " +
+          "use fire(join(trx), event)" +
           otherCopyHint(into),
       ),
     );

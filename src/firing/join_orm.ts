@@ -1,5 +1,4 @@
 /** Recognises ORM transactions by shape, so that `join` needs no setup. `adapters/` has the receiving direction. */
-import { markLazily, markPooledClientsLazily } from "../storage/shared/lazy_mark.ts";
 import { QueryHandle } from "../storage/shared/query_handle.ts";
 import type { Storage, StorageTransaction } from "../storage/storage.ts";
 
@@ -14,6 +13,8 @@ export type OrmAccess = { readonly client: unknown } | {
    * `join`, and the ORM must send that statement before any savepoint that follows.
    */
   readonly rejectsAfterEnd?: boolean;
+  /** Whether the outermost transaction is still open, or undefined if the ORM cannot tell. */
+  readonly isOpen?: () => boolean | undefined;
 };
 
 /** Joins the transaction of a driver, of a built-in ORM, or of the storage's own adapter. */
@@ -25,9 +26,8 @@ export function joinAny<Client>(storage: Storage<Client>, trx: unknown): Storage
 
 /** The value that a backend's `join` takes for an ORM's transaction. */
 export function joinable(trx: unknown, access: OrmAccess): unknown {
-  if ("client" in access) markLazily(access.client);
-  else markPooledClientsLazily();
-  return "client" in access ? access.client : new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false);
+  if ("client" in access) return access.client;
+  return new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false, access.isOpen);
 }
 
 /** Drizzle has no public way to get or set a transaction's connection, so both directions use its session. */
@@ -99,6 +99,7 @@ export function joinPrisma(value: unknown): OrmAccess | undefined {
 
 interface Knex {
   readonly isTransaction?: boolean;
+  isCompleted?(): boolean;
   readonly client: {
     acquireConnection(): Promise<unknown>;
     query(connection: unknown, query: object): Promise<{ response: { rows: object[] } }>;
@@ -111,11 +112,12 @@ export function joinKnex(value: unknown): OrmAccess | undefined {
   if (!value.isTransaction) throw notATransaction("Knex", "knex.transaction()");
   const { client } = value;
   return {
+    // A completed transaction may be nested in an open one.
+    isOpen: () => value.isCompleted?.() === false || undefined,
     // `raw` takes no numbered placeholders, and would pass the rows through the user's `postProcessResponse`.
     async query(text, bindings) {
       const query = { sql: text.replaceAll("?", "\\?"), bindings };
       const connection = await client.acquireConnection();
-      markLazily(connection);
       return (await client.query(connection, query)).response.rows;
     },
   };
@@ -123,7 +125,6 @@ export function joinKnex(value: unknown): OrmAccess | undefined {
 
 interface QueryRunner {
   readonly isTransactionActive?: boolean;
-  readonly databaseConnection?: unknown;
   query(text: string, parameters: unknown[], structured: true): Promise<{ records: object[] }>;
 }
 
@@ -137,8 +138,10 @@ export function joinTypeorm(value: unknown): OrmAccess | undefined {
   if (!isRunner && !TAGS.includes(given?.["@instanceof"])) return undefined;
   const runner = isRunner ? value : given?.queryRunner;
   if (!runner?.isTransactionActive) throw notATransaction("TypeORM", "dataSource.transaction()");
-  markLazily(runner.databaseConnection);
-  return { query: async (text, parameters) => (await runner.query(text, parameters, true)).records };
+  return {
+    isOpen: () => runner.isTransactionActive,
+    query: async (text, parameters) => (await runner.query(text, parameters, true)).records,
+  };
 }
 
 /** Whether a value has all these methods. */

@@ -1,18 +1,23 @@
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { type AfterCommit, dependsOnCommit, filterCommitted, runAfterCommit } from "./after_commit.ts";
+import { type AfterCommit, dependsOnCommit, filterCommitted, inFiringOrder, runAfterCommit } from "./after_commit.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
-import { LOOKUP_TIMEOUT_MS, OpenJoins } from "./open_joins.ts";
+import { runWhenCommitted } from "./commit_watcher.ts";
+import { backendOf, LOOKUP_TIMEOUT_MS, OpenJoins, probe } from "./open_joins.ts";
 import { TxScope } from "./transaction.ts";
 
 // How long to wait for an unawaited fire after the caller's work returns.
 const UNAWAITED_FIRE_TIMEOUT_MS = 1000;
+// After this long, a lookup may be waiting for the connection that the caller holds.
+const STALLED_LOOKUP_MS = 1000;
 
 /**
  * Runs work that opens and commits its own transactions, then runs post-commit work. The library sees neither those
- * commits nor their savepoints, so it first checks which events were stored, if anything depends on that.
+ * commits nor their savepoints, so it first checks which events were stored, if anything depends on that. If the
+ * work leaves a transaction open, its post-commit work runs in the background instead.
  */
 export async function joinTransactions<R, Client>(
   core: Core<Client>,
@@ -33,19 +38,31 @@ export async function joinTransactions<R, Client>(
     return scope;
   };
   const endedEarly = (): boolean => scopes.some((scope) => scope.storageTx.endedEarly);
+  const state: JoinedState = { isOpen: false, predating: [], unknown: [] };
+  const run = async (): Promise<R> => {
+    try {
+      const working = work(join);
+      state.predating = scopes.map(({ storageTx }) => storageTx).filter(isUnknown);
+      return await working;
+    } finally {
+      // Read now, before the next writer can begin on the same SQLite connection.
+      state.isOpen = scopes.some(({ storageTx }) => backendOf(storageTx).isOpen);
+      state.unknown = scopes.map(({ storageTx }) => storageTx).filter(isUnknown);
+    }
+  };
   let hasReturned = false;
   try {
-    const result = await core.storage.yielding(() => runWithAmbient(current, () => work(join))).finally(async () => {
+    const result = await core.storage.yielding(() => runWithAmbient(current, run)).finally(async () => {
       current.transaction.open = false;
       open.clear();
-      for (const run of deferred) await run();
+      for (const task of deferred) await task();
     });
     hasReturned = true;
-    // The caller has committed or rolled back, so any fire still running fails.
+    // If the caller has committed or rolled back, any fire still running fails.
     const late = await failures(scopes);
     const all = firedIn(scopes);
     const mustVerify = late.length > 0 || dependsOnCommit(core as Core, all);
-    const fired = mustVerify ? await filterCommitted(core as Core, all) : all;
+    const fired = await committedSoFar(core as Core, all, state, mustVerify);
     const committed = new Set(fired.map((one) => one.eventId));
     const failure = late.find(({ scope }) => !wasConfinedToSavepoint(scope, scopes, committed));
     await runAfterCommit(core as Core, fired);
@@ -59,23 +76,64 @@ export async function joinTransactions<R, Client>(
     // Prefer the veto to the driver's error about the transaction that it aborted.
     const vetoed = scopes.find((scope) => scope.veto !== undefined);
     const cause = vetoed ? vetoed.veto!.reason : error;
-    if (!hasReturned) await runAfterFailure(core as Core, firedIn(scopes));
+    if (!hasReturned) await runAfterFailure(core as Core, firedIn(scopes), state);
     if (error instanceof TransactionEndedEarly) throw error;
     // Any other error would suggest that everything was rolled back.
-    const hasNestedCommit = scopes.some(({ storageTx }) => (storageTx.wrapped ?? storageTx).hasNestedCommit);
+    const hasNestedCommit = scopes.some(({ storageTx }) => backendOf(storageTx).hasNestedCommit);
     throw endedEarly() || hasNestedCommit ? new TransactionEndedEarly({ cause }) : cause;
   }
 }
 
-/** Event ids sort in firing order, which may alternate between scopes. */
 function firedIn<Client>(scopes: readonly TxScope<Client>[]): AfterCommit[] {
-  return scopes.flatMap((scope) => scope.afterCommit).sort((a, b) => a.eventId < b.eventId ? -1 : 1);
+  return inFiringOrder(scopes.flatMap((scope) => scope.afterCommit));
+}
+
+/** What is known about the joined transactions when the work ends. */
+interface JoinedState {
+  /** Whether a driver reports an open one. */
+  isOpen: boolean;
+  /** Those whose driver cannot tell. */
+  unknown: readonly StorageTransaction[];
+  /** Those of them that were joined before the work's first `await`, and so began outside it. */
+  predating: readonly StorageTransaction[];
+}
+
+function isUnknown(tx: StorageTransaction): boolean {
+  return backendOf(tx).isOpen === undefined;
+}
+
+/**
+ * Returns the events whose post-commit work can run now, and watches those that may still commit. Probes only
+ * transactions that are probably open, because the connection of an ended one may already serve another request.
+ */
+async function committedSoFar(
+  core: Core,
+  fired: readonly AfterCommit[],
+  { isOpen, predating, unknown }: JoinedState,
+  mustVerify: boolean,
+): Promise<readonly AfterCommit[]> {
+  if (fired.length === 0) return [];
+  if (!isOpen && !await holdsConnection(predating)) {
+    if (!mustVerify) return fired;
+    const lookup = filterCommitted(core, fired);
+    if (await completesWithin(lookup.then(() => {}), STALLED_LOOKUP_MS) || !await holdsConnection(unknown)) {
+      const committed = new Set(await lookup);
+      if (unknown.length > 0) runWhenCommitted(core, fired.filter((one) => !committed.has(one)));
+      return [...committed];
+    }
+  }
+  runWhenCommitted(core, fired);
+  return [];
+}
+
+async function holdsConnection(joined: readonly StorageTransaction[]): Promise<boolean> {
+  return joined.length > 0 && await probe(joined.at(-1)!) !== "ended";
 }
 
 /** Work that threw may have committed transactions before. An outage or a full pool must not hold back its error. */
-async function runAfterFailure(core: Core, fired: readonly AfterCommit[]): Promise<void> {
+async function runAfterFailure(core: Core, fired: readonly AfterCommit[], state: JoinedState): Promise<void> {
   if (!dependsOnCommit(core, fired)) return;
-  const lookup = filterCommitted(core, fired);
+  const lookup = committedSoFar(core, fired, state, true);
   const running = lookup.then((committed) => runAfterCommit(core, committed));
   if (await completesWithin(lookup.then(() => {}), LOOKUP_TIMEOUT_MS)) await running;
   else trackInBackground(core.background, running);

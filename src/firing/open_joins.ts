@@ -30,7 +30,11 @@ export class OpenJoins {
     // A client has one transaction at a time.
     this.#joins.set(id, { tx, previous: last?.tx.client === tx.client ? last?.previous : last });
     const running = [...latestOfTask.getStore() ?? []].filter(([call]) => call.#joins.size > 0);
-    latestOfTask.enterWith(new Map(running).set(this, id));
+    try {
+      latestOfTask.enterWith(new Map(running).set(this, id));
+    } catch {
+      // workerd has no `enterWith`, so `fire(outbox, ...)` cannot see the join there.
+    }
   }
 
   /** Forgets the transactions when the call ends. */
@@ -42,7 +46,7 @@ export class OpenJoins {
   async includesCaller(): Promise<boolean> {
     const last = this.#ofCaller();
     for (let joined = last; joined !== undefined; joined = joined.previous) {
-      if (await isOpen(joined.tx)) return true;
+      if (await probe(joined.tx) === "open") return true;
     }
     if (last !== undefined) last.previous = undefined;
     return false;
@@ -54,13 +58,20 @@ export class OpenJoins {
   }
 }
 
-/** False if that cannot be established, so that a correct fire is never rejected. */
-async function isOpen(tx: StorageTransaction): Promise<boolean> {
+/** The backend's own transaction, beneath any ORM wrapper. */
+export function backendOf(tx: StorageTransaction): StorageTransaction {
+  return tx.wrapped ?? tx;
+}
+
+/** Asks a transaction's own connection for its state. "ended" if unknown, so that a correct fire is never rejected. */
+export async function probe(tx: StorageTransaction): Promise<"open" | "aborted" | "ended"> {
   try {
-    const answer = (tx.wrapped ?? tx).isStillOpen?.();
-    return answer !== undefined && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
-  } catch {
-    // It is aborted, or the driver or ORM knows that it has ended.
-    return false;
+    const answer = backendOf(tx).isStillOpen?.();
+    const isOpen = answer && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
+    return isOpen ? "open" : "ended";
+  } catch (error) {
+    // Bun.sql has the SQLSTATE in `errno`, and Prisma in its message.
+    const { code, errno, message } = Object(error);
+    return `${code} ${errno} ${message}`.includes("25P02") ? "aborted" : "ended";
   }
 }

@@ -257,6 +257,8 @@ export interface DatabaseFault {
 
 /** What an operator asks of the database of an outbox. */
 export interface StorageOperations {
+  /** Keeps the joined transactions that have ended; later reads see what they committed. Never uses their handles. */
+  endedTransactions?(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]>;
   /** Required to list and backfill events. */
   readonly eventLog?: StorageEventLog;
   /** Returns a page of rows that ended without success, using only the index of ended rows. */

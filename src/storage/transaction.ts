@@ -13,6 +13,10 @@ export interface StorageTransaction<Client = unknown> {
   readonly endedEarly?: boolean;
   /** Whether a nested COMMIT ended this joined transaction, and its owner has yet to end it. */
   readonly hasNestedCommit?: boolean;
+  /** The server's id of this joined transaction, if it has one. Known once an event has been written. */
+  readonly id?: string | undefined;
+  /** Whether the owner has yet to end this joined transaction; undefined if the driver cannot tell. */
+  readonly isOpen?: boolean | undefined;
   /** Whether this joined transaction is open and can commit. May send a statement, and throw if its client is closed. */
   isStillOpen?(): Promise<boolean>;
   /** The backend's own transaction, if this one wraps it for an ORM. */

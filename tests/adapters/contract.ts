@@ -11,6 +11,7 @@ import {
   fire,
   handle,
   type Join,
+  joinTransaction,
   LeaseLost,
   type Outbox,
   receiveMessage,
@@ -26,6 +27,13 @@ const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
 const failure = new Error("failed on purpose");
 const fail = () => Promise.reject(failure);
+
+/** The ways to fire in a transaction that other code commits. */
+const FROM_INSIDE: Record<string, (outbox: Outbox, trx: unknown, id: number) => Promise<unknown>> = {
+  joinTransaction: (outbox, trx, id) => fire(joinTransaction(outbox, trx), Placed({ id })),
+  joining: (outbox, trx, id) => outbox.joining((join) => fire(join(trx), Placed({ id }))),
+  "joining after an await": (outbox, trx, id) => outbox.joining(async (join) => fire(join(await trx), Placed({ id }))),
+};
 
 /** The behaviour that every adapter must have, on the real ORM. */
 export function ormContract(name: OrmName): void {
@@ -110,6 +118,34 @@ export function ormContract(name: OrmName): void {
           await assertStored([2, 3]);
         });
 
+        for (const [form, fireIn] of Object.entries(FROM_INSIDE)) {
+          const placeInside = async (trx: unknown, id: number) => {
+            await orm.insert(trx, id);
+            await fireIn(hasAdapter ? outbox : withoutAdapter, trx, id);
+          };
+
+          it(`runs on-commit receivers only for what commits after ${form}`, async () => {
+            await assert.rejects(orm.transaction((trx) => placeInside(trx, 1).then(fail)), failure);
+            await orm.transaction(async (trx) => {
+              await assert.rejects(orm.nested(trx, (inner) => placeInside(inner, 2).then(fail)), failure);
+              await orm.nested(trx, (inner) => placeInside(inner, 3));
+              await placeInside(trx, 4);
+              assert.deepEqual(notified, []);
+            });
+            await waitFor(() => notified.includes(4), { what: "the on-commit receiver" });
+            await assertStored([3, 4]);
+          });
+
+          // After an await, some drivers take a second to notice the full pool.
+          if (isSqlite || !hasAdapter || form === "joining after an await" && name !== "Kysely") continue;
+          it(`serves more requests than connections with ${form}`, async () => {
+            const ids = Array.from({ length: 15 }, (_, id) => id);
+            await Promise.all(ids.map((id) => orm.transaction((trx) => placeInside(trx, id))));
+            await waitFor(() => notified.length >= ids.length, { what: "the on-commit receivers" });
+            assert.deepEqual(notified.toSorted((a, b) => a - b), ids);
+          });
+        }
+
         it("allows fire(outbox) before and after the transaction, but not in it", async () => {
           const target = hasAdapter ? outbox : withoutAdapter;
           await target.joining(async (join) => {
@@ -166,14 +202,14 @@ export function ormContract(name: OrmName): void {
         }
 
         if (["Drizzle on pg", "Kysely", "Prisma", "Knex", "TypeORM"].includes(name)) {
-          it("adds one statement to the transaction", async () => {
+          it("adds only the mark and the fire to the transaction", async () => {
             await joined(place);
             const { Client } = await import(`${ormsFolder}node_modules/pg/esm/index.mjs`);
             const { query } = Client.prototype;
             using _ = { [Symbol.dispose]: () => Client.prototype.query = query };
             const sent: { client: unknown; verb: string }[] = [];
             Client.prototype.query = function (...args: { text?: string }[]) {
-              sent.push({ client: this, verb: String(args[0]!.text ?? args[0]).split(/\W/)[0]!.toLowerCase() });
+              sent.push({ client: this, verb: String(args[0]!.text ?? args[0]).trim().split(/\W/)[0]!.toLowerCase() });
               return query.apply(this, args);
             };
             await joined((trx, join) => place(trx, join, 2));
@@ -181,7 +217,7 @@ export function ormContract(name: OrmName): void {
             const verbs = sent.slice(start).filter(({ client }) => client === sent[start]!.client).map(({ verb }) =>
               verb
             );
-            assert.deepEqual(verbs.slice(0, 3), ["insert", "with", "commit"]);
+            assert.deepEqual(verbs.slice(0, 4), ["insert", "select", "with", "commit"]);
             await assertStored([1, 2]);
           });
         }

@@ -65,7 +65,11 @@ describe("dependencies", () => {
     // The command line opens whichever driver is installed, and "pg" is for the caller to bring.
     const published = missing(["mod.ts", "relay.ts", "src"], { ...dependencies, pg: "" });
     assert.deepEqual(published, [], "Add it to dependencies in package.json");
-    assert.deepEqual(missing(["tests", "bench", "examples", "tools"], all), [], "Add it to devDependencies");
+    // The framework tests quote the sources of applications, which install their own packages.
+    const others = missing(["tests", "bench", "examples", "tools"], all).filter((line) =>
+      !line.startsWith("tests/frameworks/")
+    );
+    assert.deepEqual(others, [], "Add it to devDependencies");
   });
 
   it("every declared package is imported", () => {

@@ -31,6 +31,7 @@ const alone: Record<Backend, Record<string, string[]>> = {
     "several connections: of a transaction that somebody else opened, or that has to end": [
       "markJoined",
       "isJoined",
+      "endedTransactions",
       "openAcknowledgement",
       "succeedWithin",
       "forgetWithin",

@@ -26,8 +26,8 @@ export async function startServer(
     args: [script],
     env: { ...env, ...variables, PORT, OWED_DASHBOARD_TOKEN: token },
   });
-  await server.line("listening", { timeoutMs: 120_000 }).catch((error) => {
-    server.kill("SIGKILL");
+  await server.line("listening", { timeoutMs: 120_000 }).catch(async (error) => {
+    await server[Symbol.asyncDispose]();
     throw error;
   });
   return Object.assign(server, { url: `http://127.0.0.1:${PORT}` });

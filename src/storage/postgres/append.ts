@@ -1,5 +1,4 @@
 import type { Instant } from "../../util/instant.ts";
-import { checkedFires } from "../shared/lazy_mark.ts";
 import { JSON_DELIVERIES, type OneEvent, oneEvent } from "../shared/one_event.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Appended } from "../storage.ts";
@@ -32,10 +31,6 @@ export async function append<Tx>(
     const { shape, values } = oneEvent(only, deliveries, { hasNow: at !== null, hasMark: mark !== null });
     const parameters = parametersOf(only, values, deliveries, at, mark, shape);
     const statement = statements.appendOne(shape);
-    if (mark !== null && !checkedFires.has(statement.text)) {
-      const unchecked = statements.appendOne({ ...shape, hasMark: false });
-      checkedFires.set(statement.text, { markIndex: parameters.indexOf(mark), unchecked });
-    }
     if (mark === null) await tx.send(statement, parameters, prepare);
     else if ((await tx.joined.run(statement, parameters, prepare)).length > 0) throw transactionEndedError();
     return { duplicates: NO_DUPLICATES };
@@ -45,7 +40,6 @@ export async function append<Tx>(
     await tx.send(statements.append, parameters, prepare);
     return { duplicates: NO_DUPLICATES };
   }
-  if (mark !== null) checkedFires.set(statements.append.text, { markIndex: parameters.length - 1 });
   const taken = await tx.joined.run(statements.append, parameters, prepare);
   if (taken.length === 0) return { duplicates: NO_DUPLICATES };
   if (taken[0]?.[3] === "false") throw transactionEndedError();

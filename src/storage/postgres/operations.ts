@@ -59,6 +59,13 @@ export class PostgresOperations implements StorageOperations {
     this.eventLog = postgresEventLog(connections, statements);
   }
 
+  async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
+    const ids = JSON.stringify(joined.flatMap(({ id }) => id ?? []));
+    const rows = await this.#connections.hot("find ended transactions", this.#statements.endedTransactions, [ids]);
+    const ended = new Set(rows.map(([id]) => id));
+    return joined.filter(({ id }) => id === undefined || ended.has(id));
+  }
+
   async ended(filter: EndedFilter): Promise<EndedRecord[]> {
     const [statement, parameters] = endedOf(this.#statements, filter);
     return (await this.#connections.hot("find ended deliveries", statement, parameters)).map(endedRecordOf);

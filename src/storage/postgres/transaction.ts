@@ -61,10 +61,22 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     if (this.#mark === null) return null;
     if (!this.#mark.isSet) {
       this.#mark.isSet = !this.#joined.marksEachUse;
-      // If this fails, so does the next statement.
-      this.joined.run(this.#statements.markJoined, [this.#mark.token], prepare).catch(() => {});
+      const { token, transaction } = this.#mark;
+      this.joined.run(this.#statements.markJoined, [token], prepare)
+        .then(([row]) => transaction.id ??= row?.[0]?.toString())
+        // If this fails, so does the next statement.
+        .catch(() => {});
     }
     return this.#mark.token;
+  }
+
+  get id(): string | undefined {
+    return this.#mark?.transaction.id;
+  }
+
+  get isOpen(): boolean | undefined {
+    const watch = this.#mark?.watch;
+    return watch?.seesEveryEnd || watch?.hasEnded ? !watch.hasEnded : this.#joined.isOpen?.();
   }
 
   get endedEarly(): boolean {
@@ -122,6 +134,8 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
 export interface JoinedMark {
   readonly token: string;
   readonly watch: EndWatch | undefined;
+  /** Filled in by the statement that sets the mark, and shared with savepoints. */
+  readonly transaction: { id?: string | undefined };
   isSet: boolean;
 }
 
@@ -131,7 +145,7 @@ let markCount = 0;
 /** Creates a mark whose token is this process's UUID and a counter, so that later tokens sort after it. See `isMarked`. */
 export function joinedMark(watch?: EndWatch): JoinedMark {
   markPrefix ??= crypto.randomUUID();
-  return { token: markPrefix + String(++markCount).padStart(16, "0"), watch, isSet: false };
+  return { token: markPrefix + String(++markCount).padStart(16, "0"), watch, transaction: {}, isSet: false };
 }
 
 // Copied because a mark set inside a savepoint may be rolled back with it, while an outer mark also holds inside.

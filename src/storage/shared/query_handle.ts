@@ -5,10 +5,12 @@ export class QueryHandle {
   readonly trx: unknown;
   readonly query: Query;
   readonly rejectsAfterEnd: boolean;
+  readonly isOpen: (() => boolean | undefined) | undefined;
 
-  constructor(trx: unknown, query: Query, rejectsAfterEnd: boolean) {
+  constructor(trx: unknown, query: Query, rejectsAfterEnd: boolean, isOpen?: () => boolean | undefined) {
     this.trx = trx;
     this.query = query;
     this.rejectsAfterEnd = rejectsAfterEnd;
+    this.isOpen = isOpen;
   }
 }

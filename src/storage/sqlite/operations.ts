@@ -48,6 +48,15 @@ export class SqliteOperations implements StorageOperations {
     this.eventLog = sqliteEventLog(database);
   }
 
+  async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
+    const ended = joined.filter((tx) => !tx.isOpen);
+    // A server's client reports the end when it sends COMMIT. Taking the write lock waits for that to complete.
+    if (ended.length > 0 && (await this.#database.locate()).kind === "remote") {
+      await this.#database.write([{ sql: this.#database.sql.lock, args: [] }]);
+    }
+    return ended;
+  }
+
   async ended(filter: EndedFilter): Promise<EndedRecord[]> {
     return (await this.#database.read(endedOf(this.#database.sql, filter))).map(endedRecordOf);
   }

@@ -59,6 +59,11 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#root.open.abortedBy;
   }
 
+  get isOpen(): boolean {
+    const { open } = this.#root;
+    return open.isOpenForOwner ?? open.isOpen;
+  }
+
   isStillOpen(): Promise<boolean> {
     return Promise.resolve(this.#root.open.isOpen);
   }

@@ -25,7 +25,15 @@ export interface Explored {
 
 /** Statements that no section has to run, grouped by reason. */
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
-  "read-only queries": ["countReopen", "countPrunable", "blocked", "blocking", "nextMessage", "isJoined"],
+  "read-only queries": [
+    "countReopen",
+    "countPrunable",
+    "blocked",
+    "blocking",
+    "nextMessage",
+    "isJoined",
+    "endedTransactions",
+  ],
   "replaces claim when there are very many receivers": ["claimOfMany"],
   "a single autocommitted operator statement": ["unblock"],
   "autocommitted, for rows created before their receiver became ordered": ["giveOrder"],

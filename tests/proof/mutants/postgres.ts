@@ -364,18 +364,6 @@ export const postgresMutants: readonly Mutant[] = [
       cases("(append|reopen|reopen races)"),
     ],
   ]),
-  ...mutantsOf("src/storage/shared/lazy_mark.ts", "tests/adapters/lazy_mark.test.ts", [
-    ["Postgres: a lazy mark covers no earlier join", " && held <= token", "", "next joined transaction"],
-    ["Postgres: a lazy mark is dropped when bypassed", "if (!this.#isFiring) this.#held = undefined;", "", "bypassed"],
-    ["Postgres: a lazy mark needs an idle client", "fire) && this.#isIdle()", "fire)", "bypassed"],
-    ["Postgres: a lazy mark is never sent late", " && isNext", "", "bypassed"],
-    [
-      "Postgres: a lazy mark needs a transaction",
-      ' && this.#client.getTransactionStatus() === "T"',
-      "",
-      "mark arrives",
-    ],
-  ]),
   ...mutantsOf(`${STATEMENTS}/append_one.ts`, SUITE, [
     [
       "Postgres: a plain fire after its transaction ends writes nothing",

@@ -159,7 +159,7 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "only committed events of a joined transaction trigger follow-up work",
-      "mustVerify ? await filterCommitted(core as Core, all) : all;",
+      "await committedSoFar(core as Core, all, state, mustVerify);",
       "all;",
       "joining",
     ],

@@ -18,6 +18,7 @@ const FIRING: readonly (keyof Statements)[] = [
   "serialize",
   "markJoined",
   "isJoined",
+  "endedTransactions",
   "findEvents",
   "announce",
   // Needed for the readiness probe.

@@ -34,6 +34,8 @@ export interface Joined<Tx> extends Session {
    * Safe only if statements cannot reach the connection's next transaction.
    */
   readonly marksEachUse?: boolean;
+  /** Whether an ORM still has the transaction open, if it can tell. */
+  readonly isOpen?: (() => boolean | undefined) | undefined;
   /** Runs work in a savepoint, and rolls back if it throws or one of its statements failed. */
   savepoint<R>(work: (inner: Joined<Tx>) => Promise<R>): Promise<R>;
   /**

@@ -16,6 +16,7 @@ export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
     handle: orm.trx as Tx,
     throughOrm: true,
     marksEachUse: orm.rejectsAfterEnd,
+    isOpen: orm.isOpen,
     run: ({ text }, parameters) => run(text, parameters),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;

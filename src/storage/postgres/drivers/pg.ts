@@ -1,4 +1,3 @@
-import { onClientAcquired } from "../../shared/lazy_mark.ts";
 import { Uncommitted } from "./errors.ts";
 import { quoted } from "../identifiers.ts";
 import { settlesWithin } from "../connection/timers.ts";
@@ -171,7 +170,6 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
   pool.on("error", () => {});
   // A new connection has no error listener either until the pool hands it out.
   pool.on("connect", (connection: PgPoolConnection) => void connection.on("error", () => {}));
-  pool.on("acquire", onClientAcquired);
   const options = pool.options as Options;
   return {
     max: Number(options.max ?? 10),

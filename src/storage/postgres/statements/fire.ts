@@ -1,4 +1,3 @@
-import { SET_MARK } from "../../shared/lazy_mark.ts";
 import type { OneEvent } from "../../shared/one_event.ts";
 import type { Statement } from "../drivers/client.ts";
 import { appendOne } from "./append_one.ts";
@@ -12,6 +11,7 @@ export interface FireStatements {
   readonly serialize: Statement;
   readonly markJoined: Statement;
   readonly isJoined: Statement;
+  readonly endedTransactions: Statement;
   readonly retract: Statement;
 }
 
@@ -75,7 +75,20 @@ select pg_advisory_xact_lock(l.h)::text from (
     ),
 
     // $1 mark. It lasts as long as the transaction, or the savepoint that it was set in.
-    markJoined: named("mark_joined", `${SET_MARK} where not ${isMarked(1)}`),
+    // Returns the id of the top-level transaction, which a standby cannot assign.
+    markJoined: named(
+      "mark_joined",
+      `
+select case when not pg_is_in_recovery() then pg_current_xact_id()::text end as id,
+  case when not ${isMarked(1)} then set_config('owed.joined', $1::text, true) end as mark`,
+    ),
+
+    // $1 JSON of transaction ids. Unlike pg_xact_status, this accepts an id that was lost in a failover.
+    endedTransactions: named(
+      "ended_transactions",
+      `
+select id from json_array_elements_text($1::text::json) id where pg_visible_in_snapshot(id::xid8, pg_current_snapshot())`,
+    ),
 
     // $1 mark. Returns a row while the transaction that has this mark is open.
     isJoined: named("is_joined", `select 1 where ${isMarked(1)}`),

@@ -27,6 +27,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   readonly #onRollback: (() => void) | undefined;
   readonly #iterators: Iterator<unknown>[] = [];
   #hasEnded = false;
+  #isDetached = false;
   #nativeSavepoints = 0;
 
   constructor(connection: BuiltinConnection<Db>, onRollback?: () => void) {
@@ -36,6 +37,10 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   }
 
   get isOpen(): boolean {
+    return !this.#isDetached && this.isOpenForOwner;
+  }
+
+  get isOpenForOwner(): boolean {
     return !(this.#hasEnded ||= !this.#connection.inTransaction);
   }
 
@@ -58,20 +63,20 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
     this.#requireOpen();
     this.#closeIterators();
     this.#connection.exec("commit");
-    this.detach();
+    this.#hasEnded = true;
   }
 
   async rollback(): Promise<void> {
     this.#closeIterators();
     if (!this.isOpen) return;
     this.#connection.rollback();
-    this.detach();
+    this.#hasEnded = true;
     this.#onRollback?.();
   }
 
   /** Rejects all further use. */
   detach(): void {
-    this.#hasEnded = true;
+    this.#isDetached = true;
   }
 
   guard(state: GuardState): Db {

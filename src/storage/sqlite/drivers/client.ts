@@ -31,6 +31,8 @@ export interface OpenTransaction<Tx = unknown> {
   readonly handle: Tx;
   /** False after a commit or rollback, including one by the application or the database. */
   readonly isOpen: boolean;
+  /** Like `isOpen`, but stays true if the application's transaction outlives the call of `joining`. */
+  readonly isOpenForOwner?: boolean;
   /** The failure with which a server ended the transaction, if any. */
   readonly abortedBy?: unknown;
   /** Wraps the handle for application code. Default: the shared guard, which expects an asynchronous driver. */

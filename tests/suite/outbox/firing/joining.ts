@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { fire } from "../../../../mod.ts";
+import { fire, joinTransaction } from "../../../../mod.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, rejection } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 
@@ -33,6 +34,47 @@ export const joiningCases: Cases = {
     assert.deepEqual(await given.notes(), ["kept"]);
     assert.deepEqual(ran, ["wake", "eager 1", "after 1"]);
     assert.deepEqual(await given.outcomes(), ["eager succeeded 1"]);
+  },
+
+  "a join from inside the transaction runs after-commit work once it commits": async (given) => {
+    const { outbox, ran } = watched(given);
+    await given.database.begin(async (client) => {
+      await fire(joinTransaction(outbox, client), order(1));
+      await outbox.joining((join) => fire(join(client), order(2)));
+      await joinTransaction(outbox, client).savepoint((inner) => fire(inner, order(3)));
+      assert.deepEqual(ran, []);
+    });
+    await waitFor(() => ran.includes("after 3"), { what: "the on-commit receivers" });
+    assert.deepEqual(ran.slice(0, 4).sort(), ["eager 1", "eager 2", "eager 3", "wake"]);
+    assert.deepEqual(ran.slice(4), ["after 1", "after 2", "after 3"]);
+  },
+
+  "joinTransaction runs nothing for a rolled-back transaction or savepoint": async (given) => {
+    const { outbox, ran } = watched(given);
+    await rejection(given.database.begin(async (client) => {
+      await fire(joinTransaction(outbox, client), order(1));
+      throw undo;
+    }));
+    await given.database.begin(async (client) => {
+      await given.database.execute(client, "savepoint mine");
+      await fire(joinTransaction(outbox, client), order(2));
+      await given.database.execute(client, "rollback to savepoint mine");
+    });
+    await given.database.begin((client) => fire(joinTransaction(outbox, client), order(3)));
+    await waitFor(() => ran.includes("after 3"), { what: "the on-commit receiver" });
+    assert.deepEqual(ran, ["wake", "eager 3", "after 3"]);
+  },
+
+  "a caught veto aborts the transaction of joinTransaction": async (given) => {
+    const veto = new Error("veto");
+    const { outbox } = watched(given, veto);
+    let caught: unknown;
+    await given.database.begin(async (client) => {
+      await given.note(client, "undone");
+      caught = await rejection(fire(joinTransaction(outbox, client), order()));
+    }).catch(() => {});
+    assert.equal(caught, veto);
+    await given.nothing();
   },
 
   "a rollback stores and runs nothing": async (given) => {

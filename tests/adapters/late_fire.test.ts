@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { Client } from "pg";
-import { markLazily } from "../../src/storage/shared/lazy_mark.ts";
 import { QueryHandle } from "../../src/storage/shared/query_handle.ts";
 import type { StorageTransaction } from "../../src/storage/storage.ts";
 import { GivenSchema } from "../storage/postgres/given.ts";
@@ -10,20 +9,18 @@ import { postgresUrls } from "../support/databases.ts";
 
 for (const { version, url } of postgresUrls()) {
   for (const isDeduped of [false, true]) {
-    describe(`a lazily marked pg client, ${isDeduped ? "with" : "without"} dedupe keys, Postgres ${version}`, () => {
-      let given: GivenSchema, client: Client, tx: StorageTransaction, roundTrips: number, accepted: string[];
+    describe(`a joined pg client, ${isDeduped ? "with" : "without"} dedupe keys, Postgres ${version}`, () => {
+      let given: GivenSchema, client: Client, tx: StorageTransaction, accepted: string[];
       before(async () => {
         given = await GivenSchema.migrated(url, "pg");
         client = new Client(url);
         await client.connect();
-        client.connection.on("readyForQuery", () => roundTrips++);
-        markLazily(client);
       });
       after(() => client.end().then(() => given[Symbol.asyncDispose]()));
       beforeEach(async () => {
         await given.query(`delete from ${given.table("events")}`);
         await client.query("begin; savepoint before_join");
-        [roundTrips, accepted] = [0, []];
+        accepted = [];
         tx = given.storage.join(client);
       });
       afterEach(async () => {
@@ -37,12 +34,6 @@ for (const { version, url } of postgresUrls()) {
       };
       const assertRejected = (into = tx) => assert.rejects(append(into), /the transaction has ended/);
 
-      it("takes one round trip per fire", async () => {
-        await Promise.all([append(), append(given.storage.join(client))]);
-        await client.query("commit");
-        assert.equal(roundTrips, 3);
-      });
-
       it("sets the mark before a savepoint", async () => {
         await client.query("savepoint later");
         await append();
@@ -51,25 +42,9 @@ for (const { version, url } of postgresUrls()) {
         await append();
       });
 
-      it("sets the mark when a statement is queued behind a fire", async () => {
-        let queued: unknown;
-        client.connection.once("parseComplete", () => queued = client.query("select 1"));
-        await append();
-        await queued;
-        await append();
-      });
-
       for (const end of ["commit", "rollback", "rollback and chain", "rollback; begin", "rollback to before_join"]) {
         it(`rejects a fire after "${end}"`, async () => {
           await Promise.all([client.query(end), assertRejected()]);
-          await assertRejected();
-        });
-      }
-
-      for (const isAwaited of [true, false]) {
-        it(`rejects a fire after an ${isAwaited ? "awaited" : "unawaited"} rollback that bypassed it`, async () => {
-          const rolledBack = Reflect.apply(Client.prototype.query, client, ["rollback and chain"]);
-          if (isAwaited) await rolledBack;
           await assertRejected();
         });
       }

@@ -1,0 +1,42 @@
+import { coreOf, type Outbox } from "../core.ts";
+import type { Tx } from "../declaration/context.ts";
+import { runWhenCommitted } from "./commit_watcher.ts";
+import { joinAny } from "./join_orm.ts";
+import { TxScope } from "./transaction.ts";
+
+/**
+ * Wraps an open transaction of your driver or ORM for `fire`. You or your framework commit it. On-commit receivers and
+ * eager deliveries then run in the background; to await them, wrap the commit in `outbox.joining` instead.
+ *
+ * @param trx the transaction; a pool or an ORM's root object is refused
+ * @throws {TypeError} if `trx` is not an open transaction, or the outbox is closed
+ *
+ * @example Fire in your own transaction
+ * ```ts no-run
+ * import type { Sql } from "postgres";
+ * import { event, fire, joinTransaction, type Outbox } from "@owed/outbox";
+ *
+ * const OrderPlaced = event<{ orderId: number }>("orders.placed");
+ *
+ * export const placeOrder = (sql: Sql, outbox: Outbox, orderId: number) =>
+ *   sql.begin(async (trx) => {
+ *     await trx`insert into orders (id) values (${orderId})`;
+ *     await fire(joinTransaction(outbox, trx), OrderPlaced({ orderId }));
+ *   });
+ * ```
+ */
+export function joinTransaction<Client>(outbox: Outbox<Client>, trx: unknown): Tx<Client> {
+  return new WatchedScope(coreOf(outbox, "join a transaction"), joinAny(outbox.storage, trx), true);
+}
+
+/** A scope that nobody finishes, so each fire or savepoint hands over its own post-commit work. */
+class WatchedScope<Client> extends TxScope<Client> {
+  // Returns a plain promise, so that the failure of an unawaited fire is reported as an unhandled rejection.
+  override async track<R>(work: () => Promise<R>): Promise<R> {
+    try {
+      return await work();
+    } finally {
+      runWhenCommitted(this.core, this.afterCommit.splice(0));
+    }
+  }
+}
