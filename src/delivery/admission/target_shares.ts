@@ -21,8 +21,8 @@ export class Target {
   speed: "unknown" | "fast" | "slow" = "unknown";
   /** Whether its last attempt timed out. */
   hasTimedOut = false;
-  /** Shared by untried targets that appeared together and outnumber the slots. Counts those that are running. */
-  crowd: { running: number } | undefined;
+  /** Shared by untried targets that appeared together and outnumber the slots. Counts those running or found slow. */
+  crowd: { unproven: number } | undefined;
 }
 
 /** A slot in use. It has several targets only for a batch. */
@@ -99,7 +99,7 @@ export class TargetShares {
   /** Notes which targets have due rows. Many new ones at once may all hang, so they do not get the last slot. */
   discover(names: readonly string[]): void {
     const unseen = names.filter((name) => !this.#targets.has(name));
-    const crowd = unseen.length > this.#room().part ? { running: 0 } : undefined;
+    const crowd = unseen.length > this.#room().part ? { unproven: 0 } : undefined;
     for (const name of unseen) this.get(name).crowd = crowd;
   }
 
@@ -118,7 +118,7 @@ export class TargetShares {
     if (this.#pool.free === 0 || this.isAtCap(target)) return false;
     const room = this.#room();
     if (target.speed === "slow" && room.slow <= 0) return false;
-    return target.running > 0 ? room.further > 0 : room.first > (this.#isCrowded(target, room) ? 1 : 0);
+    return target.running > 0 ? room.further > 0 : room.first > (this.#leavesLastSlot(target, room) ? 1 : 0);
   }
 
   /**
@@ -135,9 +135,9 @@ export class TargetShares {
     let slow = 0;
     return (target, granted) => {
       const own = target.queued + granted;
-      const isCrowded = this.#isCrowded(target, room);
-      if (isCrowded && this.#slowSlots >= room.part - 1) return false;
-      if (total >= rowsIn(room.first - (isCrowded ? 1 : 0)) + ahead) return false;
+      const leavesLast = this.#leavesLastSlot(target, room);
+      if (leavesLast && target.crowd && this.#slowSlots >= room.part - 1) return false;
+      if (total >= rowsIn(room.first - (leavesLast ? 1 : 0)) + ahead) return false;
       if (own >= rowsIn(this.#cap - target.running)) return false;
       const ownSlots = (target.running === 0 ? 1 : 0) + (ahead > 0 ? target.prefetch : 0);
       if (own >= rowsIn(ownSlots) && total >= rowsIn(room.further)) return false;
@@ -170,7 +170,7 @@ export class TargetShares {
     }
     if (slot.targets.includes(target)) return slot;
     slot.targets.push(target);
-    if (target.running++ === 0 && target.crowd) target.crowd.running++;
+    if (target.running++ === 0 && target.crowd) target.crowd.unproven++;
     return slot;
   }
 
@@ -190,7 +190,7 @@ export class TargetShares {
       target.hasTimedOut = hasTimedOut;
       target.prefetch = isSlow ? 0 : nextPrefetch(target.prefetch, target.running, tookMs);
       target.running--;
-      if (target.crowd) target.crowd.running--;
+      if (target.crowd && !isSlow) target.crowd.unproven--;
       target.crowd = undefined;
     }
   }
@@ -209,8 +209,11 @@ export class TargetShares {
     return { first: borrows ? 1 : available, further: available - reserve, slow: slowPart - this.#slowSlots, part };
   }
 
-  #isCrowded({ crowd }: Target, { part }: Room): boolean {
-    return crowd !== undefined && this.#pool.reserved > 0 && crowd.running >= Math.max(2, part - 1);
+  /** Whether giving the target the last slot could leave none that is freed soon. */
+  #leavesLastSlot({ crowd, speed }: Target, { part }: Room): boolean {
+    if (this.#pool.reserved === 0 || part < 2) return false;
+    if (speed === "slow") return !this.#slots.some(({ targets }) => targets[0]!.speed === "fast");
+    return crowd !== undefined && crowd.unproven >= Math.max(2, part - 1);
   }
 
   #markSlow(now: number): void {

@@ -137,6 +137,13 @@ it("keeps a slot when twenty new targets hang together", () => {
   assert.deepEqual(quotas("hook", [...names(20), "healthy"]), { healthy: 1 });
 });
 
+it("keeps a slot while twenty new targets turn out to be slow", () => {
+  const { start, quotas, run } = given({ hook: fansOut });
+  quotas("hook", names(20));
+  run("hook", names(15), 2000);
+  assert.equal(names(20).reverse().flatMap((target) => start("hook", target, 1)).length, 9);
+});
+
 it("starts a healthy target after another receiver has taken its reserve", () => {
   const { start, clock } = given({ hook: fansOut, a: {}, b: {}, c: {}, d: {} });
   assert.deepEqual([start("hook", "hung").length, start("a").length], [6, 1]);
