@@ -74,6 +74,7 @@ import { processCases } from "./relay/processes.ts";
 import { timeoutCases } from "./delivery/timeouts.ts";
 import { twoDatabaseCases } from "./firing/two_databases.ts";
 import { unawaitedCases } from "./firing/unawaited.ts";
+import { admissionCases } from "./delivery/admission.ts";
 import { isolationCases } from "./delivery/isolation.ts";
 import { starvationCases } from "./delivery/starvation.ts";
 import { pausingCases } from "./operations/pause.ts";
@@ -144,6 +145,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   deferrals: deferralCases,
   pauses: pauseCases,
   lanes: laneCases,
+  admission: admissionCases,
   isolation: isolationCases,
   starvation: starvationCases,
   "receiver limits": limitCases,
