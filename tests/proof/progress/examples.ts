@@ -32,7 +32,11 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "lingering batches with a rate limit": oneRelay(
     { key: "a", batch: { max: 30, lingerMs: 2_000 }, rate: 5, loads: [{ count: 20 }] },
   ),
-  "more eager deliveries than the firing process has slots": oneRelay({ key: "a", eager: true, loads: [hung] }),
+  "more eager deliveries than the firing process has slots": oneRelay({
+    key: "a",
+    eager: true,
+    loads: [{ ...hung, at: 700 }],
+  }),
   "a limited backlog under constant eager firing": oneRelay(
     { key: "a", eager: true, globalConcurrency: 1, loads: [{ count: 200, everyMs: 20, takesMs: 85 }] },
   ),

@@ -109,6 +109,9 @@ export class Moment {
     const { pauses, workers } = this.#history;
     if (pauses.some((pause) => contains(pause, this.at) && isPausedBy(pause, delivery))) return "pause";
     if (this.isBehindKey(delivery)) return "ordering key";
+    // A relay keeps its claim on a suspect while its other handlers end.
+    const isDraining = (relay: Worker): boolean => this.relayHold(delivery, relay) === "crash suspect";
+    if (delivery.suspectedAt <= this.at && this.relaysFor(delivery).some(isDraining)) return "crash suspect";
     // The process may have held this delivery, or a global slot that it needs.
     const { globalConcurrency, perTarget } = delivery.receiver;
     const since = globalConcurrency || perTarget?.globalConcurrency ? 0 : delivery.dueAt;
@@ -180,7 +183,10 @@ export class Moment {
     const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
     if (isIsolated && own.length > 1 && targets.size === 1 && !targets.has(delivery.target)) return undefined;
     if (free === 0) return "no free slot";
-    const idle = receivers.filter((receiver) => serves(worker, receiver) && !busy.has(receiver));
+    // A busy fan-out receiver may have an idle target.
+    const idle = receivers.filter((other) =>
+      other !== delivery.receiver && serves(worker, other) && (!busy.has(other) || other.perTarget)
+    );
     const available = free - Math.min(reservedSlots, idle.length);
     if (available <= 0) return "reserved slots";
     if (!delivery.receiver.perTarget) return undefined;

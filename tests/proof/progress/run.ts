@@ -143,7 +143,7 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
         if (defers && isFirst && calls.length === 1) {
           const { pauses, forMs } = defers;
           history.deferrals.push({ call, delivery, pauses, start: call.end, end: call.end + forMs });
-          fail(index, new owed.RetryAfter(ms(forMs), { counts: false, pauses: pauses as boolean }));
+          fail(index, new owed.RetryAfter(ms(forMs), { counts: false, pauses }));
         } else delivery.succeededAt = call.end;
       }
     }

@@ -61,9 +61,6 @@ export interface Scenario {
   readonly firesInRelay?: boolean;
 }
 
-/** Per-target limits, pauses and deferrals are generated once the library has them. */
-const NEW = false;
-
 /** The same seed gives the same scenario on every backend and runtime. */
 export function generate(seed: number): Scenario {
   const random = new Random(seed);
@@ -84,13 +81,13 @@ export function generate(seed: number): Scenario {
     ...maybe(0.15, {
       defers: {
         forMs: pick(500, 3_000),
-        pauses: pick<boolean | "target">(true, false, NEW && hasTargets ? "target" : true),
+        pauses: pick<boolean | "target">(true, false, hasTargets ? "target" : true),
       },
     }),
     ...maybe(0.08, { crashes: pick(1, 2) }),
     ...maybe(0.12, {
       pause: {
-        of: pick("lane", "receiver", NEW && hasTargets ? "target" : "receiver"),
+        of: pick("lane", "receiver", hasTargets ? "target" : "receiver"),
         at: random.below(6_000),
         forMs: pick(1_000, 5_000),
       },
@@ -98,7 +95,7 @@ export function generate(seed: number): Scenario {
   });
   const receiver = (key: string): ReceiverSpec => {
     const batch = maybe(0.25, { batch: { max: pick(5, 30), ...maybe(0.6, { lingerMs: pick(200, 2_000) }) } });
-    const targets = maybe(0.4, { perTarget: { ...maybe(NEW ? 0.6 : 0, limits(!!batch)) } });
+    const targets = maybe(0.4, { perTarget: { ...maybe(0.6, limits(!!batch)) } });
     return {
       key,
       ...batch,
