@@ -4,6 +4,7 @@ import type { Mutant } from "./mutant.ts";
 import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
+import { progressMutants } from "./progress.ts";
 import { ruleMutants } from "./rules.ts";
 import { sqliteMutants } from "./sqlite.ts";
 
@@ -16,4 +17,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...limitMutants,
   ...pauseMutants,
   ...previewMutants,
+  ...progressMutants,
 ];
