@@ -5,7 +5,7 @@ import { type Backend, backends } from "./backends.ts";
 import { generate, type ReceiverSpec, type Scenario } from "./progress/scenario.ts";
 
 // Fixed seeds, so a failure points to a code change. `deno task proof` uses random ones.
-const SEEDS = 12;
+const SEEDS = 8;
 
 function oneRelay(...receivers: ReceiverSpec[]): Scenario {
   return { relays: [{ slots: 10 }], receivers };

@@ -15,6 +15,21 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],
+    [
+      "eager delivery yields to a backlog",
+      "await withoutBacklog(core, receiverKeys)",
+      "receiverKeys",
+      "constant eager",
+    ],
+  ]),
+  ...mutantsOf("src/delivery/admission/circuit_breaker.ts", TEST, [
+    ["only the receiver that deferred is probed", "causes.size === 0 ||", "true ||", "slow delivery after a deferral"],
+  ]),
+  ...mutantsOf("src/delivery/executor/open_batches.ts", TEST, [
+    ["linger ends within the rate period", "periodMs / 2", "Infinity", "lingering batches with a rate limit"],
+  ]),
+  ...mutantsOf("src/delivery/scheduler/scheduler.ts", TEST, [
+    ["a crash suspect keeps its turn", "isOlder(delivery, suspect.delivery)", "true", "a crash suspect beside"],
   ]),
   ...mutantsOf("src/delivery/pipeline.ts", TEST, [
     ["a lingering batch obeys a pause", 'hold === "paused" || ', "", "a pause while a batch lingers"],
