@@ -39,6 +39,9 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "lingering batches with a rate limit": oneRelay(
     { key: "a", batch: { max: 30, lingerMs: 2_000 }, rate: 5, loads: [{ count: 20 }] },
   ),
+  "a linger longer than the rate period": oneRelay(
+    { key: "a", batch: { max: 30, lingerMs: 2_000 }, rate: 5, loads: [{ count: 4 }, { count: 10, at: 1_500 }] },
+  ),
   "a pause while a batch lingers": oneRelay(
     {
       key: "a",

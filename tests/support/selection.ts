@@ -26,6 +26,7 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
     "tests/proof/limits",
     "tests/proof/model",
     "tests/proof/processes",
+    "tests/proof/progress",
     "tests/storage/libsql_conformance",
     "tests/storage/postgres/",
   ],

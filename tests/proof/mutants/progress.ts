@@ -5,13 +5,13 @@ const TEST = "tests/proof/progress.test.ts";
 /** The admission rules that keep due deliveries moving. */
 export const progressMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", TEST, [
-    ["slots are reserved for idle receivers", "Math.min(this.reserved, owners)", "0", "a receiver beside a hung one"],
+    ["a hung receiver leaves a slot free", "Math.min(this.reserved, owners)", "0", "a receiver beside a hung one"],
   ]),
   ...mutantsOf("src/delivery/admission/admission.ts", TEST, [
     ["a backlogged receiver gets its share", "state.pool.backlogged.add(state);", "", "beside a slow backlog"],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
-    ["slots are reserved for idle targets", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
+    ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
   ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],
@@ -26,7 +26,7 @@ export const progressMutants: readonly Mutant[] = [
     ["only the receiver that deferred is probed", "causes.size === 0 ||", "true ||", "slow delivery after a deferral"],
   ]),
   ...mutantsOf("src/delivery/executor/open_batches.ts", TEST, [
-    ["linger ends within the rate period", "periodMs / 2", "Infinity", "lingering batches with a rate limit"],
+    ["linger ends within the rate period", "periodMs / 2", "Infinity", "a linger longer than"],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", TEST, [
     ["a crash suspect keeps its turn", "isOlder(delivery, suspect.delivery)", "true", "a crash suspect beside"],
