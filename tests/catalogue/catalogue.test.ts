@@ -27,30 +27,31 @@ function deliveryOf(options: ReceiverOptions): CataloguedDelivery {
   return one!.delivery!;
 }
 
-/** A non-default value for each option of a durable receiver. */
-const samples: { readonly [Option in Exclude<keyof ReceiverOptions, "mode">]-?: NonNullable<ReceiverOptions[Option]> } =
-  {
-    maxAttempts: 9,
-    backoff: { base: { seconds: 5 }, cap: { minutes: 2 } },
-    lease: { minutes: 3 },
-    timeout: { minutes: 4 },
-    eager: true,
-    lane: "mail",
-    concurrency: 2,
-    globalConcurrency: 5,
-    rateLimit: { max: 100, per: { minutes: 1 } },
-    due: { hours: 1 },
-    targets: function partnersOf() {
-      return never();
-    },
-    ordered: true,
-    onDead: "block",
-    site: "task",
-    giveUpAfter: { days: 2 },
-    onFailure: function tellSomebody() {
-      never();
-    },
-  };
+/** A non-default value for each option of a durable receiver. `perTarget` needs `targets`, and is tested below. */
+const samples: {
+  readonly [Option in Exclude<keyof ReceiverOptions, "mode" | "perTarget">]-?: NonNullable<ReceiverOptions[Option]>;
+} = {
+  maxAttempts: 9,
+  backoff: { base: { seconds: 5 }, cap: { minutes: 2 } },
+  lease: { minutes: 3 },
+  timeout: { minutes: 4 },
+  eager: true,
+  lane: "mail",
+  concurrency: 2,
+  globalConcurrency: 5,
+  rateLimit: { max: 100, per: { minutes: 1 } },
+  due: { hours: 1 },
+  targets: function partnersOf() {
+    return never();
+  },
+  ordered: true,
+  onDead: "block",
+  site: "task",
+  giveUpAfter: { days: 2 },
+  onFailure: function tellSomebody() {
+    never();
+  },
+};
 
 describe("the catalogue", () => {
   it("includes every receiver option", () => {
@@ -318,5 +319,15 @@ describe("limits in the catalogue", () => {
     const rateLimit = { max: 100, perSeconds: 60 };
     assert.deepEqual(deliveryOf(options).limits, { concurrency: null, globalConcurrency: 5, rateLimit });
     assert.match(page([receiver(event("a"), "key", nothing, options)]), /5 at a time across all .*at most 100 in /);
+  });
+
+  it("include those of targets", () => {
+    const options = { targets: samples.targets, perTarget: { concurrency: 2 } };
+    assert.deepEqual(deliveryOf(options).limits!.perTarget, {
+      concurrency: 2,
+      globalConcurrency: null,
+      rateLimit: null,
+    });
+    assert.match(page([receiver(event("a"), "key", nothing, options)]), /each target runs at most 2 at a time/);
   });
 });
