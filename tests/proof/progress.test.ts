@@ -40,7 +40,7 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
     { key: "a", batch: { max: 30, lingerMs: 2_000 }, rate: 5, loads: [{ count: 20 }] },
   ),
   "a linger longer than the rate period": oneRelay(
-    { key: "a", batch: { max: 30, lingerMs: 2_000 }, perTarget: { rate: 5 }, loads: [{ count: 8, everyMs: 250 }] },
+    { key: "a", batch: { max: 30, lingerMs: 4_000 }, perTarget: { rate: 5 }, loads: [{ count: 8, everyMs: 600 }] },
   ),
   "a pause while a batch lingers": oneRelay(
     {
