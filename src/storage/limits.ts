@@ -1,16 +1,18 @@
 import type { Instant } from "../util/instant.ts";
 import type { StorageTransaction } from "./transaction.ts";
 
-/** What a receiver has used of its global limits. */
+/** What a receiver or one of its targets has used of its global limits. */
 export interface LimitRecord {
-  /** The receiver's key. */
+  /** The receiver's key; for a target, followed by `#` and its digest. */
   readonly receiverKey: string;
-  /** The number of writes so far. */
+  /** Increases with each write; 0 if there is no record. */
   readonly version: number;
   /** The ids of the deliveries that count towards `globalConcurrency`. */
   readonly holders: readonly string[];
   /** Recent starts, oldest first, with their time in milliseconds since 1970. */
   readonly starts: readonly (readonly [atMs: number, count: number])[];
+  /** When a target's record may be pruned if it has no holder, in milliseconds since 1970. Default: at once. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 /** A record as it is read. Its `holders` omit deliveries that have since been settled, released or deleted. */
@@ -27,4 +29,6 @@ export interface StorageLimits {
   read(receivers: readonly string[], now?: Instant, within?: StorageTransaction): Promise<LimitUsage[]>;
   /** Replaces a record if its stored version is still `version` and no transaction holds it. Returns whether it did. */
   compareAndSet(record: LimitRecord, within?: StorageTransaction): Promise<boolean>;
+  /** `compareAndSet` for targets' records, each by itself but in one statement. Returns the keys that it wrote. */
+  compareAndSetAll?(records: readonly LimitRecord[], within?: StorageTransaction): Promise<Set<string>>;
 }

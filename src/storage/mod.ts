@@ -10,5 +10,6 @@ export type * from "./states.ts";
 export type * from "./limits.ts";
 export type * from "./failures.ts";
 export type * from "./pauses.ts";
+export type * from "./targets.ts";
 export type * from "./backlog.ts";
 export type * from "./event_log.ts";

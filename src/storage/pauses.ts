@@ -1,12 +1,14 @@
 import type { Instant } from "../util/instant.ts";
 import type { StorageTransaction } from "./transaction.ts";
 
-/** The latest pause of a receiver or lane, which may have ended. Times are in milliseconds since 1970. */
+/** The latest pause of a receiver, target or lane, which may have ended. Times are in milliseconds since 1970. */
 export interface PauseRecord {
   /** What `name` refers to. */
   readonly scope: "receiver" | "lane";
-  /** The receiver's key or the lane's name. */
+  /** The receiver's key or the lane's name. For a target, the key followed by `#` and the target's digest. */
   readonly name: string;
+  /** Set if only one target is paused. `receivers` is then empty, so that older releases pause nothing. */
+  readonly target?: { readonly receiverKey: string; readonly name: string };
   /** The number of writes so far. */
   readonly version: number;
   /** The receivers covered when it was written, for processes that lack their declarations. */

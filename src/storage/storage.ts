@@ -10,6 +10,7 @@ import type { StorageSamples } from "./samples.ts";
 import type { StorageInbox } from "./inbox.ts";
 import type { StorageLimits } from "./limits.ts";
 import type { StoragePauses } from "./pauses.ts";
+import type { StorageTargets } from "./targets.ts";
 import type { StorageBacklog } from "./backlog.ts";
 import type { StorageOperations } from "./operations.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "./ordered.ts";
@@ -365,6 +366,8 @@ export interface Storage<Client = unknown> {
   readonly limits?: StorageLimits;
   /** Required to set and obey pauses. */
   readonly pauses?: StoragePauses;
+  /** Required to isolate fan-out targets from each other. */
+  readonly targets?: StorageTargets;
   /** Required to report failing deliveries, and those behind their ordering key. */
   readonly backlog?: StorageBacklog;
   /** Present if the database can have read-only standbys. */

@@ -2,6 +2,8 @@ import { isDeliveryId } from "../shared/delivery_id.ts";
 import { byClaimOrder } from "../shared/claimed.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, ClaimRequest, Position, TakeRequest } from "../storage.ts";
+import { targetDigest } from "../shared/target_key.ts";
+import type { ClaimTargetsRequest } from "../targets.ts";
 import { claimedOf, padToFlush, stamp, stampOrNull } from "./rows.ts";
 import type { Parameter, Row, Statement } from "./drivers/client.ts";
 import { fenceParameters } from "./settle.ts";
@@ -52,6 +54,37 @@ function statementOf({ receivers: { length }, limit, ignoreBackoff }: ClaimReque
   const depth = Math.max(wanted, MIN_SCAN_DEPTH);
   if (length > MAX_UNION_BRANCHES) return statements.claimOfMany(depth);
   return statements.claim(length, length > MAX_RECEIVERS_WITH_SPARE ? depth : spared);
+}
+
+/** Builds the claim by target for an unordered receiver. */
+export function claimTargetsOf(request: ClaimTargetsRequest, statements: Statements): BoundStatement {
+  const { quotas, ignoreBackoff = false, maxBytes = Infinity } = request;
+  const depth = powerOfTwo(Math.max(...quotas.map(({ limit }) => limit)));
+  return {
+    statement: statements.claimTargets(depth, ignoreBackoff),
+    parameters: [...quotaParameters(request), 0, String(maxBytes)],
+  };
+}
+
+/** The first five parameters of both claims by target. */
+export function quotaParameters(
+  { receiver: { key, blocksOnDead }, quotas, worker, leaseMs, now }: ClaimTargetsRequest,
+): Parameter[] {
+  const q = quotas.map(({ target, limit, from, after = "", keys = [] }, i) => ({
+    i,
+    t: targetDigest(target),
+    n: limit,
+    at: stampOrNull(from),
+    f: after,
+    h: keys,
+  }));
+  return [
+    padToFlush(JSON.stringify([{ k: key, b: blocksOnDead, q }])),
+    worker,
+    quotas.reduce((sum, { limit }) => sum + limit, 0),
+    stampOrNull(now),
+    leasesOf([{ key, leaseMs }]),
+  ];
 }
 
 /** Builds the claim of specific rows; null if it could match nothing. */

@@ -1,5 +1,5 @@
 import type { StorageLimits } from "../limits.ts";
-import { limitUsageOf } from "../shared/limit_usage.ts";
+import { limitRecordsText, limitUsageOf } from "../shared/limit_usage.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Run } from "./drivers/client.ts";
 import { stampOrNull } from "./rows.ts";
@@ -7,7 +7,7 @@ import type { Statements } from "./statements/statements.ts";
 
 /** `StorageLimits` on Postgres. The runner must commit synchronously, which also makes the preceding claim durable. */
 export function postgresLimits(
-  { readLimits, writeLimits }: Statements,
+  { readLimits, writeLimits, writeTargetLimits }: Statements,
   runnerFor: (within: StorageTransaction | undefined) => Run,
 ): StorageLimits {
   return {
@@ -18,6 +18,10 @@ export function postgresLimits(
     async compareAndSet({ receiverKey, version, holders, starts }, within) {
       const parameters = [receiverKey, String(version), JSON.stringify(holders), JSON.stringify(starts)];
       return (await runnerFor(within)(writeLimits, parameters)).length > 0;
+    },
+    async compareAndSetAll(records, within) {
+      const rows = await runnerFor(within)(writeTargetLimits, [limitRecordsText(records)]);
+      return new Set(rows.map(([key]) => String(key)));
     },
   };
 }

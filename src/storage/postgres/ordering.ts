@@ -5,7 +5,9 @@ import type { ClaimedDelivery } from "../records.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
 import { remainingAfter } from "../shared/claim_size.ts";
 import { isDeliveryId } from "../shared/delivery_id.ts";
-import { claimedFrom, leasesOf } from "./claim.ts";
+import { nextOrderKeys } from "../shared/targets.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import { claimedFrom, leasesOf, quotaParameters } from "./claim.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import type { Statements } from "./statements/statements.ts";
 
@@ -40,6 +42,20 @@ export async function claimOrdered(
   // A receiver that missed its turn keeps its cursor.
   const next = statuses.map(({ key, turn, next }) => [key, turn === "had" ? next : from.get(key)!] as const);
   return { rows: claimed, next: new Map(next) };
+}
+
+/** Claims heads by target. */
+export async function claimTargetsInOrder(
+  run: Run,
+  statements: Statements,
+  request: ClaimTargetsRequest,
+): Promise<ClaimedTargets> {
+  const { worker, window, ignoreBackoff = false, maxBytes = Infinity } = request;
+  const parameters = [...quotaParameters(request), window, String(ignoreBackoff), String(maxBytes)];
+  const { claimed, statuses } = await inTurn(run, statements, statements.claimTargetsInOrder, () => parameters, worker);
+  const { turn, next } = statuses[0]!;
+  const [scanned, isCutShort] = turn === "had" ? JSON.parse(next!) : [[], true];
+  return { rows: claimed, next: nextOrderKeys(request, scanned ?? [], isCutShort ?? false) };
 }
 
 /** Claims specific rows if they are next for their ordering key. */

@@ -47,6 +47,8 @@ import type { StorageLimits } from "../limits.ts";
 import { postgresLimits } from "./limits.ts";
 import type { StoragePauses } from "../pauses.ts";
 import { postgresPauses } from "./pauses.ts";
+import type { StorageTargets } from "../targets.ts";
+import { postgresTargets } from "./targets.ts";
 import type { StorageBacklog } from "../backlog.ts";
 import { postgresBacklog } from "./backlog.ts";
 import { listen } from "./connection/listen.ts";
@@ -69,6 +71,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
   readonly operations: PostgresOperations;
   readonly limits: StorageLimits;
   readonly pauses: StoragePauses;
+  readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
   readonly failover: StorageFailover;
   readonly inbox: PostgresInbox;
@@ -87,6 +90,11 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.operations = new PostgresOperations(connections, this.#statements, schema);
     this.limits = postgresLimits(this.#statements, (within) => this.#running("apply limits", within));
     this.pauses = postgresPauses(this.#statements, (what, within) => this.#running(what, within));
+    this.targets = postgresTargets(this.#statements, {
+      reading: (within) => this.#running("find due targets", within),
+      claiming: (within, now, commit) => this.#claiming(within, now, commit),
+      background: (what) => (sql, values) => this.#cold(what, sql, values, connections.longTimeoutMs),
+    });
     this.backlog = postgresBacklog(this.#statements, (sql, values) => this.#cold("read the backlog", sql, values));
     this.failover = connections.failover;
     this.inbox = new PostgresInbox(connections, this.#statements);

@@ -1,4 +1,4 @@
-import type { LimitUsage } from "../limits.ts";
+import type { LimitRecord, LimitUsage } from "../limits.ts";
 
 type UsageRow = [
   receiverKey: string,
@@ -7,6 +7,17 @@ type UsageRow = [
   nowMs: number,
   holders: [id: string, isLapsed: boolean | 0 | 1][],
 ];
+
+/** Encodes the records of `writeTargetLimits`, by key. */
+export function limitRecordsText(records: readonly LimitRecord[]): string {
+  return JSON.stringify(
+    Object.fromEntries(
+      records.map((
+        { receiverKey, version, holders, starts, expiresAtMs = 0 },
+      ) => [receiverKey, { version, holders, starts, expires: Math.ceil(expiresAtMs) }]),
+    ),
+  );
+}
 
 /** Parses a row of `readLimits`. */
 export function limitUsageOf(json: unknown): LimitUsage {

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { targetDigest } from "./target_key.ts";
 
 /**
  * Returns a delivery's order key: the event's key, or its id if it has none. Each fan-out target gets its own order key
@@ -7,5 +7,5 @@ import { createHash } from "node:crypto";
  */
 export function orderKeyOf(event: { readonly id: string; readonly key: string | null }, target: string): string {
   const key = event.key ?? event.id;
-  return target === "" ? key : `${key}#${createHash("sha256").update(target).digest("hex")}`;
+  return target === "" ? key : `${key}#${targetDigest(target)}`;
 }

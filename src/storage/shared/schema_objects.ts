@@ -8,13 +8,15 @@ export function expectedSchemaObjects(migrations: readonly { readonly sql: strin
   const sql = migrations.map((migration) => migration.sql).join("\n");
   const all = (pattern: RegExp): string[][] => [...sql.matchAll(pattern)].map(([, ...groups]) => groups as string[]);
   const tables = all(new RegExp(`create table ${NAME} \\(\n([\\s\\S]*?)\n\\)`, "g"));
+  const indexes = new Set(all(new RegExp(`create (?:unique )?index (?:if not exists )?${NAME} on`, "g")).flat());
+  for (const [index] of all(new RegExp(`alter index ${NAME} rename`, "g"))) indexes.delete(index!);
   return [
     ...tables.flatMap(([table, columns]) => [
       `table ${table}`,
       ...[...columns!.matchAll(COLUMN)].map(([, column]) => `column ${table}.${column}`),
     ]),
     ...all(new RegExp(`alter table ${NAME} add column (\\w+)`, "g")).map(([table, name]) => `column ${table}.${name}`),
-    ...all(new RegExp(`create (?:unique )?index ${NAME} on`, "g")).map(([index]) => `index ${index}`),
+    ...[...indexes].map((index) => `index ${index}`),
     ...all(new RegExp(`create view ${NAME} as`, "g")).map(([view]) => `view ${view}`),
   ];
 }

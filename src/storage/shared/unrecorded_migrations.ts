@@ -17,6 +17,7 @@ export interface ExistingSchema {
 /**
  * Whether a pending migration has already run and only lost its record, as after a schema-only dump or a test helper
  * that empties every table. A migration that creates no new object cannot be recognised, so it must be safe to repeat.
+ * So must one that says `if not exists`, whose objects may have been created beforehand.
  *
  * @param required the objects that must exist, if the backend knows of more than the SQL names
  * @throws {MigrationsDiffer} if only some of its objects exist
@@ -28,7 +29,7 @@ export function isAlreadyApplied(
 ): boolean {
   const { version, name } = migration;
   const found = expectedSchemaObjects([migration]).find((object) => existing.objects.has(object));
-  if (found === undefined) return false;
+  if (found === undefined || migration.sql.includes("create index if not exists")) return false;
   const missing = required.filter((object) => !existing.objects.has(object));
   if (missing.length > 0) {
     const more = missing.length > 3 ? ` and ${missing.length - 3} more` : "";

@@ -3,6 +3,8 @@ import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claim_size.ts";
 import { isDeliveryId } from "../shared/delivery_id.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../storage.ts";
+import { targetDigest } from "../shared/target_key.ts";
+import type { ClaimTargetsRequest, TargetQuota } from "../targets.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
 import { type Candidates, candidatesOf, claimedOf } from "./rows.ts";
@@ -42,6 +44,52 @@ export async function claimDue<Tx>(
     receivers,
     now,
   });
+}
+
+/** Claims the oldest due deliveries of each target. */
+export async function claimTargets<Tx>(
+  database: Database<Tx>,
+  { worker, receiver: { key }, leaseMs, quotas, maxBytes = Infinity, ignoreBackoff, now: at }: ClaimTargetsRequest,
+  within: SqliteTransaction<unknown> | undefined,
+): Promise<ClaimedDelivery[]> {
+  const { sql } = database;
+  const now = at ?? null;
+  const receivers = [{ key, leaseMs }];
+  const [query, lease] = ignoreBackoff
+    ? [sql.claimTargetsIgnoringBackoff, sql.leaseIgnoringBackoff]
+    : [sql.claimTargets, sql.leaseDue];
+  return await claimWith(database, within, {
+    findCandidates: async (read, taken) => {
+      const { at, rows } = candidatesOf(
+        await read({ sql: query, args: [now, key, quotasText(quotasAfter(quotas, taken))] }),
+      );
+      const bytesLeft = remainingAfter({ limit: Infinity, maxBytes }, taken).maxBytes;
+      return withLeases({ at, rows: withinBytes(rows, bytesLeft) }, receivers);
+    },
+    lease: (ids, _, at) => leaseStatements(lease, [ids, now, worker, microseconds(leaseMs), 0n, at]),
+    worker,
+    receivers,
+    now,
+  });
+}
+
+/** What is left of the quotas after the rows of earlier rounds. */
+export function quotasAfter(quotas: readonly TargetQuota[], taken: readonly ClaimedDelivery[]): TargetQuota[] {
+  const byTarget = Map.groupBy(taken, ({ target }) => target);
+  return quotas.map((quota) => ({ ...quota, limit: quota.limit - (byTarget.get(quota.target)?.length ?? 0) }));
+}
+
+/** Encodes quotas for both claims by target. */
+export function quotasText(quotas: readonly TargetQuota[]): string {
+  return JSON.stringify(
+    quotas.map(({ target, limit, from, after = "", keys = [] }) => ({
+      t: targetDigest(target),
+      n: limit,
+      at: from?.toString(),
+      f: after,
+      h: keys,
+    })),
+  );
 }
 
 /** Claims deliveries by event id or delivery id. */

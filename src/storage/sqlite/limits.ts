@@ -1,5 +1,5 @@
 import type { StorageLimits } from "../limits.ts";
-import { limitUsageOf } from "../shared/limit_usage.ts";
+import { limitRecordsText, limitUsageOf } from "../shared/limit_usage.ts";
 import type { Database } from "./connection/database.ts";
 import { SqliteTransaction } from "./transaction.ts";
 
@@ -16,6 +16,11 @@ export function sqliteLimits<Tx>(database: Database<Tx>): StorageLimits {
       const statements = [{ sql: database.sql.writeLimits, args }];
       const [rows] = await (within ? SqliteTransaction.of(within).run(statements) : database.write(statements));
       return rows!.length > 0;
+    },
+    async compareAndSetAll(records, within) {
+      const statements = [{ sql: database.sql.writeTargetLimits, args: [limitRecordsText(records)] }];
+      const [rows] = await (within ? SqliteTransaction.of(within).run(statements) : database.write(statements));
+      return new Set(rows!.map(({ row }) => String(row)));
     },
   };
 }

@@ -2,7 +2,17 @@ import type { BlockedKeys, ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedRe
 import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claim_size.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
-import { type ClaimableRow, type ClaimStrategy, claimWith, withinBytes, withLeases } from "./claim.ts";
+import { nextOrderKeys } from "../shared/targets.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import {
+  type ClaimableRow,
+  type ClaimStrategy,
+  claimWith,
+  quotasAfter,
+  quotasText,
+  withinBytes,
+  withLeases,
+} from "./claim.ts";
 import type { Row } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
 import { arrayOf, candidatesOf } from "./rows.ts";
@@ -63,6 +73,37 @@ export async function claimOrdered<Tx>(
     now,
   });
   for (const { key, after = "" } of receivers) if (!next.has(key)) next.set(key, after);
+  return { rows, next };
+}
+
+/** Claims heads by target. */
+export async function claimTargetsInOrder<Tx>(
+  database: Database<Tx>,
+  request: ClaimTargetsRequest,
+  within: SqliteTransaction<unknown> | undefined,
+): Promise<ClaimedTargets> {
+  const { worker, receiver, leaseMs, window, maxBytes = Infinity, ignoreBackoff = false, now = null } = request;
+  const { sql } = database;
+  const ignore = BigInt(ignoreBackoff);
+  let next = new Map<string, string>();
+  const rows = await claimWith(database, within, {
+    findCandidates: async (read, taken) => {
+      const quotas = quotasAfter(request.quotas, taken);
+      const args = [now, receiver.key, quotasText(quotas), BigInt(window), BigInt(receiver.blocksOnDead), ignore];
+      const found = (await read({ sql: sql.claimTargetsInOrder, args })).map(headOf);
+      const fitting = withinBytes(found, remainingAfter({ limit: Infinity, maxBytes }, taken).maxBytes);
+      const scanned = fitting.map(({ quota, key, position }) => [quota, key!, position] as const);
+      next = nextOrderKeys({ ...request, quotas }, scanned, fitting.length < found.length);
+      return { at: null, rows: fitting.flatMap(({ id, eventId }) => id === null ? [] : [{ id, eventId, leaseMs }]) };
+    },
+    lease: (ids) => [{
+      sql: sql.leaseOrdered,
+      args: [ids, now, worker, microseconds(leaseMs), blockingOf([receiver]), ignore],
+    }],
+    worker,
+    receivers: [{ key: receiver.key, leaseMs }],
+    now,
+  });
   return { rows, next };
 }
 
@@ -135,16 +176,19 @@ interface Head {
   readonly key: string | null;
   readonly position: number;
   readonly bytes: number;
+  /** In a claim by target, the index of the quota. */
+  readonly quota: number;
 }
 
 function headOf(row: Row): Head {
-  const [id, eventId, key, position, bytes] = arrayOf(row);
+  const [id, eventId, key, position, bytes, quota = 0] = arrayOf(row);
   return {
     id: id === null ? null : String(id),
     eventId: String(eventId),
     key: key === null ? null : String(key),
     position: Number(position),
     bytes: Number(bytes),
+    quota: Number(quota),
   };
 }
 

@@ -39,6 +39,8 @@ import type { StorageLimits } from "../limits.ts";
 import { sqliteLimits } from "./limits.ts";
 import type { StoragePauses } from "../pauses.ts";
 import { sqlitePauses } from "./pauses.ts";
+import type { StorageTargets } from "../targets.ts";
+import { sqliteTargets } from "./targets.ts";
 import type { StorageBacklog } from "../backlog.ts";
 import { sqliteBacklog } from "./backlog.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
@@ -60,6 +62,7 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
   readonly operations: SqliteOperations;
   readonly limits: StorageLimits;
   readonly pauses: StoragePauses;
+  readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
   readonly inbox: SqliteInbox;
   readonly #database: Database<Tx>;
@@ -74,6 +77,7 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     this.operations = new SqliteOperations(database as Database<unknown>);
     this.limits = sqliteLimits(database);
     this.pauses = sqlitePauses(database);
+    this.targets = sqliteTargets(database);
     this.backlog = sqliteBacklog(database);
     this.inbox = new SqliteInbox(database as Database<unknown>);
     this.capabilities = {

@@ -1,5 +1,5 @@
 /** Serializes batches into single JSON parameters. shapes.ts defines the field positions. */
-import { createHash } from "node:crypto";
+import { targetDigest } from "../shared/target_key.ts";
 import { isDeliveryId } from "../shared/delivery_id.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Fence, FencedSettlement } from "../settlement.ts";
@@ -23,7 +23,7 @@ export function deliveriesText(deliveries: readonly NewDelivery[]): string {
     JSON.stringify(eventId),
     JSON.stringify(receiverKey),
     JSON.stringify(target),
-    `"${digestOf(target)}"`,
+    `"${targetDigest(target)}"`,
     `${maxAttempts}`,
     JSON.stringify(orderKey),
     ...dueAt === null && dueInMs === null ? [] : [`${dueAt}`, dueInMs === null ? "null" : `${microseconds(dueInMs)}`],
@@ -100,9 +100,4 @@ function integer(id: string): string {
 
 function listOf<T>(items: readonly T[], parts: (item: T) => readonly string[]): string {
   return `[${items.map((item) => `[${parts(item).join(",")}]`).join(",")}]`;
-}
-
-/** Hexadecimal; empty for a receiver that does not fan out. SQLite has no SHA-256 of its own. */
-function digestOf(target: string): string {
-  return target === "" ? "" : createHash("sha256").update(target).digest("hex");
 }

@@ -26,6 +26,7 @@ import { healthCases } from "./health.ts";
 import { inboxCases } from "./inbox.ts";
 import { inspectCases } from "./inspect.ts";
 import { migrateCases } from "./migrate.ts";
+import { targetCases } from "./targets.ts";
 import { firstDueCases } from "./first_due.ts";
 import { nextDueCases } from "./next_due.ts";
 import { nextDueInOrderCases } from "./next_due_in_order.ts";
@@ -71,6 +72,7 @@ const verbs: Readonly<Record<string, Cases>> = {
   acknowledgeAll: acknowledgeAllCases,
   renew: renewCases,
   releaseUnknown: releaseUnknownCases,
+  targets: targetCases,
   firstDue: firstDueCases,
   nextDue: nextDueCases,
   nextDueInOrder: nextDueInOrderCases,

@@ -8,6 +8,8 @@ import { RECEIVER_LIMITS } from "./004_receiver_limits.ts";
 import { ATTEMPT_HISTORY } from "./005_attempt_history.ts";
 import { PAUSES } from "./006_pauses.ts";
 import { INBOX_PRUNE } from "./007_inbox_prune.ts";
+import { TARGET_LIMITS } from "./008_target_limits.ts";
+import { TARGET_INDEXES } from "./009_target_indexes.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -18,6 +20,8 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "attempt_history", text: ATTEMPT_HISTORY },
   { name: "pauses", text: PAUSES },
   { name: "inbox_prune", text: INBOX_PRUNE },
+  { name: "target_limits", text: TARGET_LIMITS },
+  { name: "target_indexes", text: TARGET_INDEXES },
 ];
 
 /** A migration, with the checksum of its text before the schema's name was put in. */

@@ -9,6 +9,8 @@ import {
   isLapsed,
   isOfReceiver,
   LOW_ROW_ESTIMATE,
+  ofQuota,
+  QUOTAS,
   receiverIn,
   receiversIn,
   type Schema,
@@ -25,6 +27,7 @@ export interface ClaimStatements {
   claimIgnoringBackoff(count: number, depth: number): Statement;
   claimOfOne(depth: number): Statement;
   claimOfMany(depth: number): Statement;
+  claimTargets(depth: number, ignoreBackoff: boolean): Statement;
   readonly claimDeliveries: Statement;
   readonly claimEvents: Statement;
   readonly take: Statement;
@@ -183,6 +186,18 @@ heads as materialized (
   (select * from (${oldest(depth * CONTENDED_DEPTH_FACTOR, depth)}) deep
    where (select count(*) from shallow) = ${depth} offset ${depth})),
 ${locked("heads", due)}`),
+
+    // $1 JSON [{k: receiver, q: quotas}], $3 the sum of the quotas. Rows are locked as they are read, up to each quota.
+    claimTargets: (depth, ignoreBackoff) =>
+      once("claim_targets", [depth, Number(ignoreBackoff)], () => `
+with c as materialized (
+  select x.* from ${QUOTAS} cross join lateral (${
+        ofQuota(`(select ${ofOne[0]})`, (isOwed) => `
+      select d.ctid as at, d.event_id from ${owed}.deliveries d
+      where ${isOwed} and d.available_at >= q.at and ${ignoreBackoff ? dueOrFailed : due} and ${free(clock(4))}
+      order by d.available_at, d.id limit ${depth} for no key update skip locked`)
+      }
+    limit q.n) x),${lease(clock(4), "ctid", true, fitting)}`),
 
     // $3 JSON of delivery ids. A pending one may be taken before it is due.
     claimDeliveries: named(

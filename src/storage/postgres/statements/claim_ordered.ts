@@ -8,7 +8,9 @@ import {
   isLapsed,
   isOfReceiver,
   LOW_ROW_ESTIMATE,
+  ofQuota,
   probe,
+  QUOTAS,
   type Schema,
   withinBytes,
 } from "./shared.ts";
@@ -19,6 +21,7 @@ const RECENTLY_DUE = "interval '10 seconds'";
 /** Statements for ordered receivers. */
 export interface OrderedStatements {
   readonly claimOrdered: Statement;
+  readonly claimTargetsInOrder: Statement;
   readonly claimDeliveriesInOrder: Statement;
   readonly claimEventsInOrder: Statement;
   readonly giveTurns: Statement;
@@ -27,6 +30,52 @@ export interface OrderedStatements {
   readonly blocked: Statement;
   readonly blocking: Statement;
   readonly unblock: Statement;
+}
+
+type Fragment = "isFree" | "isOwedOf" | "begun" | "head" | "isBlocked" | "walk" | "candidate";
+
+/** Builders of the SQL that finds order keys and their candidates. `k` is a receiver, and `o` an order key. */
+export function orderFragments(owed: string): Record<Fragment, (...sql: string[]) => string> {
+  const isFree = (d: string, at: string): string => `(${d}.leased_until is null or ${d}.leased_until <= ${at})`;
+  // BETWEEN instead of equality: with a constant key the sort reduces to id, and the planner might scan the primary
+  // key.
+  const isOfKey = (d: string, k: string, o: string): string =>
+    `${d}.receiver_key = ${k} and ${d}.order_key between ${o} and ${o}`;
+  const isOwedOf = (d: string, k: string, o: string): string => `${isOfKey(d, k, o)} and ${d}.completed_at is null`;
+
+  /** A key's started row, from the small index of owed rows that were ever claimed. */
+  const begun = (k: string, o: string): string => `
+    select d.id from ${owed}.deliveries d
+    where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null
+    order by d.leased_until desc limit 1`;
+  const head = (k: string, o: string): string => `
+    select d.id from ${owed}.deliveries d where ${isOwedOf("d", k, o)} order by d.order_key, d.id limit 1`;
+  const isBlocked = (k: string, o: string, id: string): string =>
+    `exists (
+    select from ${owed}.deliveries z where ${isOfKey("z", k, o)} and z.id < ${id}
+      and z.status = 'dead' and z.passed_at is null)`;
+
+  /** The keys of the rows `d` that match `isOwed`, after the cursor, numbered; one index probe each. */
+  const walk = (isOwed: string, after: string, window: string): string => `
+    with recursive w (o, n) as (
+      (select d.order_key, 1 from ${owed}.deliveries d
+       where ${isOwed} and d.order_key is not null and d.order_key > ${after}
+       order by d.order_key, d.id limit 1)
+      union all
+      select x.order_key, w.n + 1 from w cross join lateral (
+        select d.order_key from ${owed}.deliveries d
+        where ${isOwed} and d.order_key is not null and d.order_key > w.o
+        order by d.order_key, d.id limit 1) x
+      where w.n < ${window})
+    select o, n from w`;
+
+  /** A key's candidate `d`, if it meets the condition and no dead row blocks it. */
+  const candidate = (k: string, o: string, blocks: string, condition: string): string => `
+    select d.id, d.event_id, d.leased_until is not null as is_begun from ${owed}.deliveries d
+    where d.id = coalesce((${begun(k, o)}), (${head(k, o)})) and ${condition}
+      and not (${blocks} and d.leased_until is null and ${isBlocked(k, o, "d.id")}) limit 1`;
+
+  return { isFree, isOwedOf, begun, head, isBlocked, walk, candidate };
 }
 
 /**
@@ -54,43 +103,13 @@ export interface OrderedStatements {
  */
 export function orderedStatements({ owed, named }: Schema): OrderedStatements {
   const now = clock(4);
-  const isFree = (d: string, at: string): string => `(${d}.leased_until is null or ${d}.leased_until <= ${at})`;
-  // BETWEEN instead of equality: with a constant key the sort reduces to id, and the planner might scan the primary
-  // key.
-  const isOfKey = (d: string, k: string, o: string): string =>
-    `${d}.receiver_key = ${k} and ${d}.order_key between ${o} and ${o}`;
-  const isOwedOf = (d: string, k: string, o: string): string => `${isOfKey(d, k, o)} and ${d}.completed_at is null`;
+  const { isFree, isOwedOf, begun, head, isBlocked, walk, candidate } = orderFragments(owed);
+  const isOwedToReceiver = "d.receiver_key = r.k and d.completed_at is null";
 
   /** The event's key, without the target digest suffix. */
   const keyOf = (d: string): string =>
     `case when ${d}.target_digest is null then ${d}.order_key
       else left(${d}.order_key, -1 - 2 * length(${d}.target_digest)) end`;
-
-  /** A key's started row, from the small index of owed rows that were ever claimed. */
-  const begun = (k: string, o: string): string => `
-    select d.id from ${owed}.deliveries d
-    where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null
-    order by d.leased_until desc limit 1`;
-  const head = (k: string, o: string): string => `
-    select d.id from ${owed}.deliveries d where ${isOwedOf("d", k, o)} order by d.order_key, d.id limit 1`;
-  const isBlocked = (k: string, o: string, id: string): string =>
-    `exists (
-    select from ${owed}.deliveries z where ${isOfKey("z", k, o)} and z.id < ${id}
-      and z.status = 'dead' and z.passed_at is null)`;
-
-  /** A receiver's keys after the cursor, numbered; one index probe each. */
-  const walk = (k: string, after: string, window: string): string => `
-    with recursive w (o, n) as (
-      (select d.order_key, 1 from ${owed}.deliveries d
-       where d.receiver_key = ${k} and d.completed_at is null and d.order_key is not null and d.order_key > ${after}
-       order by d.receiver_key, d.order_key, d.id limit 1)
-      union all
-      select x.order_key, w.n + 1 from w cross join lateral (
-        select d.order_key from ${owed}.deliveries d
-        where d.receiver_key = ${k} and d.completed_at is null and d.order_key is not null and d.order_key > w.o
-        order by d.receiver_key, d.order_key, d.id limit 1) x
-      where w.n < ${window})
-    select o, n from w`;
 
   /** Claims the rows of `chosen` (k, id, is_begun), and reports whether each receiver in `r` had its turn. */
   const inTurn = (due: string, next: string): string => `
@@ -159,7 +178,7 @@ ${inTurn(due, "null")}`;
       `
 with ${receivers},
 walked as materialized (
-  select r.k, x.o, x.n from r cross join lateral (${walk("r.k", "coalesce(r.f, '')", "$6::int")}) x),
+  select r.k, x.o, x.n from r cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
 near as materialized (
   select r.k, x.o from r cross join lateral (
     select json_array_elements_text(r.h) collate "C" as o
@@ -194,6 +213,32 @@ ${
       }`,
     ),
 
+    // As above, but $1 is JSON [{k, b, q: quotas}]. Each target's scan stops at its quota. The status row lists the keys
+    // that had a due head or ended a window.
+    claimTargetsInOrder: named(
+      "claim_targets_in_order",
+      `
+with ${receivers},
+found as (
+  select r.k, q.i, x.* from (table r limit 1) r cross join ${QUOTAS} cross join lateral (
+    select keys.*, d.* from (
+      select unnest(q.h) collate "C" as o, 0 as n
+      union all${ofQuota("r.k", (isOwed) => walk(isOwed, "q.f", "$6::int"))}) keys
+    left join lateral (${candidate("r.k", "keys.o", "r.b", `${isDueOrFailed("d")} and ${isFree("d", now)}`)}) d
+      on keys.n = 0 or keys.o <> all(q.h)
+    where d.id is not null or keys.n = $6::int limit q.n) x
+  limit $3::int),
+scanned as materialized (${withinBytes(owed, "table found", 8)}),
+chosen as (select * from scanned where id is not null),
+${
+        inTurn(
+          isDueOrFailed("d"),
+          `(
+    select json_build_array(json_agg(json_build_array(i, o, n)), max(total) >= $8::text::float8)::text from scanned)`,
+        )
+      }`,
+    ),
+
     // $3 JSON of delivery ids. A pending one may be taken before it is due.
     claimDeliveriesInOrder: named(
       "claim_deliveries_in_order",
@@ -223,14 +268,14 @@ with r as materialized (select k, b from json_to_recordset($1::text::json) r(k t
 select ceil(extract(epoch from min(y.at) - ${now}) * 1000)::text
 from r cross join lateral (
   (select min(greatest(d.available_at, d.leased_until)) as at
-   from (${walk("r.k", "''", "$2::int")}) keys
+   from (${walk(isOwedToReceiver, "''", "$2::int")}) keys
      left join lateral (${begun("r.k", "keys.o")}) begun on true
      left join lateral (${head("r.k", "keys.o")}) head on begun.id is null
      cross join lateral (select * from ${owed}.deliveries d where d.id = coalesce(begun.id, head.id) limit 1) d
    where not (r.b and begun.id is null and ${isBlocked("r.k", "keys.o", "d.id")})
      and (d.leased_until is null or greatest(d.available_at, d.leased_until) > ${now}))
   union all
-  (select ${now} from (${walk("r.k", "''", "$2::int")}) keys
+  (select ${now} from (${walk(isOwedToReceiver, "''", "$2::int")}) keys
      cross join lateral (${begun("r.k", "keys.o")}) begun
      cross join lateral (
        select 1 from ${owed}.deliveries d

@@ -6,6 +6,14 @@ import { clock, isAbsent, type Schema } from "./shared.ts";
 export interface LimitStatements {
   readonly readLimits: Statement;
   readonly writeLimits: Statement;
+  readonly writeTargetLimits: Statement;
+}
+
+/** The deliveries `d` that still hold a slot of record `l`. */
+export function holdersOf(owed: string): string {
+  return `from ${owed}.deliveries d
+  where d.id = any(array(select v::bigint from json_array_elements_text(l.holders) v))
+    and ${isAbsent("d.completed_at")} and d.leased_until is not null`;
 }
 
 /** Builds a schema's statements for global limits. */
@@ -16,9 +24,7 @@ export function limitStatements({ owed, named }: Schema): LimitStatements {
       "read_limits",
       `
 select json_build_array(k, l.version, l.starts, floor(extract(epoch from ${clock(2)}) * 1000), array(
-  select json_build_array(d.id::text, d.leased_until <= ${clock(2)}) from ${owed}.deliveries d
-  where d.id = any(array(select v::bigint from json_array_elements_text(l.holders) v))
-    and ${isAbsent("d.completed_at")} and d.leased_until is not null))::text
+  select json_build_array(d.id::text, d.leased_until <= ${clock(2)}) ${holdersOf(owed)}))::text
 from unnest(array(select json_array_elements_text($1::text::json))) k
 left join ${owed}.receiver_limits l on l.receiver_key = k`,
     ),
@@ -35,6 +41,21 @@ on conflict (receiver_key) do update
 set version = excluded.version, holders = excluded.holders, starts = excluded.starts
 where l.version = $2::text::bigint
 returning 1`,
+    ),
+
+    // $1 JSON {key: {version, holders, starts, expires}}. A new record's version comes from the clock, so that a
+    // writer who read a pruned record cannot match its successor.
+    writeTargetLimits: named(
+      "write_target_limits",
+      `
+insert into ${owed}.receiver_limits as l (receiver_key, version, holders, starts, expires_at_ms)
+select key, extract(epoch from clock_timestamp()) * 1000000, value->'holders', value->'starts', (value->>'expires')::bigint
+from json_each($1::text::json)
+where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || key, 0))
+on conflict (receiver_key) do update
+set version = l.version + 1, holders = excluded.holders, starts = excluded.starts, expires_at_ms = excluded.expires_at_ms
+where l.version = ((select $1::text::jsonb)->l.receiver_key->>'version')::bigint
+returning l.receiver_key`,
     ),
   };
 }

@@ -138,6 +138,12 @@ export function isOfReceiver(key: string, foundBy: string): string {
   return `d.receiver_key${foundBy === "id" ? " || ''" : ""} = ${key}`;
 }
 
+/** Matches owed rows `d` by a comparison of their target's digest. The collation matches only the target indexes. */
+export function isOwedToTarget(receiver: string, digestIs: string): string {
+  return `d.receiver_key collate "C" = ${receiver} and d.completed_at is null and d.target_digest is not null
+      and d.target_digest ${digestIs}`;
+}
+
 /** Matches the row only under this claim, and only once, since settling clears the lease. */
 export function fence(id: string, by: string, at: string): string {
   return `d.id = ${id} and d.claimed_by = ${by} and d.claimed_at = ${at} and ${isAbsent("d.completed_at")}
@@ -195,6 +201,21 @@ export function stalled(longerThan: string): string {
  * compilation on every run, and we can disable neither on a shared client.
  */
 export const LOW_ROW_ESTIMATE = "limit (select 1000000)";
+
+/** The quotas in the first receiver of parameter 1, as rows `q`: index, digest (null for no target), limit and cursors. */
+export const QUOTAS = `(
+    select i, decode(nullif(t, ''), 'hex') as g, n, coalesce(at, '-infinity') as at, f, h
+    from json_to_recordset($1::text::json->0->'q') q(i int, t text, n int, at timestamptz, f text, h text[])
+    ${LOW_ROW_ESTIMATE}) q`;
+
+/** Runs `query` with the condition for the owed rows of quota `q`. Rows without a target need another index. */
+export function ofQuota(receiver: string, query: (isOwed: string) => string): string {
+  return `
+    select * from (${query(isOwedToTarget(receiver, "= q.g"))}) x where q.g is not null
+    union all
+    select * from (${query(`d.receiver_key = ${receiver} and d.completed_at is null and d.target = ''`)}) x
+    where q.g is null`;
+}
 
 /**
  * A recursive CTE of the receivers with deliveries matching `condition`, which must be a partial index's predicate. A

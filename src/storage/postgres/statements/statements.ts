@@ -11,6 +11,7 @@ import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
 import { type LimitStatements, limitStatements } from "./limits.ts";
 import { type PauseStatements, pauseStatements } from "./pauses.ts";
+import { type TargetStatements, targetStatements } from "./targets.ts";
 import { type BacklogStatements, backlogStatements } from "./backlog.ts";
 import { type QueryStatements, queryStatements } from "./queries.ts";
 import { type MessageStatements, messageStatements } from "./messages.ts";
@@ -40,6 +41,7 @@ export interface Statements
     OrderedStatements,
     LimitStatements,
     PauseStatements,
+    TargetStatements,
     BacklogStatements,
     SettleStatements,
     FailureStatements,
@@ -73,6 +75,7 @@ export function statementsOf(name: string): Statements {
     ...orderedStatements(schema),
     ...limitStatements(schema),
     ...pauseStatements(schema),
+    ...targetStatements(schema),
     ...backlogStatements(schema),
     ...settleStatements(schema),
     ...failureStatements(schema),

@@ -15,6 +15,7 @@ import { receiverLimits } from "./003_receiver_limits.ts";
 import { attemptHistory } from "./004_attempt_history.ts";
 import { pauses } from "./005_pauses.ts";
 import { inboxPrune } from "./006_inbox_prune.ts";
+import { targets } from "./007_targets.ts";
 import type { OpenTransaction, Row } from "../drivers/client.ts";
 import type { Statements } from "../statements/statements.ts";
 import { jsonOf } from "../rows.ts";
@@ -40,6 +41,7 @@ export function migrationsFor(names: Names): readonly Migration[] {
     { version: 4, name: "attempt_history", sql: attemptHistory(names) },
     { version: 5, name: "pauses", sql: pauses(names) },
     { version: 6, name: "inbox_prune", sql: inboxPrune(names) },
+    { version: 7, name: "targets", sql: targets(names) },
   ];
 }
 

@@ -30,6 +30,25 @@ export interface OrderedStatements {
   readonly unblock: string;
 }
 
+/** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
+export function orderFragments(
+  { deliveries, orderedIndex, runningIndex, blockingIndex }: Tables,
+): Record<"head" | "candidate" | "isBlocked", (...sql: string[]) => string> {
+  const leased = (k: string, o: string) => `
+      select id from ${deliveries} indexed by ${runningIndex} where receiver_key = ${k} and order_key = ${o}
+        and leased_until is not null and completed_at is null order by leased_until desc limit 1`;
+  const head = (k: string, o: string) => `
+      select id from ${deliveries} indexed by ${orderedIndex} where receiver_key = ${k} and order_key = ${o}
+        and completed_at is null order by id limit 1`;
+  const candidate = (k: string, o: string) => `coalesce((${leased(k, o)}), (${head(k, o)}))`;
+  const isBlocked = (k: string, o: string, id: string) =>
+    `exists (
+      select 1 from ${deliveries} z indexed by ${blockingIndex} where z.receiver_key = ${k} and z.order_key = ${o}
+        and z.id < ${id} and z.status = 'dead' and z.passed_at is null)`;
+
+  return { head, candidate, isBlocked };
+}
+
 /**
  * The statements of ordered receivers.
  *
@@ -42,20 +61,9 @@ export interface OrderedStatements {
  * **Cost is independent of the backlog.** Each claim scans a window of keys in `deliveries_ordered`, one probe per key,
  * from where the last claim stopped. Keys named by the caller and keys with recently due rows come first.
  */
-export function orderedStatements(
-  { events, deliveries, owedIndex, orderedIndex, runningIndex, blockingIndex }: Tables,
-): OrderedStatements {
-  const leased = (k: string, o: string) => `
-      select id from ${deliveries} indexed by ${runningIndex} where receiver_key = ${k} and order_key = ${o}
-        and leased_until is not null and completed_at is null order by leased_until desc limit 1`;
-  const head = (k: string, o: string) => `
-      select id from ${deliveries} indexed by ${orderedIndex} where receiver_key = ${k} and order_key = ${o}
-        and completed_at is null order by id limit 1`;
-  const candidate = (k: string, o: string) => `coalesce((${leased(k, o)}), (${head(k, o)}))`;
-  const isBlocked = (k: string, o: string, id: string) =>
-    `exists (
-      select 1 from ${deliveries} z indexed by ${blockingIndex} where z.receiver_key = ${k} and z.order_key = ${o}
-        and z.id < ${id} and z.status = 'dead' and z.passed_at is null)`;
+export function orderedStatements(tables: Tables): OrderedStatements {
+  const { events, deliveries, owedIndex, orderedIndex, blockingIndex } = tables;
+  const { head, candidate, isBlocked } = orderFragments(tables);
 
   const nextKey = (k: string, after: string) =>
     `(

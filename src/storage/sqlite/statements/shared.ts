@@ -58,6 +58,8 @@ export interface Tables {
   readonly owedIndex: string;
   readonly endedIndex: string;
   readonly orderedIndex: string;
+  readonly targetIndex: string;
+  readonly targetOrderedIndex: string;
   readonly runningIndex: string;
   readonly blockingIndex: string;
   readonly succeededIndex: string;
@@ -83,6 +85,8 @@ export function tablesOf(names: Names): Tables {
     owedIndex: names("deliveries_owed"),
     endedIndex: names("deliveries_ended"),
     orderedIndex: names("deliveries_ordered"),
+    targetIndex: names("deliveries_target"),
+    targetOrderedIndex: names("deliveries_target_ordered"),
     runningIndex: names("deliveries_running"),
     blockingIndex: names("deliveries_blocking"),
     succeededIndex: names("deliveries_succeeded"),

@@ -17,6 +17,7 @@ import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
 import { type LimitStatements, limitStatements } from "./limits.ts";
 import { type PauseStatements, pauseStatements } from "./pauses.ts";
+import { type TargetStatements, targetStatements } from "./targets.ts";
 import { type BacklogStatements, backlogStatements } from "./backlog.ts";
 import { type QueryStatements, queryStatements } from "./queries.ts";
 import { type MessageStatements, messageStatements } from "./messages.ts";
@@ -37,6 +38,7 @@ export interface Statements
     OrderedStatements,
     LimitStatements,
     PauseStatements,
+    TargetStatements,
     BacklogStatements,
     SettleStatements,
     FailureStatements,
@@ -67,6 +69,7 @@ export function statementsFor(names: Names): Statements {
     ...orderedStatements(tables),
     ...limitStatements(tables),
     ...pauseStatements(tables),
+    ...targetStatements(tables),
     ...backlogStatements(tables),
     ...settleStatements(tables),
     ...failureStatements(tables),
