@@ -19,6 +19,7 @@ const withBegin = (handle: unknown) => ({ begin: (work: (handle: unknown) => unk
 const ROOTS: Readonly<Record<string, Root>> = {
   NodePgSession: (handle) => hasMethods(handle, "query", "release") && handle,
   BunSQLSession: (handle) => hasMethods(handle, "beginDistributed") && withBegin(handle),
+  PgliteSession: (handle) => hasMethods(handle, "query", "exec", "sql") && { transaction: withBegin(handle).begin },
   PostgresJsSession(handle, original) {
     if (!hasMethods<PostgresJsHandle>(handle, "unsafe", "typed")) return false;
     // Drizzle replaces its client's JSON and date conversions. A separate pool needs them too, or JSON is encoded twice.
@@ -37,7 +38,8 @@ const ROOTS: Readonly<Record<string, Root>> = {
 };
 
 /**
- * The {@linkcode withOrm} adapter for Drizzle on postgres.js, `pg`, Bun.sql or libSQL. The storage must use the same driver.
+ * The {@linkcode withOrm} adapter for Drizzle on postgres.js, `pg`, Bun.sql, PGlite or libSQL. The storage must use
+ * the same driver.
  *
  * @throws {TypeError} if `db` is not a Drizzle database on one of these drivers
  */
@@ -46,7 +48,7 @@ export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, u
   const { session, kind = "" } = drizzleSession(db) ?? {};
   const root = ROOTS[kind];
   if (session === undefined || root === undefined) {
-    throw new TypeError("Cannot make a Drizzle adapter: pass a database on postgres.js, pg, Bun.sql or libSQL");
+    throw new TypeError("Cannot make a Drizzle adapter: pass a database on postgres.js, pg, Bun.sql, PGlite or libSQL");
   }
   return {
     name: "Drizzle",

@@ -2,7 +2,7 @@ import { describe } from "node:test";
 import { type Client, createClient, type Transaction } from "@libsql/client";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { ofConsumers, type OpenDatabase, type StorageHarness } from "../suite/storage/harness.ts";
-import { oneWriter } from "../suite/storage/one_writer.ts";
+import { oneConnection, oneThread, oneWriter } from "../suite/storage/one_writer.ts";
 import { storageSuite } from "../suite/storage/suite.ts";
 import { temporaryFile } from "../support/databases.ts";
 
@@ -50,60 +50,6 @@ function open(client: Client, aside: Client, second?: Client): OpenDatabase {
     },
   };
 }
-
-const oneThread = {
-  reason: "statements run on the JavaScript thread: none can be left running",
-  tests: ["acknowledge: abandon does not wait for a running statement"],
-};
-
-const oneConnection = {
-  reason: "one connection: nobody else can be on the database",
-  tests: [
-    "append: an event is invisible until committed",
-    "append: waits for a transaction that is writing the same key",
-    "append: batches with keys in opposite order do not deadlock",
-    "claim races: claims over two connections share a thousand rows",
-    "claim races: either a lapsed row's holder or the new claimant wins",
-    "claim races: rows released during concurrent claims are taken once",
-    "claim races: claims repeatedly while events are fired",
-    "take: only one of two duplicate messages wins",
-    "take: either a late message or a new claim wins",
-    "take: waits for a renewal in flight",
-    "acknowledge: neither the work nor the success is visible before the commit",
-    "acknowledge: the row stays locked while open, even after its lease lapses",
-    "acknowledge: a failure is recorded under the same lock",
-    "acknowledge ahead of the work: a failure is recorded under the lease",
-    "acknowledge: abandon frees the row for another worker",
-    "acknowledge: until the failure is recorded the row stays locked",
-    "acknowledge: either the holder or a competing claim wins",
-    "acknowledge: a hung transaction is terminated, freeing its row",
-    "acknowledgeAll: rows stay locked while open, even after their leases lapse",
-    "renew: concurrent renewals and claims never share a row",
-    "reopen races: only one concurrent call reopens and adds, in any order",
-    "reopen races: claimed rows that end meanwhile are either left or reopened",
-    "reopen races: each reopening is delivered once while a relay runs",
-    "reopen races: waits for an event being deleted, then skips it",
-    "reopen races: concurrent deletion never separates an event from its deliveries",
-    "requeue races: keeps a claim made between the read and the write",
-    "requeue races: concurrent calls requeue each row once and keep new claims",
-    "requeue races: does not deadlock with replays of the same events",
-    "requeue races: an event that is being deleted is waited for, and its row not requeued",
-    "requeue races: concurrent deletion never separates an event from its deliveries",
-    "cancel races: each row is claimed or cancelled, never both",
-    "cancel races: either a lapsed claim's outcome or the cancel wins, and the loser is informed",
-    "cancel races: skips a row with an open receiver transaction, regardless of lease",
-    "prune races: concurrent prunes count each event once, keep the last success and do not block",
-    "prune races: a concurrent replay never separates an event from its deliveries",
-    "prune races: keeps an event while its last delivery is being settled",
-    "prune races: never deletes owed rows during firing and delivery",
-    "successes: concurrent checkpoints and prunes do not interfere",
-    "announce: processes that announce at once do not block each other",
-    "transactions: commit over two connections",
-    "wake: reaches other processes",
-    "wake: neither waits for nor blocks transactions",
-    "migrate: concurrent runs apply each migration once",
-  ],
-};
 
 const migratedUnasked = {
   reason: "a database in memory is migrated at first use",

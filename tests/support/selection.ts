@@ -13,6 +13,7 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
     "tests/outbox/as_relay_role",
     "tests/outbox/builtin_sqlite",
     "tests/outbox/pg",
+    "tests/storage/pglite.",
     "tests/storage/postgres_conformance",
     "tests/storage/sqlite/",
   ],
@@ -36,10 +37,13 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
 export const MATRIX_ONLY: readonly string[] = [
   "tests/brokers/pgbouncer/outbox",
   "tests/brokers/pgbouncer/storage",
+  "tests/consuming/pglite",
   "tests/outbox/libsql_memory",
+  "tests/outbox/pglite",
   "tests/storage/builtin_sqlite_conformance",
   "tests/storage/bun_sql_conformance",
   "tests/storage/bun_sql_unprepared",
+  "tests/storage/pglite_conformance",
   "tests/storage/postgres_drivers_conformance",
   "tests/storage/postgresjs4_conformance",
   "tests/storage/sqlite/remote_conformance",
@@ -80,9 +84,10 @@ export const UNDER_NODE: readonly string[] = [
   "tests/declaration/",
   "tests/firing/",
   "tests/outbox/libsql_file",
-  "tests/outbox/pg",
+  "tests/outbox/pg.",
   "tests/relay/",
   "tests/retry/",
+  "tests/storage/pglite.",
   "tests/util/",
 ];
 

@@ -1,5 +1,5 @@
 /**
- * Outbox storage for Postgres 15 and later, using postgres.js, `pg` or Bun.sql.
+ * Outbox storage for Postgres 15 and later, using postgres.js, `pg` or Bun.sql, or PGlite in tests and development.
  *
  * @example With postgres.js
  * ```ts no-run
@@ -15,6 +15,7 @@ import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import type { Storage } from "../storage.ts";
 import type { BunSqlClient } from "./drivers/bun_sql.ts";
 import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg.ts";
+import type { PgliteClient } from "./drivers/pglite.ts";
 import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs.ts";
 import { secureSource } from "./connection/secure_source.ts";
 import { Connections } from "./connection/connections.ts";
@@ -26,6 +27,7 @@ import { PostgresStorage } from "./storage.ts";
 export type {
   BunSqlClient,
   PgConnection,
+  PgliteClient,
   PgPool,
   PgPoolConnection,
   PostgresJsClient,
@@ -70,7 +72,7 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  * A client is shared with the application, which must close it. With a factory, the storage creates and closes its own
  * pools: one for transactions, and small ones with fixed query plans for claims. Prefer a factory in a relay.
  *
- * @param source A postgres.js `Sql`, a `pg` `Pool`, a Bun `SQL`, or a function that makes one.
+ * @param source A postgres.js `Sql`, a `pg` `Pool`, a Bun `SQL`, or a function that makes one; or a `PGlite`.
  * @throws {TypeError} if the source or an option is invalid.
  * @throws {RangeError} if `maxConnections` is out of range.
  *
@@ -85,7 +87,7 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  * ```
  */
 export function postgresStorage<Tx>(
-  source: PostgresClient<Tx> | ((options: PostgresClientOptions) => PostgresClient<Tx>),
+  source: PostgresClient<Tx> | PgliteClient<Tx> | ((options: PostgresClientOptions) => PostgresClient<Tx>),
   options: PostgresStorageOptions = {},
 ): Storage<Tx> {
   rejectUnknownOptions(options, ["schema", "prepare", "address", "maxConnections"], "make a Postgres storage");

@@ -69,8 +69,8 @@ const FILES: ReadonlySet<PropertyKey> = new Set(["file"]);
  */
 const BATCHES: ReadonlySet<PropertyKey> = new Set(["batch"]);
 
-/** Methods that run SQL given as a string or in an object. */
-const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute", "executeMultiple"]);
+/** Methods that run SQL given as a string, as a template or in an object. */
+const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute", "executeMultiple", "exec", "sql"]);
 
 /** Leading whitespace, comments and empty statements. */
 const LEADING_TRIVIA = /^(?:[\s;]+|--[^\n]*|\/\*[^]*?\*\/)+/;

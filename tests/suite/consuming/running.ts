@@ -313,7 +313,7 @@ export const runningCases: Cases = {
       given.oneWriter ? hour : undefined,
     );
     assert.ok(victim);
-    const past = given.oneWriter ? "1" : "now() - interval '1 hour'";
+    const past = given.isSqlite ? "1" : "now() - interval '1 hour'";
     await given.database.query(`update ${given.database.table("inbox")} set lapses = 1, leased_until = ${past}`);
     const running = await start(one, source, { concurrency: 10 });
     source.publish(...upTo(others).map((n) => message({ payload: { order_id: n + 1 } })));

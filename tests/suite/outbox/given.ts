@@ -50,6 +50,11 @@ export class Given {
     return this.storage.capabilities.singleWriter;
   }
 
+  /** Whether direct SQL must be in SQLite's dialect. */
+  get isSqlite(): boolean {
+    return this.storage.rolesScript() === null;
+  }
+
   /** Another database, which is not migrated. */
   fresh(): Promise<OpenDatabase> {
     return this.#open();

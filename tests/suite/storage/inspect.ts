@@ -95,6 +95,9 @@ export const inspectCases: Cases = {
 
   "verifies that database notifications arrive": async (given) => {
     const { operations, capabilities } = given.storage;
-    assert.equal(await operations.hears(5_000), capabilities.singleWriter ? null : true);
+    assert.equal(
+      await operations.hears(5_000),
+      capabilities.singleWriter && given.storage.name !== "PGlite" ? null : true,
+    );
   },
 };

@@ -5,6 +5,7 @@ import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
 import type { Begun, Client, Parameter, Row, Session, Statement } from "../drivers/client.ts";
 import { adaptClient, configureClient, type Factory, type Source } from "../drivers/detect.ts";
+import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
 import { isConnectionBroken, isConnectionLimit, isConnectionLoss, isReadOnly } from "../drivers/errors.ts";
 import { DatabaseUnavailable } from "../../shared/unavailable.ts";
@@ -39,6 +40,9 @@ export class Connections<Tx> {
   /** The response timeout. */
   readonly deadlineMs: number;
   readonly failover: Failover = new Failover(this);
+  /** Whether the database has one connection, so that a transaction blocks every other statement. */
+  readonly isSingle: boolean;
+  readonly #source: Source<Tx>;
   readonly #factory: Factory<Tx> | null;
   readonly #prepare: boolean | null;
   readonly #address: string | null;
@@ -69,6 +73,8 @@ export class Connections<Tx> {
         "Cannot make a Postgres storage: expected a postgres.js Sql, a pg Pool, a Bun SQL, or a function that makes one",
       );
     }
+    this.isSingle = isPglite(source);
+    this.#source = source;
     this.deadlineMs = deadlineMs;
     this.#prepare = prepare;
     this.#address = address;
@@ -215,6 +221,11 @@ export class Connections<Tx> {
     }
   }
 
+  /** Runs work in which user code opens its own transaction. */
+  yielding<R>(work: () => Promise<R>): Promise<R> {
+    return this.isSingle ? detectingDeadlocks(this.#source, work) : work();
+  }
+
   /** Listens until the signal aborts or the connection ends. Unaffected by pool replacement. */
   async listen(
     channel: string,
@@ -295,6 +306,9 @@ export class Connections<Tx> {
 
   #make(options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
     const made = this.#factory!({ ...options, onnotice: logNotice });
+    if (isPglite(made)) {
+      throw new TypeError("Cannot use a factory with PGlite, which has one connection: pass the database itself");
+    }
     configureClient(made, { startup: options.options, prepare: this.prepare, runsUserStatements });
     const client = adaptClient<Tx>(made);
     if (client === null) {

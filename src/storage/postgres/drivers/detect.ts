@@ -3,6 +3,7 @@ import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql }
 import type { Client, Joined, Setup } from "./client.ts";
 import { joinOrm } from "./orm.ts";
 import { adaptPg, configurePg, isIdlePgConnection, isPgConnection, isPgPool, joinPg, type PgPool } from "./pg.ts";
+import { adaptPglite, isPglite, isPgliteTransaction, joinPglite, type PgliteClient } from "./pglite.ts";
 import {
   adaptPostgresJs,
   configurePostgresJs,
@@ -21,7 +22,7 @@ export type Factory<Tx> = (
 ) => KnownClient<Tx>;
 
 /** A shared client, or a factory of clients. */
-export type Source<Tx> = KnownClient<Tx> | Factory<Tx>;
+export type Source<Tx> = KnownClient<Tx> | PgliteClient<Tx> | Factory<Tx>;
 
 /** Detects a client's driver and adapts it; null if unsupported. */
 export function adaptClient<Tx>(source: unknown): Client<Tx> | null {
@@ -29,6 +30,7 @@ export function adaptClient<Tx>(source: unknown): Client<Tx> | null {
   if (isBunSql(source)) return adaptBunSql(source as BunSqlClient<Tx>);
   if (isPostgresJsClient(source)) return adaptPostgresJs(source as unknown as PostgresJsClient<Tx>);
   if (isPgPool(source)) return adaptPg(source as unknown as PgPool<Tx>);
+  if (isPglite(source)) return adaptPglite(source as PgliteClient<Tx>);
   return null;
 }
 
@@ -54,6 +56,12 @@ export function joined<Tx>(client: unknown): Joined<Tx> {
     }
     return joinPg(client as Tx);
   }
+  if (isPgliteTransaction(client)) return joinPglite(client as Tx);
+  if (isPglite(client)) {
+    throw new TypeError(
+      "Cannot join this PGlite database: it is not a transaction; pass what `transaction` gives its callback",
+    );
+  }
   if (isPostgresJsClient(client)) {
     throw new TypeError(
       "Cannot join this postgres.js client: it is not a transaction; pass what `begin` gives its callback",
@@ -63,7 +71,7 @@ export function joined<Tx>(client: unknown): Joined<Tx> {
     throw new TypeError("Cannot join this pg pool: it is not a transaction; pass the client on which `begin` was run");
   }
   throw new TypeError(
-    "Cannot join this value: expected the transaction of a supported driver (postgres.js, pg or Bun.sql) " +
+    "Cannot join this value: expected the transaction of a supported driver (postgres.js, pg, Bun.sql or PGlite) " +
       "or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM); for another ORM, pass an adapter to withOrm()",
   );
 }

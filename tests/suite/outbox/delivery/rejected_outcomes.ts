@@ -9,7 +9,7 @@ import { onOrder, order } from "../samples.ts";
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
   await query(
-    storage.name === "Postgres"
+    ["Postgres", "PGlite"].includes(storage.name)
       ? `alter table ${table("history")} add check (receiver_key <> 'rejected')`
       : `create trigger reject before update on ${table("deliveries")}
          when new.status = 'succeeded' and new.receiver_key = 'rejected' begin select raise(abort, 'constraint'); end`,
@@ -18,7 +18,7 @@ async function addConstraint({ storage, query, table }: OpenDatabase) {
 
 /** Breaks the statement that records successes, but not claims. Returns the repair. */
 async function breakSettlement({ storage, query, table }: OpenDatabase) {
-  if (storage.name === "Postgres") {
+  if (["Postgres", "PGlite"].includes(storage.name)) {
     await query(`alter table ${table("history")} rename last_error to renamed`);
     return () => query(`alter table ${table("history")} rename renamed to last_error`);
   }
