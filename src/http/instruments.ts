@@ -29,6 +29,7 @@ export interface Instruments {
   readonly leasesLost: Counter;
   readonly ticks: Counter;
   readonly lastSuccess: Gauge;
+  readonly stalled: Gauge;
   readonly backlog: Backlog;
   readonly oldestOwed: Gauge;
   readonly blockedKeys: Gauge;
@@ -67,6 +68,7 @@ export function createInstruments(registry: Registry): Instruments {
       "owed_relay_last_success_timestamp_seconds",
       "Time of this process's last successful claim query; 0 before the first.",
     ),
+    stalled: byReceiver("owed_relay_stalled", "1 while this process fails to start due deliveries despite free slots."),
     backlog: {
       owed: byReceiver("owed_deliveries_owed", "Deliveries that are due or running."),
       scheduled: byReceiver("owed_deliveries_scheduled", "Deliveries that are owed and scheduled for later."),

@@ -91,7 +91,7 @@ export class Metrics {
   }
 
   #flushCounters(): void {
-    const { deliveries, leasesLost, ticks, lastSuccess } = this.#instruments;
+    const { deliveries, leasesLost, ticks, lastSuccess, stalled } = this.#instruments;
     const { liveness } = this.#core;
     for (const counter of [deliveries, leasesLost, ticks]) counter.reset();
     for (const [receiver, { outcomes }] of this.#tallies) {
@@ -99,6 +99,10 @@ export class Metrics {
       leasesLost.inc({ receiver }, outcomes.lost ?? 0);
     }
     for (const [loop, count] of liveness.ticks) ticks.inc({ loop }, count);
+    const loops = liveness.relays.flatMap((relay) => relay.loops);
+    for (const receiver of this.#core.registry.durableKeys) {
+      stalled.set({ receiver }, loops.some((loop) => loop.stalled.has(receiver)) ? 1 : 0);
+    }
     lastSuccess.set((liveness.lastSuccess?.getTime() ?? 0) / 1000);
   }
 

@@ -5,6 +5,7 @@ import type { PauseSnapshot } from "../storage/pauses.ts";
 import type { DeliveryRecord } from "../storage/records.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import { activeIn, describePause, pausedUntilMs, readPauses } from "./pause.ts";
+import { describeWait, type LiveRelay, liveRelays } from "./workers.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
@@ -46,6 +47,7 @@ export async function explainWaiting(
   const waiting = rows.filter(({ status }) => status === "pending" || status === "failed");
   if (waiting.length === 0) return explained;
   const pauses = await readPauses(core, now);
+  const relays = await liveRelays(core, now);
   for (const [key, own] of Map.groupBy(waiting, ({ receiverKey }) => receiverKey)) {
     let activity: ReceiverActivity | undefined;
     for (const row of own) {
@@ -53,7 +55,7 @@ export async function explainWaiting(
         undeclared(core, key);
       if (reason === undefined) {
         activity ??= await readActivity(core, key, now, pauses.nowMs);
-        reason = activity.limited ?? unclaimed(core, row, pauses, activity.laneActiveAtMs);
+        reason = activity.limited ?? reportedBy(relays, row) ?? unclaimed(core, row, pauses, activity.laneActiveAtMs);
       }
       explained.set(row.id, reason);
     }
@@ -130,6 +132,20 @@ async function reachedLimit(
   // Another process's use of `concurrency` shows only in its claims.
   const limit = reached?.limit ?? (claimed >= (limits.concurrency ?? Infinity) ? "concurrency" : undefined);
   return limit && { reason: "limited", message: `limited by ${limit} (${limits[limit]})` };
+}
+
+/** The explanation of the live relays that serve the delivery's receiver, if there are any. */
+function reportedBy(relays: readonly LiveRelay[], { receiverKey, target }: DeliveryRecord): Waiting | undefined {
+  const serving = relays.filter(({ receivers }) => receivers.includes(receiverKey));
+  for (const relay of serving) {
+    const reason = relay.heldTargets.find((one) => one.receiverKey === receiverKey && one.target === target)?.hold ??
+      relay.waits.find((one) => one.receiverKey === receiverKey && one.target === target)?.reason;
+    // The caller has read the current pauses.
+    if (reason === undefined || reason === "paused") continue;
+    const message = `${describeWait(reason, relay)} (relay ${relay.worker})`;
+    return { reason: reason === "targetLimit" ? "limited" : "queued", message };
+  }
+  return serving[0] && { reason: "queued", message: `queued for a running relay, such as ${serving[0].worker}` };
 }
 
 // Judged by activity, because scheduled `deliverPending` calls and older relays do not announce their lanes.

@@ -18,6 +18,7 @@ import { errorType, logger } from "../util/log.ts";
 import { Alarm } from "./alarm.ts";
 import type { ResolvedRunRelayOptions } from "./options.ts";
 import { PollBackoff } from "./poll_backoff.ts";
+import { StallMonitor } from "./stall_monitor.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 const log = logger(["relay"]);
@@ -36,6 +37,7 @@ const CHECK_TIMEOUT_MS = 2_000;
 /** The relay's main loop: claims rows while the pipeline has capacity, and sleeps when nothing is due. */
 export class ClaimLoop {
   readonly pipeline: DeliveryPipeline;
+  readonly monitor: StallMonitor;
   readonly #core: Core;
   readonly #options: ResolvedRunRelayOptions;
   readonly #heartbeat: LoopHeartbeat;
@@ -76,6 +78,12 @@ export class ClaimLoop {
       isFair: this.#mayOverlap,
       awaitRepairUntil: options.signal,
       onClaimable: () => this.wake(),
+    });
+    this.monitor = new StallMonitor(core, this.pipeline, {
+      receivers: this.#receivers,
+      concurrency,
+      signal: options.signal,
+      stalled: heartbeat.stalled,
     });
   }
 

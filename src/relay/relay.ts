@@ -1,6 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { MigrationsMissing } from "../errors.ts";
+import { Heartbeat } from "../maintenance/heartbeat.ts";
 import { runMaintenance } from "../maintenance/maintenance_loop.ts";
 import { inBackground } from "../util/background.ts";
 import type { LoopHeartbeat, RelayLiveness } from "../util/liveness.ts";
@@ -56,7 +57,8 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
   try {
     const loop = new ClaimLoop(core, options, heartbeat);
     using pipeline = loop.pipeline;
-    await shutDown(core, pipeline, runLoops(core, loop, options, liveness), options);
+    await using reporter = new Heartbeat(core, options.worker, () => loop.monitor.report());
+    await shutDown(core, pipeline, runLoops(core, loop, options, liveness, reporter), options);
     return pipeline.completer.counts;
   } catch (error) {
     heartbeat.giveUp();
@@ -72,6 +74,7 @@ async function runLoops(
   loop: ClaimLoop,
   options: ResolvedRunRelayOptions,
   liveness: RelayLiveness,
+  reporter: Heartbeat,
 ): Promise<void> {
   const ended = new AbortController();
   const signal = AbortSignal.any([options.signal, ended.signal]);
@@ -81,6 +84,7 @@ async function runLoops(
     const heartbeat = liveness.begin("upkeep");
     maintenance = supervise(heartbeat, runMaintenance(core, loop.pipeline, { ...options, signal }, heartbeat));
     await notifyReady(options);
+    void reporter.run();
     await loop.run();
   } finally {
     ended.abort();

@@ -5,6 +5,8 @@ export class LoopHeartbeat {
   readonly name: string;
   /** The class and code of a database error that stops the loop until an operator repairs it. */
   permanentError: string | undefined;
+  /** The receivers whose due deliveries the loop fails to start. */
+  readonly stalled: Set<string> = new Set();
   readonly #liveness: Liveness;
   #tickedAt: number;
   #nextWithinMs = 0;

@@ -20,7 +20,7 @@ export function workerId(id?: string, prefix = ""): string {
 let host: string | undefined;
 
 /** Cached, because every call creates a worker name. */
-function hostName(): string {
+export function hostName(): string {
   if (host !== undefined) return host;
   try {
     host = hostname();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
+import type { PGlite } from "@electric-sql/pglite";
 import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import {
@@ -39,6 +40,7 @@ const FROM_INSIDE: Record<string, (outbox: Outbox, trx: unknown, id: number) => 
 export function ormContract(name: OrmName): void {
   describe(name, () => {
     const isSqlite = name === "Drizzle on libSQL";
+    const isPglite = name === "Drizzle on PGlite";
     const owed = isSqlite ? "owed_" : "owed.";
     const resources = new AsyncDisposableStack();
     let url: string, orm: Fixture, outbox: Outbox, withoutAdapter: Outbox;
@@ -48,16 +50,19 @@ export function ormContract(name: OrmName): void {
     let notified: number[];
 
     before(async () => {
-      ({ url } = resources.use(isSqlite ? temporaryFile() : await freshDatabase()));
+      ({ url } = resources.use(isSqlite || isPglite ? temporaryFile() : await freshDatabase()));
       if (isSqlite) {
         const client = resources.adopt(createClient({ url }), (client) => client.close());
         query = async (text) => (await client.execute(text)).rows;
+      } else if (isPglite) {
+        query = async (text) =>
+          (await (orm.root as { $client: PGlite }).$client.query<Record<string, unknown>>(text)).rows;
       } else {
         const sql = resources.adopt(postgres(url, { max: 1 }), (sql) => sql.end());
         query = (text) => sql.unsafe(text);
       }
-      await query("create table orders (id integer primary key, details jsonb)");
       orm = resources.adopt(await openOrm(name, url), async (orm) => void await orm.close());
+      await query("create table orders (id integer primary key, details jsonb)");
       await orm.storage.migrate();
       const receivers = [
         receiver(Placed, "durable", async (_, ctx) => void await handler(ctx)),
@@ -333,7 +338,7 @@ export function ormContract(name: OrmName): void {
       });
     }
 
-    it("commits the work once after a kill between work and commit", async () => {
+    it("commits the work once after a kill between work and commit", { skip: isPglite }, async () => {
       await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
       {
         await using worker = startProcess(new URL("./hanging_worker.ts", import.meta.url), { args: [name, url] });

@@ -11,6 +11,7 @@ export const BUILT_IN = [
   "Drizzle on pg",
   "Drizzle on postgres.js",
   "Drizzle on Bun.sql",
+  "Drizzle on PGlite",
   "Drizzle on libSQL",
   "Kysely",
   "Prisma",

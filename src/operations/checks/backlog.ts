@@ -1,23 +1,45 @@
 import type { Core } from "../../core.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
+import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
 import { activeIn, describePause, type Pause, pausedUntilMs, readPauses } from "../pause.ts";
+import { describeWait, type LiveRelay, liveRelays } from "../workers.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 
 /** Far longer than a poll interval. A relay that is merely busy holds claims in the lane. */
 const OVERDUE_MS = 60_000;
 
-/** Finds deliveries that are unclaimed, paused or dead. */
+/** Finds deliveries that are unclaimed, stalled, held, paused or dead. */
 export async function backlogFindings(core: Core, now: Instant | undefined): Promise<Finding[]> {
   const health = await core.storage.health(now);
   const pauses = await readPauses(core, now);
+  const relays = await liveRelays(core, now);
   return [
-    ...await unclaimedFindings(core, now, health, pauses),
+    ...await unclaimedFindings(core, now, health, pauses, relays),
+    ...relays.flatMap(waitFindings),
     ...activeIn(core, pauses).map(pauseFinding),
     ...health.dead > 0 ? [deadFinding(health)] : [],
   ];
+}
+
+/** Pauses have a finding of their own. */
+function waitFindings(relay: LiveRelay): Finding[] {
+  return relay.waits.filter(({ reason }) => reason !== "paused").map(({ receiverKey, target, reason, forMs }) => {
+    const oldest = target && ` (oldest target ${JSON.stringify(target)})`;
+    const what = `receiver "${receiverKey}"${oldest} has waited ${formatDuration(forMs)} in relay ${relay.worker}: ` +
+      describeWait(reason, relay);
+    if (reason !== "stalled") return heldFinding(what);
+    const hint =
+      "Look for failed claims in the relay's log, and for locked rows; otherwise restart it and report a bug";
+    return { id: "W006", level: "warning", what, hint };
+  });
+}
+
+function heldFinding(what: string): Finding {
+  const hint = "If this lasts too long, raise the limit, shorten the handlers' timeout or repair the destination";
+  return { id: "W007", level: "info", what, hint };
 }
 
 function pauseFinding(pause: Pause): Finding {
@@ -40,7 +62,7 @@ function deadFinding({ dead, receivers }: HealthRecord): Finding {
 }
 
 /**
- * Finds lanes with overdue deliveries and no claims, meaning their relay is missing or stuck. Ignores ordered
+ * Finds lanes with overdue deliveries, no claims and no heartbeat, whose relay is probably missing. Ignores ordered
  * receivers, whose deliveries may legitimately wait behind an earlier one, and paused time.
  */
 async function unclaimedFindings(
@@ -48,6 +70,7 @@ async function unclaimedFindings(
   now: Instant | undefined,
   health: HealthRecord,
   pauses: PauseSnapshot,
+  relays: readonly LiveRelay[],
 ): Promise<Finding[]> {
   const { registry, storage } = core;
   const laneOf = (key: string) => registry.receivers.get(key)!.policy.lane;
@@ -56,7 +79,8 @@ async function unclaimedFindings(
     if (claimed > 0 && registry.durableKeys.includes(receiverKey)) served.add(laneOf(receiverKey));
   }
   const candidates = registry.durableKeys.filter((key) =>
-    !registry.orderedKeys.includes(key) && !served.has(laneOf(key))
+    !registry.orderedKeys.includes(key) && !served.has(laneOf(key)) &&
+    !relays.some(({ receivers }) => receivers.includes(key))
   );
   const late = [...await storage.firstDue(candidates, now)]
     .map(([key, { availableAt }]) => ({
@@ -64,7 +88,10 @@ async function unclaimedFindings(
       ms: pauses.nowMs - Math.max(Number(availableAt / 1000n), pausedUntilMs(core, pauses, key)),
     }))
     .filter(({ ms }) => ms >= OVERDUE_MS);
-  return [...Map.groupBy(late, ({ key }) => laneOf(key))].map(([lane, rows]): Finding => {
+  const limits = await reachedLimits(core, late.map(({ key }) => key), now);
+  const limited = [...limits].map(([key, { limit }]) => heldFinding(`receiver "${key}" is limited by ${limit}`));
+  const unserved = late.filter(({ key }) => !limits.has(key));
+  const findings = [...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, rows]): Finding => {
     const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${lane}, or --all-lanes)`;
     return {
       id: "W003",
@@ -78,4 +105,5 @@ async function unclaimedFindings(
       hint: `Run a relay${where}; if one is running, check its log for an unavailable database or destination`,
     };
   });
+  return [...findings, ...limited];
 }

@@ -52,6 +52,11 @@ export const fixtures = {
     return drizzleOnPostgres(db, postgresStorage(client), () => client.end());
   },
 
+  async "Drizzle on PGlite"() {
+    const db = (await import("drizzle-orm/pglite")).drizzle();
+    return drizzleOnPostgres(db, postgresStorage(db.$client), () => db.$client.close());
+  },
+
   async "Drizzle on libSQL"(url) {
     const { integer, sqliteTable } = await import("drizzle-orm/sqlite-core");
     const orders = sqliteTable("orders", { id: integer() });

@@ -34,6 +34,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "isJoined",
     "endedTransactions",
   ],
+  "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
   "a single autocommitted operator statement": ["unblock"],
   "autocommitted, for rows created before their receiver became ordered": ["giveOrder"],

@@ -9,6 +9,7 @@ const tables = [
   "receivers",
   "receiver_successes",
   "receiver_limits",
+  "heartbeats",
   "pauses",
   "notes",
   ...ofConsumers,

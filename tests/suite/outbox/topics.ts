@@ -4,6 +4,7 @@ import { afterCommitCases } from "./firing/after_commit.ts";
 import { asyncContextCases } from "./delivery/async_context.ts";
 import { batchCases } from "./delivery/batches.ts";
 import { cancelCases } from "./operations/cancel.ts";
+import { stallCases } from "./relay/stalls.ts";
 import { checkCases } from "./operations/check.ts";
 import { consumersSeenCases } from "./operations/consumers_seen.ts";
 import { contextCases } from "./delivery/context.ts";
@@ -130,6 +131,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "the setting keepSettled": keepSettledCases,
   "attempt history": attemptHistoryCases,
   "showing an event": showCases,
+  stalls: stallCases,
   "checking the outbox": checkCases,
   "two databases": twoDatabaseCases,
   "round trips": roundTripCases,

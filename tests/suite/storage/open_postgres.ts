@@ -14,6 +14,7 @@ const tables = [
   "receivers",
   "receiver_successes",
   "receiver_limits",
+  "heartbeats",
   "pauses",
   "notes",
   ...ofConsumers,

@@ -1,0 +1,64 @@
+import type { Core } from "../core.ts";
+import type { WorkerReport } from "../operations/workers.ts";
+import { realSleep } from "../util/clock.ts";
+import { errorType, logger } from "../util/log.ts";
+import { completesWithin } from "../util/timeout.ts";
+
+const log = logger(["relay"]);
+
+const INTERVAL_MS = 5_000;
+/** How long a lost worker's heartbeat is kept. */
+const KEEP_MS = 3_600_000;
+/** How long a shutdown waits for the heartbeat's removal. */
+const REMOVE_TIMEOUT_MS = 1_000;
+
+/** Stores a worker's report at intervals, and removes it on disposal. Failures are only logged. */
+export class Heartbeat implements AsyncDisposable {
+  readonly #source: Pick<Core, "storage" | "clock">;
+  readonly #worker: string;
+  readonly #report: () => Promise<WorkerReport>;
+  readonly #stop = new AbortController();
+  #writing: Promise<void> | undefined;
+  #isFailing = false;
+
+  constructor(source: Pick<Core, "storage" | "clock">, worker: string, report: () => Promise<WorkerReport>) {
+    this.#source = source;
+    this.#worker = worker;
+    this.#report = report;
+  }
+
+  /** Beats until disposed. Uses real time, so that advancing a test's clock sends no statements. */
+  async run(): Promise<void> {
+    while (true) {
+      await realSleep(INTERVAL_MS, this.#stop.signal);
+      if (this.#stop.signal.aborted) return;
+      await this.beat();
+    }
+  }
+
+  /** Writes one heartbeat. */
+  async beat(): Promise<void> {
+    const { storage, clock } = this.#source;
+    try {
+      // ASCII can be stored in every database encoding.
+      const report = JSON.stringify(await this.#report())
+        .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+      if (this.#stop.signal.aborted) return;
+      await (this.#writing = storage.heartbeats?.write(this.#worker, report, KEEP_MS, clock.now()));
+      this.#isFailing = false;
+    } catch (error) {
+      log[this.#isFailing ? "debug" : "warn"](
+        "could not write a heartbeat ({error}), so `check` cannot see this process; if the database is reachable, " +
+          "grant select, insert, update and delete on the table heartbeats",
+        { error: errorType(error) },
+      );
+      this.#isFailing = true;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stop.abort();
+    const removing = this.#writing?.finally(() => this.#source.storage.heartbeats?.remove(this.#worker));
+    if (removing) await completesWithin(removing.catch(() => {}), REMOVE_TIMEOUT_MS);
+  }
+}

@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { checkOutbox, type CreateOutboxOptions, pause, type Receiver, RetryAfter } from "../../../../mod.ts";
+import { coreOf } from "../../../../src/core.ts";
+import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
+import { explainWaiting } from "../../../../src/operations/waiting.ts";
+import { ClaimLoop } from "../../../../src/relay/claim_loop.ts";
+import { resolveRunRelayOptions } from "../../../../src/relay/options.ts";
+import { healthApp } from "../../../../src/http/mod.ts";
+import { clocked } from "../clocked.ts";
+import type { Cases, Given } from "../given.ts";
+import { onOrder, order } from "../samples.ts";
+
+const nothing = () => {};
+
+/** A relay with three events to deliver. It claims only when told to, as if its scheduler were broken. */
+async function manualRelay(given: Given, receiver: Receiver, options: Partial<CreateOutboxOptions> = {}) {
+  const settings = { poll: { seconds: 1 }, lease: { hours: 1 } };
+  const { outbox, clock } = clocked(given, [receiver], { settings, ...options });
+  const core = coreOf(outbox, "monitor it");
+  const resolved = resolveRunRelayOptions(core, { concurrency: 1 });
+  const { pipeline, monitor } = new ClaimLoop(core, resolved, core.liveness.begin(resolved.signal).begin("deliver"));
+  const heartbeat = new Heartbeat(core, "a", () => monitor.report());
+  await given.fire(outbox, order(1), order(1), order(1));
+  return {
+    outbox,
+    clock,
+    pipeline,
+    heartbeat,
+    startOne: async () => await pipeline.submit(await pipeline.fetcher.fetch(pipeline.admission.capacity(1))),
+    async beat(times = 4) {
+      for (let i = 0; i < times; i++) {
+        clock.advance({ seconds: 20 });
+        await heartbeat.beat();
+      }
+    },
+    /** The findings of another process. */
+    async check() {
+      const findings = await checkOutbox(given.outbox([receiver], { settings: { wake: "poll" } }), {
+        now: new Date(Number(clock.now() / 1000n)),
+      });
+      return findings.filter(({ id }) => id.startsWith("W")).map(({ id, level, what }) => `${id} ${level} ${what}`)
+        .join("\n");
+    },
+    claimElsewhere: () =>
+      given.storage.claim({
+        worker: "b",
+        receivers: [{ key: "mail", leaseMs: 3_600_000 }],
+        limit: 1,
+        now: clock.now(),
+      }),
+    async [Symbol.asyncDispose]() {
+      await pipeline.scheduler.idle();
+      pipeline[Symbol.dispose]();
+      await heartbeat[Symbol.asyncDispose]();
+      await Promise.all(core.background);
+    },
+  };
+}
+
+export const stallCases: Cases = {
+  "a stall shows in the log, the metric and check until a delivery starts": async (given) => {
+    await using relay = await manualRelay(given, onOrder("mail"));
+    const metrics = async () => await (await healthApp(relay.outbox).request("/metrics")).text();
+    await relay.beat(2);
+    assert.equal(await relay.check(), "");
+    await relay.beat(2);
+    assert.match(await relay.check(), /^W006 warning receiver "mail" .* 60 seconds in relay a: stalled.*$/);
+    assert.match(given.logs.lines("warning", "relay").join("\n"), /^receiver mail is stalled.*$/);
+    assert.match(await metrics(), /owed_relay_stalled\{receiver="mail"\} 1/);
+    await relay.startOne();
+    await relay.beat(1);
+    assert.equal(await relay.check(), "");
+    assert.match(await metrics(), /owed_relay_stalled\{receiver="mail"\} 0/);
+  },
+
+  "a leaked slot is a stall, also when the rows are claimed": async (given) => {
+    await using relay = await manualRelay(given, onOrder("mail"));
+    const { admission, fetcher } = relay.pipeline;
+    const claim = await fetcher.fetch(admission.capacity(3));
+    admission.slots.acquire(admission.stateOf("mail"));
+    const stop = new AbortController();
+    void relay.pipeline.submit(claim, { signal: stop.signal });
+    await relay.beat();
+    stop.abort();
+    assert.match(await relay.check(), /^W006 .*$/);
+  },
+
+  "names the handlers that hold every slot": async (given) => {
+    const gate = Promise.withResolvers<void>();
+    await using relay = await manualRelay(given, onOrder("mail", () => gate.promise));
+    await relay.startOne();
+    await relay.beat();
+    gate.resolve();
+    assert.match(await relay.check(), /^W007 info .*waiting for a slot \(concurrency 1\), held by "mail"$/);
+  },
+
+  "names a rate limit, with or without a heartbeat": async (given) => {
+    await using relay = await manualRelay(
+      given,
+      onOrder("mail", nothing, { rateLimit: { max: 1, per: { hours: 1 } } }),
+    );
+    await relay.startOne();
+    await relay.pipeline.scheduler.idle();
+    await relay.beat();
+    assert.match(await relay.check(), /^W007 info .*relay a: limited by rateLimit$/);
+    await relay.heartbeat[Symbol.asyncDispose]();
+    assert.deepEqual(await given.storage.heartbeats!.read(), []);
+    assert.match(await relay.check(), /^W007 info .*limited by rateLimit$/);
+  },
+
+  "names a suspended lane or target, until the relay is lost": async (given) => {
+    for (const byTarget of [false, true]) {
+      await given.database.clear();
+      const defer = () =>
+        Promise.reject(new RetryAfter({ minutes: 30 }, { counts: false, ...byTarget && { pauses: "target" } }));
+      await using relay = await manualRelay(given, onOrder("mail", defer, byTarget ? { targets: () => ["café"] } : {}));
+      await relay.startOne();
+      await relay.pipeline.scheduler.idle();
+      await relay.beat();
+      assert.match(await relay.check(), byTarget ? /^W007 .*"café".*suspended.*$/ : /^W007 .*suspended.*$/);
+      const explained = await explainWaiting(coreOf(relay.outbox, "ask"), await given.rows(), relay.clock.now());
+      assert.match([...explained.values()].at(-1)!.message, /^suspended/);
+      relay.clock.advance({ seconds: 20 });
+      assert.match(await relay.check(), /^W003 .*$/);
+    }
+  },
+
+  "a pause is no stall": async (given) => {
+    await using relay = await manualRelay(given, onOrder("mail"));
+    await pause(relay.outbox, { receiver: "mail" });
+    await relay.beat();
+    assert.match(await relay.check(), /^W004 .*$/);
+  },
+
+  "a backlog that another relay works on is no stall": async (given) => {
+    await using relay = await manualRelay(given, onOrder("mail"));
+    await relay.beat(2);
+    await relay.claimElsewhere();
+    await relay.beat(2);
+    assert.equal(await relay.check(), "");
+  },
+
+  "an ordered receiver is stalled only while a key's head is due": async (given) => {
+    await using relay = await manualRelay(
+      given,
+      onOrder("mail", () => Promise.reject(new Error("down")), { ordered: true }),
+    );
+    await relay.beat();
+    assert.match(await relay.check(), /^W006 .*$/);
+    await relay.startOne();
+    await relay.pipeline.scheduler.idle();
+    await relay.beat(5);
+    assert.equal(await relay.check(), "");
+  },
+
+  "a heartbeat deletes only expired ones": async (given) => {
+    const heartbeats = given.storage.heartbeats!;
+    for (const second of [1n, 2n, 3n]) await heartbeats.write(`w${second}`, "{}", 1_500, second * 1_000_000n);
+    assert.deepEqual(await heartbeats.read(3_000_000n), [
+      { worker: "w2", ageMs: 1_000, report: "{}" },
+      { worker: "w3", ageMs: 0, report: "{}" },
+    ]);
+  },
+};
