@@ -6,6 +6,7 @@
 import type { EventEmitter } from "node:events";
 import { isPromise } from "../../../util/realm.ts";
 import { boundariesIn } from "../../shared/boundaries.ts";
+import { isPgliteTransaction } from "../drivers/pglite.ts";
 
 /** The live result of watching one transaction. */
 export interface EndWatch {
@@ -19,6 +20,7 @@ export interface EndWatch {
 
 /** Starts watching a driver's open transaction. Returns undefined if the driver exposes nothing to watch. */
 export function watchEnd(handle: unknown): EndWatch | undefined {
+  if (isPgliteTransaction(handle)) return watchPglite(handle as PgliteHandle);
   if (typeof handle !== "function") return watchPg(handle as PgClient);
   // postgres.js 3 sends its own COMMIT or ROLLBACK as a tagged template on the same handle.
   const expectedEnds = "batch" in handle || "beginDistributed" in handle ? 0 : 1;
@@ -204,6 +206,24 @@ function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | u
   };
   templateWatches.set(methods.unsafe, watch);
   Object.assign(handle, methods);
+  return watch;
+}
+
+type PgliteHandle = Record<"query" | "exec" | "sql", (text: string | string[], ...rest: unknown[]) => unknown>;
+
+/** PGlite also creates a handle per transaction, and sends its own COMMIT past it. */
+function watchPglite(handle: PgliteHandle): EndWatch | undefined {
+  // A handle without methods of its own is the outbox's, which is guarded.
+  if (templateWatches.has(handle) || !Object.hasOwn(handle, "exec")) return templateWatches.get(handle);
+  const watch = new TemplateWatch(0);
+  templateWatches.set(handle, watch);
+  for (const name of ["query", "exec", "sql"] as const) {
+    const send = handle[name];
+    handle[name] = (text, ...rest) => {
+      watch.ran([text].flat().join("?"));
+      return send.call(handle, text, ...rest);
+    };
+  }
   return watch;
 }
 

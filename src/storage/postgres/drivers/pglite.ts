@@ -97,6 +97,7 @@ function scopeOf<Tx>(handle: Tx, depth: number): Joined<Tx> {
   const tx = handle as Queryable;
   return {
     handle,
+    isOpen: () => !tx.closed,
     run: ({ text }, parameters) => run(tx, text, parameters),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;

@@ -45,6 +45,9 @@ async function skewedEvents(given: Given, hours: readonly number[], count = 1): 
     });
     await given.fire(given.outbox([], { storage, events: [Changed] }), ...own.map(() => Changed(skew)));
     ids.push(...own);
+    // PGlite's clock counts milliseconds, and events of the same instant are ordered by id.
+    const firedAt = Date.now();
+    await waitFor(() => Date.now() > firedAt + 1, { what: "the clock to advance" });
   }
   return ids;
 }

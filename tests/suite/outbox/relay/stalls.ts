@@ -1,15 +1,26 @@
 import assert from "node:assert/strict";
-import { checkOutbox, type CreateOutboxOptions, pause, type Receiver, RetryAfter } from "../../../../mod.ts";
+import {
+  checkOutbox,
+  type CreateOutboxOptions,
+  event,
+  pause,
+  type Receiver,
+  receiver,
+  type ReceiverOptions,
+  RetryAfter,
+} from "../../../../mod.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { explainWaiting } from "../../../../src/operations/waiting.ts";
 import { ClaimLoop } from "../../../../src/relay/claim_loop.ts";
 import { resolveRunRelayOptions } from "../../../../src/relay/options.ts";
-import { healthApp } from "../../../../src/http/mod.ts";
+import { createHealthApp } from "../../../../src/http/mod.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
-import { onOrder, order } from "../samples.ts";
 
+const Keyed = event<{ orderId: number }>("keyed", { key: ({ orderId }) => String(orderId) });
+const onOrder = (key: string, handler: () => unknown = nothing, options: ReceiverOptions = {}) =>
+  receiver(Keyed, key, handler, options);
 const nothing = () => {};
 
 /** A relay with three events to deliver. It claims only when told to, as if its scheduler were broken. */
@@ -20,7 +31,7 @@ async function manualRelay(given: Given, receiver: Receiver, options: Partial<Cr
   const resolved = resolveRunRelayOptions(core, { concurrency: 1 });
   const { pipeline, monitor } = new ClaimLoop(core, resolved, core.liveness.begin(resolved.signal).begin("deliver"));
   const heartbeat = new Heartbeat(core, "a", () => monitor.report());
-  await given.fire(outbox, order(1), order(1), order(1));
+  await given.fire(outbox, ...[1, 2, 3].map(() => Keyed({ orderId: 1 })));
   return {
     outbox,
     clock,
@@ -60,7 +71,8 @@ async function manualRelay(given: Given, receiver: Receiver, options: Partial<Cr
 export const stallCases: Cases = {
   "a stall shows in the log, the metric and check until a delivery starts": async (given) => {
     await using relay = await manualRelay(given, onOrder("mail"));
-    const metrics = async () => await (await healthApp(relay.outbox).request("/metrics")).text();
+    const metrics = async () =>
+      await (await createHealthApp(relay.outbox).fetch(new Request("http://localhost/metrics"))).text();
     await relay.beat(2);
     assert.equal(await relay.check(), "");
     await relay.beat(2);
