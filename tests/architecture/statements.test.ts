@@ -70,7 +70,9 @@ const alone: Record<Backend, Record<string, string[]>> = {
       "settleDead",
       "forgetReplayed",
       "forgetDiscarded",
+      "expireHeartbeats",
     ],
+    "a missing table has no error code": ["hasHeartbeats"],
     "nothing is locked by a look: it finds, a guarded write leases, and the events are read by themselves": [
       "claimOfManyIgnoringBackoff",
       "leaseDue",

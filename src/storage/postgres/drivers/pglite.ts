@@ -81,7 +81,8 @@ export function adaptPglite<Tx>(client: PgliteClient<Tx>): Client<Tx> {
 
 /** Runs work in which `database` rejects our statements while a transaction that the work joined is open. */
 export function detectingDeadlocks<R>(database: unknown, work: () => Promise<R>): Promise<R> {
-  return holders.run({ database, outer: holders.getStore() }, work);
+  const holder: Holder = { database, outer: holders.getStore() };
+  return holders.run(holder, work).finally(() => delete holder.tx);
 }
 
 /** Adapts an open PGlite transaction. */
@@ -97,7 +98,8 @@ function scopeOf<Tx>(handle: Tx, depth: number): Joined<Tx> {
   const tx = handle as Queryable;
   return {
     handle,
-    isOpen: () => !tx.closed,
+    // Older versions do not set `closed` after a rollback.
+    isOpen: () => tx.closed ? false : undefined,
     run: ({ text }, parameters) => run(tx, text, parameters),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;
@@ -137,6 +139,7 @@ function rejectRollback(): never {
 function beforeUse(database: unknown): Promise<void> | undefined {
   for (let holder = holders.getStore(); holder !== undefined; holder = holder.outer) {
     if (holder.database !== database || holder.tx?.closed !== false) continue;
+    if ((database as { isInTransaction?(): boolean }).isInTransaction?.() === false) continue;
     throw new Error(
       "Cannot use the database beside the transaction that this task holds: PGlite has one connection, so it would " +
         "wait for itself; pass the open transaction, or make the call after it ends",

@@ -125,7 +125,10 @@ export const stallCases: Cases = {
       await given.database.clear();
       const defer = () =>
         Promise.reject(new RetryAfter({ minutes: 30 }, { counts: false, ...byTarget && { pauses: "target" } }));
-      await using relay = await manualRelay(given, onOrder("mail", defer, byTarget ? { targets: () => ["café"] } : {}));
+      await using relay = await manualRelay(
+        given,
+        onOrder("mail", defer, { giveUpAfter: { hours: 9 }, ...byTarget && { targets: () => ["café"] } }),
+      );
       await relay.startOne();
       await relay.pipeline.scheduler.idle();
       await relay.beat();
