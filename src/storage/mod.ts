@@ -9,6 +9,7 @@ export type * from "./settlement.ts";
 export type * from "./states.ts";
 export type * from "./limits.ts";
 export type * from "./failures.ts";
+export type * from "./heartbeats.ts";
 export type * from "./pauses.ts";
 export type * from "./targets.ts";
 export type * from "./backlog.ts";

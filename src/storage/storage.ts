@@ -9,6 +9,7 @@ import type { Instant } from "../util/instant.ts";
 import type { StorageSamples } from "./samples.ts";
 import type { StorageInbox } from "./inbox.ts";
 import type { StorageLimits } from "./limits.ts";
+import type { StorageHeartbeats } from "./heartbeats.ts";
 import type { StoragePauses } from "./pauses.ts";
 import type { StorageTargets } from "./targets.ts";
 import type { StorageBacklog } from "./backlog.ts";
@@ -364,6 +365,8 @@ export interface Storage<Client = unknown> {
   readonly samples?: StorageSamples;
   /** Required by receivers with `globalConcurrency` or `rateLimit`. */
   readonly limits?: StorageLimits;
+  /** Required to see running relays from other processes. */
+  readonly heartbeats?: StorageHeartbeats;
   /** Required to set and obey pauses. */
   readonly pauses?: StoragePauses;
   /** Required to isolate fan-out targets from each other. */

@@ -18,6 +18,7 @@ const PINNED = {
     "7 inbox_prune 57830dedf696e7cf406a5527ec120fffc4d598f6d16a48503a81031a66facabb",
     "8 target_limits 3f69f246b761cb0158c30613c20b9a842baa41ae617a39c5de59aaf54a0b36a1",
     "9 target_indexes 179f1bee5a73168865514e49bbcc697e05dd4afdfe201385d7702f7a9824f105",
+    "10 heartbeats fd39f108c8a414617354ddc1915797a8851a6e0e9ce2460b64b1f44c158e1d62",
   ],
   libsql: [
     "1 tables 676fe7784fdf1bdbb186b55fcc2d438dd9a4368541ba2d477a7ffed2f06651c7",
@@ -27,6 +28,7 @@ const PINNED = {
     "5 pauses 9490da6bb5ac9d20a4d7e9036a649ffab5a011a2f4eb19d08728383031010505",
     "6 inbox_prune 9fb3d5020465401cf6fbf471c773858b67fde543173d019563a8b16f443c6a55",
     "7 targets 44d967b89797ff32e0ff25bf61e373c83462fec8d8304f1743d590659ebd1f69",
+    "8 heartbeats b7cc9ce1cca242fca671b3fa2a149ac097e6070799c8f5c396ff0a4e88d24d06",
   ],
 };
 

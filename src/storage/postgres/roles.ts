@@ -28,6 +28,7 @@ export const RELAY: Grants = [
   ["ordered_turns", ["select", "insert", "update"]],
   ["receiver_limits", ["select", "insert", "update", "delete"]],
   ["pauses", ["insert", "update", "delete"]],
+  ["heartbeats", ["select", "insert", "update", "delete"]],
   ["inbox", ["select", "insert", "update", "delete"]],
   ["ranks", ["select", "insert", "update"]],
   ["dead_messages", ["select", "insert", "update", "delete"]],

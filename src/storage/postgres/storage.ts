@@ -45,6 +45,8 @@ import { postgresSamples } from "./samples.ts";
 import { PostgresInbox } from "./inbox.ts";
 import type { StorageLimits } from "../limits.ts";
 import { postgresLimits } from "./limits.ts";
+import type { StorageHeartbeats } from "../heartbeats.ts";
+import { postgresHeartbeats } from "./heartbeats.ts";
 import type { StoragePauses } from "../pauses.ts";
 import { postgresPauses } from "./pauses.ts";
 import type { StorageTargets } from "../targets.ts";
@@ -65,11 +67,13 @@ import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 
 /** `Storage` on Postgres. Each method binds parameters, runs a statement on the right pool and decodes the rows. */
 export class PostgresStorage<Tx> implements Storage<Tx> {
-  readonly name = "Postgres";
+  readonly name: string;
+  readonly reentering?: <R>(work: () => Promise<R>) => Promise<R>;
   readonly capabilities: Capabilities;
   readonly samples: StorageSamples;
   readonly operations: PostgresOperations;
   readonly limits: StorageLimits;
+  readonly heartbeats: StorageHeartbeats;
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
@@ -82,6 +86,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
   readonly #backend: Backend<Tx>;
 
   constructor(connections: Connections<Tx>, schema: string) {
+    this.name = connections.isSingle ? "PGlite" : "Postgres";
     this.#connections = connections;
     this.#statements = statementsOf(schema);
     this.#migrations = new Migrator(schema, this.#statements);
@@ -89,6 +94,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.samples = postgresSamples(connections, this.#statements);
     this.operations = new PostgresOperations(connections, this.#statements, schema);
     this.limits = postgresLimits(this.#statements, (within) => this.#running("apply limits", within));
+    this.heartbeats = postgresHeartbeats(connections, this.#statements);
     this.pauses = postgresPauses(this.#statements, (what, within) => this.#running(what, within));
     this.targets = postgresTargets(this.#statements, {
       reading: (within) => this.#running("find due targets", within),
@@ -99,7 +105,13 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.failover = connections.failover;
     this.inbox = new PostgresInbox(connections, this.#statements);
     this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
-    this.capabilities = { singleWriter: false, maxConcurrency: 1_000, maxTransactions: connections.maxTransactions };
+    // `yielding` holds no lock here, so there is nothing to re-enter.
+    if (connections.isSingle) this.reentering = (work) => work();
+    this.capabilities = {
+      singleWriter: connections.isSingle,
+      maxConcurrency: 1_000,
+      maxTransactions: connections.maxTransactions,
+    };
   }
 
   get address(): string {
@@ -121,7 +133,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
   }
 
   yielding<R>(work: () => Promise<R>): Promise<R> {
-    return work();
+    return this.#connections.yielding(work);
   }
 
   async append(

@@ -37,6 +37,8 @@ import { sqliteSamples } from "./samples.ts";
 import { SqliteInbox } from "./inbox.ts";
 import type { StorageLimits } from "../limits.ts";
 import { sqliteLimits } from "./limits.ts";
+import type { StorageHeartbeats } from "../heartbeats.ts";
+import { sqliteHeartbeats } from "./heartbeats.ts";
 import type { StoragePauses } from "../pauses.ts";
 import { sqlitePauses } from "./pauses.ts";
 import type { StorageTargets } from "../targets.ts";
@@ -61,6 +63,7 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
   readonly samples: StorageSamples;
   readonly operations: SqliteOperations;
   readonly limits: StorageLimits;
+  readonly heartbeats: StorageHeartbeats;
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
@@ -76,6 +79,7 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     this.samples = sqliteSamples(database);
     this.operations = new SqliteOperations(database as Database<unknown>);
     this.limits = sqliteLimits(database);
+    this.heartbeats = sqliteHeartbeats(database);
     this.pauses = sqlitePauses(database);
     this.targets = sqliteTargets(database);
     this.backlog = sqliteBacklog(database);

@@ -10,6 +10,7 @@ import { PAUSES } from "./006_pauses.ts";
 import { INBOX_PRUNE } from "./007_inbox_prune.ts";
 import { TARGET_LIMITS } from "./008_target_limits.ts";
 import { TARGET_INDEXES } from "./009_target_indexes.ts";
+import { HEARTBEATS } from "./010_heartbeats.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -22,6 +23,7 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "inbox_prune", text: INBOX_PRUNE },
   { name: "target_limits", text: TARGET_LIMITS },
   { name: "target_indexes", text: TARGET_INDEXES },
+  { name: "heartbeats", text: HEARTBEATS },
 ];
 
 /** A migration, with the checksum of its text before the schema's name was put in. */

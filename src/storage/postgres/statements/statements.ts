@@ -10,6 +10,7 @@ import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
 import { type LimitStatements, limitStatements } from "./limits.ts";
+import { type HeartbeatStatements, heartbeatStatements } from "./heartbeats.ts";
 import { type PauseStatements, pauseStatements } from "./pauses.ts";
 import { type TargetStatements, targetStatements } from "./targets.ts";
 import { type BacklogStatements, backlogStatements } from "./backlog.ts";
@@ -40,6 +41,7 @@ export interface Statements
     ClaimStatements,
     OrderedStatements,
     LimitStatements,
+    HeartbeatStatements,
     PauseStatements,
     TargetStatements,
     BacklogStatements,
@@ -74,6 +76,7 @@ export function statementsOf(name: string): Statements {
     ...claimStatements(schema),
     ...orderedStatements(schema),
     ...limitStatements(schema),
+    ...heartbeatStatements(schema),
     ...pauseStatements(schema),
     ...targetStatements(schema),
     ...backlogStatements(schema),

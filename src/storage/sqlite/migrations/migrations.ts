@@ -16,6 +16,7 @@ import { attemptHistory } from "./004_attempt_history.ts";
 import { pauses } from "./005_pauses.ts";
 import { inboxPrune } from "./006_inbox_prune.ts";
 import { targets } from "./007_targets.ts";
+import { heartbeats } from "./008_heartbeats.ts";
 import type { OpenTransaction, Row } from "../drivers/client.ts";
 import type { Statements } from "../statements/statements.ts";
 import { jsonOf } from "../rows.ts";
@@ -42,6 +43,7 @@ export function migrationsFor(names: Names): readonly Migration[] {
     { version: 5, name: "pauses", sql: pauses(names) },
     { version: 6, name: "inbox_prune", sql: inboxPrune(names) },
     { version: 7, name: "targets", sql: targets(names) },
+    { version: 8, name: "heartbeats", sql: heartbeats(names) },
   ];
 }
 

@@ -43,6 +43,7 @@ export interface Tables {
   readonly deliveries: string;
   readonly receivers: string;
   readonly limits: string;
+  readonly heartbeats: string;
   readonly pauses: string;
   readonly successes: string;
   readonly migrations: string;
@@ -72,6 +73,7 @@ export function tablesOf(names: Names): Tables {
     deliveries: names("deliveries"),
     receivers: names("receivers"),
     limits: names("receiver_limits"),
+    heartbeats: names("heartbeats"),
     pauses: names("pauses"),
     successes: names("receiver_successes"),
     migrations: names("migrations"),

@@ -16,6 +16,7 @@ import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
 import { type LimitStatements, limitStatements } from "./limits.ts";
+import { type HeartbeatStatements, heartbeatStatements } from "./heartbeats.ts";
 import { type PauseStatements, pauseStatements } from "./pauses.ts";
 import { type TargetStatements, targetStatements } from "./targets.ts";
 import { type BacklogStatements, backlogStatements } from "./backlog.ts";
@@ -37,6 +38,7 @@ export interface Statements
     ClaimStatements,
     OrderedStatements,
     LimitStatements,
+    HeartbeatStatements,
     PauseStatements,
     TargetStatements,
     BacklogStatements,
@@ -68,6 +70,7 @@ export function statementsFor(names: Names): Statements {
     ...claimStatements(tables),
     ...orderedStatements(tables),
     ...limitStatements(tables),
+    ...heartbeatStatements(tables),
     ...pauseStatements(tables),
     ...targetStatements(tables),
     ...backlogStatements(tables),
