@@ -110,7 +110,7 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.capabilities = {
       singleWriter: connections.isSingle,
       maxConcurrency: 1_000,
-      maxTransactions: connections.maxTransactions,
+      ...!connections.isSingle && { maxTransactions: connections.maxTransactions },
     };
   }
 
