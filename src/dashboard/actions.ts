@@ -10,7 +10,7 @@ import { plural } from "./ui/format.ts";
 
 const log = logger(["dashboard"]);
 
-const SELECTORS = ["receiver", "lane", "consumer", "fingerprint", "delivery", "key"];
+const SELECTORS = ["receiver", "target", "lane", "consumer", "fingerprint", "delivery", "key"];
 
 type RunOptions = PreviewOptions & { readonly limit?: number };
 
@@ -76,6 +76,16 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Relays start on the backlog, unless another pause also covers it.",
     async run({ outbox, fields }, { dryRun = false }) {
       return (await resume(outbox, targetOf(fields), { dryRun })).resumed?.receivers.length ?? 0;
+    },
+  },
+  resumeTarget: {
+    verb: "Resume",
+    pastTense: "Resumed",
+    noun: "target",
+    explanation: "Relays start on the target's backlog, unless its receiver or lane is also paused.",
+    async run({ outbox, fields }, { dryRun = false }) {
+      const target = { receiver: required(fields, "receiver"), target: required(fields, "target") };
+      return (await resume(outbox, target, { dryRun })).resumed ? 1 : 0;
     },
   },
   unblock: {

@@ -66,7 +66,7 @@ export class DeliveryPipeline implements Disposable {
     this.admission = new Admission(policy, {
       receivers: core.registry.receivers,
       now: () => core.clock.monotonic(),
-      isPaused: (key) => this.fetcher.isPaused(key),
+      isPaused: (key, target) => this.fetcher.isPaused(key, target),
       batchRoom: (key) => this.executor.batches.roomOf(key),
     });
     this.fetcher = new Fetcher(core, { ...options, within }, {

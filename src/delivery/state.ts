@@ -31,8 +31,10 @@ export class DeliveryState {
   readonly longTransactions: Set<string> = new Set();
   /** Receivers already warned about deferring without `giveUpAfter`. */
   readonly warnedOfDeferral: Set<string> = new Set();
-  /** Whether the last claim served ordered receivers before unordered ones. */
-  claimedOrderedFirst = false;
+  /** The kinds of claim, starting with the one that went first longest ago. */
+  readonly claimKinds: ("ordered" | "unordered" | "byTarget")[] = ["ordered", "unordered", "byTarget"];
+  /** Whether any receiver has targets. */
+  readonly hasTargets: boolean;
   /** Monotonic time at which missing ordering keys were last assigned. */
   orderKeysAssignedAt = -Infinity;
   readonly #clock: Clock;
@@ -41,6 +43,7 @@ export class DeliveryState {
 
   constructor(source: PauseSource & { settings: ResolvedSettings }, observers: Observers, orphanAfterMs: number) {
     const { clock } = source;
+    this.hasTargets = [...source.registry.receivers.values()].some(({ policy }) => policy.targets !== undefined);
     this.pauses = new PauseCache(source);
     this.databaseCheck = new DatabaseCheck(source.storage, needsOf(source));
     this.#clock = clock;

@@ -1,6 +1,8 @@
 import { type Core, coreOf, type Outbox } from "../core.ts";
 import { lanesOf, receiversOf } from "../delivery/lanes.ts";
 import { covers, isActive, periodsAfter } from "../delivery/pauses/periods.ts";
+import { MigrationsMissing } from "../errors.ts";
+import { targetKey } from "../storage/shared/target_key.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { PauseRecord, PauseSnapshot } from "../storage/pauses.ts";
 import { type Duration, longDuration } from "../util/duration.ts";
@@ -9,16 +11,20 @@ import { rejectUnknownOptions, requireFlag, requireName } from "../util/validati
 
 const MAX_REASON_LENGTH = 1_000;
 
-/** What to pause or resume: one durable receiver, or all receivers of a lane. */
-export type PauseTarget = { readonly receiver: string } | { readonly lane: string };
+/** What to pause or resume: one durable receiver, one of its fan-out targets, or all receivers of a lane. */
+export type PauseTarget = { readonly receiver: string; readonly target?: string | undefined } | {
+  readonly lane: string;
+};
 
-/** A pause of a receiver or a lane. */
+/** A pause of a receiver, one of its targets, or a lane. */
 export interface Pause {
   /** What `name` refers to. */
   readonly scope: "receiver" | "lane";
   /** The receiver's key or the lane's name. */
   readonly name: string;
-  /** The keys of the receivers that it covers. */
+  /** Present if only this fan-out target of the receiver is paused. */
+  readonly target?: string;
+  /** The keys of the receivers that it covers in full; empty for a target's pause. */
   readonly receivers: readonly string[];
   /** Why it was paused, or null. */
   readonly reason: string | null;
@@ -66,12 +72,12 @@ export interface Paused extends Pause {
 export interface Resumed {
   /** The pause that ended; null if the target had none. */
   readonly resumed: Pause | null;
-  /** Other pauses that still cover the target's receivers, such as that of a receiver's lane. */
+  /** Other pauses that still cover some of the same deliveries, such as that of a receiver's lane. */
   readonly remaining: readonly Pause[];
 }
 
 /**
- * Stops a receiver's or lane's deliveries from starting: at once in this outbox, and within a poll in other processes.
+ * Stops a receiver's, target's or lane's deliveries from starting: at once in this outbox, and within a poll elsewhere.
  * Running handlers finish, and events are still recorded. Waiting spends neither attempts nor `giveUpAfter` time. Pausing
  * again replaces the end.
  *
@@ -99,12 +105,13 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
     throw new TypeError(`Cannot pause: reason must be a string of at most ${MAX_REASON_LENGTH} characters`);
   }
   if (actor !== undefined) requireName(actor, "pause", "actor");
+  if (subject.target !== undefined) await requireTargets(core);
   const record = await update(core, subject, "pause", options, (previous, nowMs) => {
     const current = previous && isActive(previous, nowMs) ? previous : undefined;
     return {
-      ...subject,
+      ...identityOf(subject),
       version: previous?.version ?? 0,
-      receivers,
+      receivers: subject.target === undefined ? receivers : [],
       reason: reason.trim().toWellFormed() || (current?.reason ?? null),
       actor: actor ?? null,
       sinceMs: current?.sinceMs ?? nowMs,
@@ -113,6 +120,12 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
       earlier: current?.earlier ?? (previous ? periodsAfter(previous) : []),
     };
   });
+  if (subject.target !== undefined) {
+    return {
+      ...pauseOf(core, record!),
+      ...await core.storage.targets!.count(subject.name, subject.target, core.clock.now()),
+    };
+  }
   const health = await core.storage.health(core.clock.now());
   const covered = health.receivers.filter(({ receiverKey }) => receivers.includes(receiverKey));
   const total = (count: "owed" | "claimed"): number => covered.reduce((sum, one) => sum + one[count], 0);
@@ -120,7 +133,7 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
 }
 
 /**
- * Ends a pause and wakes the relays. A receiver's pause and its lane's are independent: both must end.
+ * Ends a pause and wakes the relays. The pauses of a target, its receiver and its lane are independent: all must end.
  *
  * @throws {RangeError} for a receiver or lane that was never paused and that the outbox does not list
  * @throws {TypeError} for an invalid target or option
@@ -142,11 +155,11 @@ export async function resume(outbox: Outbox, target: PauseTarget, options: Resum
   const subject = subjectOf(target, "resume");
   let receivers: readonly string[] = [];
   const record = await update(core, subject, "resume", options, (previous, nowMs) => {
-    receivers = previous ? pauseOf(core, previous).receivers : declaredReceivers(core, subject, "resume");
+    receivers = previous ? affectedBy(pauseOf(core, previous)) : declaredReceivers(core, subject, "resume");
     return previous && isActive(previous, nowMs) ? { ...previous, untilMs: nowMs, isResumed: true } : undefined;
   });
   const remaining = (await activePauses(core))
-    .filter((other) => !isSame(other, subject) && other.receivers.some((key) => receivers.includes(key)));
+    .filter((other) => !isSame(other, subject) && receivers.some((key) => affects(other, key, subject.target)));
   return { resumed: record ? pauseOf(core, record) : null, remaining };
 }
 
@@ -188,32 +201,81 @@ export function activeIn(core: Core, { records, nowMs }: PauseSnapshot): Pause[]
   return active.sort((a, b) => a.sinceMs - b.sinceMs).map((record) => pauseOf(core, record));
 }
 
-/** When the receiver's last pause ended or will end, in milliseconds since 1970; -Infinity if it never had one. */
-export function pausedUntilMs({ registry }: Core, { records }: PauseSnapshot, key: string): number {
-  return Math.max(...records.filter((one) => covers(one, key, registry)).map(({ untilMs }) => untilMs ?? Infinity));
+/** The receivers that the pause covers in full or in part. */
+export function affectedBy({ name, target, receivers }: Pause): readonly string[] {
+  return target === undefined ? receivers : [name];
+}
+
+/** Whether the pause holds any of the receiver's deliveries, or those of the given target. */
+export function affects(pause: Pause, key: string, target?: string): boolean {
+  return affectedBy(pause).includes(key) && (target === undefined || (pause.target ?? target) === target);
+}
+
+/** When the receiver's or target's last pause ended or will end, in milliseconds since 1970; -Infinity without one. */
+export function pausedUntilMs({ registry }: Core, { records }: PauseSnapshot, key: string, target?: string): number {
+  return Math.max(
+    ...records.filter((one) => covers(one, key, registry, target)).map(({ untilMs }) => untilMs ?? Infinity),
+  );
 }
 
 /** Describes a pause on one line, such as `lane "mail" is paused by ops until resumed: maintenance`. */
-export function describePause({ scope, name, actor, until, reason }: Pause, verb = "is"): string {
+export function describePause({ actor, until, reason, ...subject }: Pause, verb = "is"): string {
   const by = actor === null ? "" : ` by ${actor}`;
   const why = reason === null ? "" : `: ${reason.replaceAll(/\s+/g, " ")}`;
-  return `${scope} "${name}" ${verb} paused${by} until ${until?.toISOString() ?? "resumed"}${why}`;
+  return `${describeSubject(subject)} ${verb} paused${by} until ${until?.toISOString() ?? "resumed"}${why}`;
 }
 
-type Subject = Pick<Pause, "scope" | "name">;
+/** What a pause applies to. */
+export type Subject = Pick<Pause, "scope" | "name" | "target">;
 
-function subjectOf(target: PauseTarget, what: string): Subject {
-  const given = Object.entries(target ?? {}).filter(([, value]) => value !== undefined);
+/** Names what is paused, such as `target "acme" of receiver "hooks"`. */
+export function describeSubject({ scope, name, target }: Subject): string {
+  return `${target === undefined ? "" : `target ${JSON.stringify(target)} of `}${scope} "${name}"`;
+}
+
+/** Validates what to pause or resume. */
+export function subjectOf(selection: PauseTarget, what: string): Subject {
+  const { target, ...rest }: Readonly<Record<string, unknown>> = selection ?? {};
+  const given = Object.entries(rest).filter(([, value]) => value !== undefined);
   const [scope, name] = given[0] ?? [];
   if (given.length !== 1 || (scope !== "receiver" && scope !== "lane")) {
     throw new TypeError(`Cannot ${what}: the target must be either { receiver: "key" } or { lane: "name" }`);
   }
   requireName(name, what, `the ${scope}`);
-  return { scope, name };
+  if (target === undefined) return { scope, name };
+  if (scope === "lane") throw new TypeError(`Cannot ${what} a target of a lane: name its receiver instead`);
+  if (typeof target !== "string" || target === "" || target.includes("\0") || !target.isWellFormed()) {
+    throw new TypeError(
+      `Cannot ${what}: target must be a non-empty string, as the receiver's targets function returns it`,
+    );
+  }
+  return { scope, name, target };
 }
 
-function isSame(one: Subject, other: Subject): boolean {
-  return one.scope === other.scope && one.name === other.name;
+function identityOf({ scope, name, target }: Subject): Pick<PauseRecord, "scope" | "name" | "target"> {
+  if (target === undefined) return { scope, name };
+  return { scope, name: targetKey(name, target), target: { receiverKey: name, name: target } };
+}
+
+function subjectIn({ scope, name, target }: PauseRecord): Subject {
+  return target ? { scope, name: target.receiverKey, target: target.name } : { scope, name };
+}
+
+async function requireTargets(core: Core): Promise<void> {
+  const { storage } = core;
+  if (!storage.targets) {
+    throw new TypeError("Cannot pause a target: the storage has no targets member; forward it in your wrapper");
+  }
+  rejectSelfDeadlock(core, "pause");
+  if (await storage.targets.isIndexed()) return;
+  const pending = await storage.pendingMigrations();
+  if (pending.length > 0) throw new MigrationsMissing(storage, pending);
+  throw new Error('Cannot pause a target: an index is missing; run "relay check"');
+}
+
+/** Whether both name the same receiver, target or lane. */
+export function isSame(one: Subject, other: Subject): boolean {
+  return one.scope === other.scope && one.name === other.name && one.target === other.target;
 }
 
 function declaredReceivers(core: Core, { scope, name }: Subject, what: string): readonly string[] {
@@ -251,7 +313,7 @@ async function update(
   while (true) {
     signal?.throwIfAborted();
     const { records, nowMs } = await pauses.read(core.clock.now());
-    const record = change(records.find((one) => isSame(one, subject)), nowMs);
+    const record = change(records.find((one) => isSame(subjectIn(one), subject)), nowMs);
     if (record === undefined || dryRun) return record;
     if (!await pauses.compareAndSet(record)) continue;
     await core.delivery.pauses.reload();
@@ -261,9 +323,9 @@ async function update(
 }
 
 function pauseOf({ registry }: Core, record: PauseRecord): Pause {
-  const { scope, name, reason, actor, sinceMs, untilMs } = record;
+  const { reason, actor, sinceMs, untilMs } = record;
   const known = new Set([...record.receivers, ...registry.durableKeys]);
   const receivers = [...known].filter((key) => covers(record, key, registry));
   const until = untilMs === null ? null : new Date(untilMs);
-  return { scope, name, receivers, reason, actor, since: new Date(sinceMs), until };
+  return { ...subjectIn(record), receivers, reason, actor, since: new Date(sinceMs), until };
 }

@@ -1,6 +1,7 @@
 import { trackInBackground } from "../util/background.ts";
 import { type Core, coreOf, type Outbox } from "../core.ts";
-import { nextDue } from "../delivery/fetcher/next_due.ts";
+import { DeliveryPipeline } from "../delivery/pipeline.ts";
+import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverPending } from "../delivery/deliver_pending.ts";
 import { endStalled } from "../maintenance/stalled_sessions.ts";
@@ -60,7 +61,7 @@ async function runPass(
     await endStalled(core);
     // `deliverPending` has already announced the receivers and handled orphans.
     const pruned = await pruneUntil(core, signal ? AbortSignal.any([signal, ends.signal]) : ends.signal);
-    const dueMs = await nextDue(core, core.registry.durableKeys, core.clock.now());
+    const dueMs = await nextDue(core);
     const durations = core.delivery.trackDurations();
     return {
       counts: { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0, ...counts },
@@ -73,6 +74,12 @@ async function runPass(
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Milliseconds until another pass would find work, given the pauses and limits of receivers and their targets. */
+async function nextDue(core: Core): Promise<number | null> {
+  using pipeline = new DeliveryPipeline(core, { worker: workerName(undefined), concurrency: 1, thorough: true });
+  return await pipeline.fetcher.nextDue({ receivers: core.registry.durableKeys, limit: 1, separate: [] });
 }
 
 /** Prunes, if enabled, until done or aborted. Returns the number of events deleted. */

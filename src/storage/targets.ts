@@ -115,6 +115,8 @@ export interface StorageTargets {
   ): Promise<SweptTargets>;
   /** When the first due, unleased row without a target became due, or null. May read all of the receiver's due rows. */
   firstUntargeted(receiverKey: string, now?: Instant, within?: StorageTransaction): Promise<Instant | null>;
+  /** Counts one target's rows as `Storage.health` counts a receiver's. */
+  count(receiverKey: string, target: string, now?: Instant): Promise<{ owed: number; claimed: number }>;
   /** Claims under the rules of `Storage.claim` or `Storage.claimOrdered`. */
   claim(request: ClaimTargetsRequest, within?: StorageTransaction): Promise<ClaimedTargets>;
   /**

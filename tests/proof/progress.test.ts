@@ -63,11 +63,6 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
   ),
 };
 
-/** Claims do not select by target yet, so some generated scenarios with targets still stall. */
-function withoutTargets(scenario: Scenario): Scenario {
-  return { ...scenario, receivers: scenario.receivers.map(({ perTarget: _, ...receiver }) => receiver) };
-}
-
 async function assertProgress({ name, openForOne }: Backend, scenario: Scenario): Promise<void> {
   await using database = await openForOne();
   const [violation] = await check(database, scenario);
@@ -78,7 +73,7 @@ for (const backend of backends()) {
   describe(`due deliveries start and limits hold on ${backend.name}`, () => {
     for (const [title, scenario] of Object.entries(EXAMPLES)) it(title, () => assertProgress(backend, scenario));
     for (let seed = 1; seed <= SEEDS; seed++) {
-      it(`generated scenario ${seed}`, () => assertProgress(backend, withoutTargets(generate(seed))));
+      it(`generated scenario ${seed}`, () => assertProgress(backend, generate(seed)));
     }
   });
 }

@@ -3,7 +3,18 @@ import { message } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import { command, constant, option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
-import { describePause, listPauses, pause, type PauseTarget, resume, type Resumed } from "../../operations/pause.ts";
+import {
+  affects,
+  describePause,
+  describeSubject,
+  isSame,
+  listPauses,
+  pause,
+  type PauseTarget,
+  resume,
+  type Resumed,
+  subjectOf,
+} from "../../operations/pause.ts";
 import { parseTimestamp } from "../../util/instant.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
@@ -28,6 +39,7 @@ const time: ValueParser<"sync", Date> = {
 const shared = {
   app: appArgument(),
   receiver: wordOption("--receiver", message`The receiver's key.`),
+  target: wordOption("--target", message`Only this fan-out target of the receiver.`),
   lane: wordOption("--lane", message`The lane, instead of one receiver.`),
   dryRun: dryRunOption(),
   json: jsonOption(),
@@ -62,8 +74,8 @@ const resumeParser = command("resume", object({ command: constant("resume"), ...
 
 /** `relay pause [APP]`. */
 export const pauseCommand: Command = defineCommand("pause", pauseParser, async (args) => {
-  const { command: _, app, receiver, lane, json, ...options } = args;
-  const target = targetOf("pause", receiver, lane);
+  const { command: _, app, receiver, target: only, lane, json, ...options } = args;
+  const target = targetOf("pause", receiver, lane, only);
   const receivers = receiver === undefined ? [] : [receiver];
   // Only the declarations say which lanes exist.
   const fallback = lane === undefined ? "tables" : "example on its own database";
@@ -81,10 +93,10 @@ export const pauseCommand: Command = defineCommand("pause", pauseParser, async (
 /** `relay resume [APP]`. */
 export const resumeCommand: Command = defineCommand("resume", resumeParser, async (args) => {
   const { app, receiver, lane, dryRun, json } = args;
-  const target = targetOf("resume", receiver, lane);
+  const target = targetOf("resume", receiver, lane, args.target);
   await withApp({ app, fallback: "tables" }, async (opened) => {
     const result = await resumeIn(opened, target, dryRun);
-    const subject = receiver === undefined ? `lane "${lane}"` : `receiver "${receiver}"`;
+    const subject = describeSubject(subjectOf(target, "resume"));
     const lines = [
       result.resumed ? `${dryRun ? "Would resume" : "Resumed"} ${subject}.` : `No pause is set on ${subject}.`,
       ...result.remaining.map((other) => `The ${describePause(other, "is still")}`),
@@ -97,17 +109,25 @@ export const resumeCommand: Command = defineCommand("resume", resumeParser, asyn
 async function resumeIn(app: App, target: PauseTarget, dryRun: boolean): Promise<Resumed> {
   const pauses = await listPauses(app.outbox);
   if ("receiver" in target) {
-    const remaining = pauses.filter(({ receivers }) => receivers.includes(target.receiver));
+    const remaining = pauses.filter((pause) => affects(pause, target.receiver, target.target));
     if (remaining.length === 0) await requireKnown(app, [target.receiver], "resume");
-    if (remaining.every(({ scope }) => scope === "lane")) return { resumed: null, remaining };
+    if (!remaining.some((pause) => isSame(pause, subjectOf(target, "resume")))) return { resumed: null, remaining };
   } else if (app.kind === "tables" && !pauses.some(({ scope, name }) => scope === "lane" && name === target.lane)) {
     return { resumed: null, remaining: [] };
   }
   return await resume(app.outbox, target, { dryRun }).catch(rethrowAsUsage);
 }
 
-function targetOf(what: string, receiver: string | undefined, lane: string | undefined): PauseTarget {
-  if (receiver !== undefined && lane === undefined) return { receiver };
+function targetOf(
+  what: string,
+  receiver: string | undefined,
+  lane: string | undefined,
+  target: string | undefined,
+): PauseTarget {
+  if (target !== undefined && receiver === undefined) {
+    throw new UsageError(`Cannot ${what}: --target needs --receiver KEY`);
+  }
+  if (receiver !== undefined && lane === undefined) return { receiver, target };
   if (lane !== undefined && receiver === undefined) return { lane };
   throw new UsageError(`Cannot ${what}: pass either --receiver KEY or --lane NAME`);
 }

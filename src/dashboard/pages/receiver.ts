@@ -39,7 +39,8 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   if (!summary) throw new RequestError(404, `"${key}" is not a durable receiver here, and nothing is owed to it.`);
   const policy = core.registry.durableKeys.includes(key) ? core.registry.receivers.get(key)!.policy : undefined;
   const { owed, scheduled, dead, pauses } = summary;
-  const isPaused = (scope: string): boolean => pauses.some((pause) => pause.scope === scope);
+  const isPaused = (scope: string): boolean =>
+    pauses.some((pause) => pause.scope === scope && pause.target === undefined);
   const errors = await deliveryErrors(core, nowMs, key);
   const main = [
     card("Errors", deliveryGroups(context, errors)),

@@ -35,16 +35,19 @@ export function oldestAge({ nowMs }: PageContext, { oldest, owed }: ReceiverSumm
 
 /** One banner for each pause that covers any of the receivers. */
 export function pauseBanners(context: PageContext, receivers: readonly ReceiverSummary[]): Html[] {
-  return [...new Set(receivers.flatMap(({ pauses }) => pauses))].map(({ scope, name, actor, reason, since, until }) => {
+  return [...new Set(receivers.flatMap(({ pauses }) => pauses))].map((pause) => {
+    const { scope, name, target, actor, reason, since, until } = pause;
+    const subject = scope === "lane" ? `Lane ${name}` : name;
     const text = [
-      html`<strong>${scope === "lane" ? `Lane ${name}` : name}</strong>`,
+      html`<strong>${target === undefined ? subject : `Target ${target} of ${name}`}</strong>`,
       [" was paused ", actor && `by ${actor} `, time(context, since)],
       until && [" and resumes ", time(context, until)],
       reason && `: ${reason}`,
     ];
-    return html`<div class="banner held"><p>${text}</p>${
-      actionButton(context, "Resume", "resume", { [scope]: name })
-    }</div>`;
+    const button = target === undefined
+      ? actionButton(context, "Resume", "resume", { [scope]: name })
+      : actionButton(context, "Resume", "resumeTarget", { receiver: name, target });
+    return html`<div class="banner held"><p>${text}</p>${button}</div>`;
   });
 }
 

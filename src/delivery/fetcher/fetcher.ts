@@ -15,6 +15,7 @@ import type { ClaimCursors } from "./claim_cursors.ts";
 import { LeaseRenewer } from "./lease_renewer.ts";
 import { nextDue } from "./next_due.ts";
 import { claimHeads, orderedOf, partitionOrdered } from "./ordered_claims.ts";
+import { type Partition, TargetClaims } from "./target_claims.ts";
 
 /** Bounds the memory that one claim takes when payloads are large. */
 const MAX_CLAIM_BYTES = 4 * 1024 * 1024;
@@ -46,7 +47,7 @@ export interface FetcherOptions {
   readonly graceMs?: number;
   /** Claims failed rows before their retry time, and ignores rate limits. */
   readonly ignoreBackoff?: boolean;
-  /** Scans every ordering key before returning an empty claim, however long that takes. */
+  /** Scans every ordering key and target before returning an empty claim, however long that takes. */
   readonly thorough?: boolean;
   /** The payload bytes at which a claim stops. Default: 4 MiB. */
   readonly maxBytes?: number;
@@ -64,12 +65,19 @@ export class Fetcher {
   readonly pauses: PauseCache;
   readonly #core: Core;
   readonly #options: FetcherOptions;
+  readonly #targets: TargetClaims;
 
   constructor(core: Core, options: FetcherOptions, hooks: LimiterHooks & { readonly targets: TargetGate }) {
     this.#core = core;
     this.#options = options;
     // A transaction may see outdated pauses, which must not reach other pipelines.
     this.pauses = options.within ? new PauseCache(core, options.within) : core.delivery.pauses;
+    this.#targets = new TargetClaims(core, {
+      ...options,
+      gate: hooks.targets,
+      pauses: this.pauses,
+      now: () => this.#now,
+    });
     this.leases = new LeaseRenewer(core);
     this.limiter = !core.registry.hasLimits ? undefined : new Limiter(core, {
       ...hooks,
@@ -146,7 +154,8 @@ export class Fetcher {
     // After an outage no process has announced. Only one that has announced throughout knows the others could have.
     if (this.#core.announcingForMs() < graceMs) return { rows: [], sentAt };
     await this.pauses.refreshForClaim();
-    const keys = this.#unpaused(await storage.strangers(registry.durableKeys, graceMs, this.#now));
+    const keys = this.#unpaused(await storage.strangers(registry.durableKeys, graceMs, this.#now))
+      .filter((key) => !this.pauses.hasPausedTarget(key));
     if (keys.length === 0) return { rows: [], sentAt };
     const receivers = keys.map((key) => ({ key, leaseMs: settings.leaseMs }));
     const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: graceMs, now: this.#now };
@@ -157,6 +166,7 @@ export class Fetcher {
   nextDue({ receivers, separate }: Capacity): Promise<number | null> {
     return nextDue(
       this.#core,
+      this.#targets,
       [...receivers, ...separate.flatMap((group) => group.receivers)],
       this.#now,
       this.#options.cursors?.positions,
@@ -168,17 +178,19 @@ export class Fetcher {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
     if (!receiver?.policy.ordered) return false;
     this.#core.delivery.keyCursor.hint(delivery.receiverKey, orderKeyOf(delivery.event, delivery.target));
+    this.#targets.onClaimable(delivery);
     return true;
   }
 
   /** Rewinds the receiver's cursor to a row that is claimable again. */
-  onReleased({ receiverKey, availableAt }: ClaimedDelivery): void {
-    this.#options.cursors?.rewind(receiverKey, availableAt);
+  onReleased(row: ClaimedDelivery): void {
+    this.#options.cursors?.rewind(row.receiverKey, row.availableAt);
+    this.#targets.onClaimable(row);
   }
 
-  /** Whether the receiver was paused when the pauses were last read. */
-  isPaused(key: string): boolean {
-    return this.pauses.remainingMs(key, this.#now) > 0;
+  /** Whether the receiver or its target was paused when the pauses were last read. */
+  isPaused(key: string, target?: string): boolean {
+    return this.pauses.remainingMs(key, this.#now, target) > 0;
   }
 
   #unpaused(keys: readonly string[]): readonly string[] {
@@ -210,16 +222,28 @@ export class Fetcher {
   }
 
   async #claim(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const { ordered, others } = partitionOrdered(this.#core, keys);
-    if (ordered.length === 0) return await this.#claimUnordered(others, size);
-    if (others.length === 0) return await this.#claimOrdered(ordered, size);
-    // The two kinds alternate in getting the first half, so neither waits behind the other's backlog.
-    const state = this.#core.delivery;
-    const orderedFirst = state.claimedOrderedFirst = !state.claimedOrderedFirst;
-    const claimKind = (isOrdered: boolean, share: ClaimSize): Promise<ClaimedDelivery[]> =>
-      isOrdered ? this.#claimOrdered(ordered, share) : this.#claimUnordered(others, share);
-    const rows = await claimKind(orderedFirst, shareOf(size, 2));
-    if (!isFilled(size, rows)) rows.push(...await claimKind(!orderedFirst, remainingAfter(size, rows)));
+    const targets = this.#targets;
+    if (!targets.isInUse) return await this.#claimKinds({ whole: keys, byTarget: [] }, size);
+    const { whole, byTarget } = await targets.partition(keys);
+    const rows = await this.#claimKinds({ whole, byTarget: await targets.find(byTarget) }, size);
+    return rows.length > 0 ? rows : await targets.claim(await targets.findAgain(byTarget), size);
+  }
+
+  /** The kinds of claim take turns in getting the first share, so none waits behind another's backlog. */
+  async #claimKinds({ whole, byTarget }: Partition, size: ClaimSize): Promise<ClaimedDelivery[]> {
+    const { ordered, others: unordered } = partitionOrdered(this.#core, whole);
+    const keysOf = { ordered, unordered, byTarget };
+    const turns = this.#core.delivery.claimKinds;
+    const kinds = turns.filter((kind) => keysOf[kind].length > 0);
+    if (kinds.length > 1) turns.push(...turns.splice(turns.indexOf(kinds[0]!), 1));
+    const rows: ClaimedDelivery[] = [];
+    for (const [i, kind] of kinds.entries()) {
+      if (isFilled(size, rows)) break;
+      const share = shareOf(remainingAfter(size, rows), kinds.length - i);
+      if (kind === "byTarget") rows.push(...await this.#targets.claim(byTarget, share));
+      else if (kind === "ordered") rows.push(...await this.#claimOrdered(ordered, share));
+      else rows.push(...await this.#claimUnordered(unordered, share));
+    }
     return rows;
   }
 

@@ -3,6 +3,7 @@ import type { Position } from "../../storage/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
 import { orderedOf, partitionOrdered } from "./ordered_claims.ts";
+import type { TargetClaims } from "./target_claims.ts";
 
 /** How often a receiver at its concurrency limit is checked for a slot that another worker has freed. */
 const SLOT_POLL_MS = 100;
@@ -13,6 +14,7 @@ const SLOT_POLL_MS = 100;
  */
 export async function nextDue(
   core: Core,
+  targets: TargetClaims,
   keys: readonly string[],
   now: Instant | undefined,
   positions?: ReadonlyMap<string, Position>,
@@ -25,10 +27,10 @@ export async function nextDue(
     const pausedMs = core.delivery.pauses.remainingMs(key, now);
     if (pausedMs > (waits.get(key) ?? 0)) waits.set(key, pausedMs);
   }
-  let nearest = await nextDueIgnoringLimits(core, keys.filter((key) => !waits.has(key)), now, positions);
+  let nearest = await nextDueIgnoringLimits(core, targets, keys.filter((key) => !waits.has(key)), now, positions);
   for (const [key, waitMs] of waits) {
     if ((nearest ?? Infinity) <= waitMs) continue;
-    const dueMs = await nextDueIgnoringLimits(core, [key], now, positions);
+    const dueMs = await nextDueIgnoringLimits(core, targets, [key], now, positions);
     if (dueMs !== null) nearest = Math.min(nearest ?? Infinity, Math.max(dueMs, waitMs));
   }
   return nearest;
@@ -36,14 +38,17 @@ export async function nextDue(
 
 async function nextDueIgnoringLimits(
   core: Core,
+  targets: TargetClaims,
   keys: readonly string[],
   now: Instant | undefined,
   positions: ReadonlyMap<string, Position> | undefined,
 ): Promise<number | null> {
-  const { ordered, others } = partitionOrdered(core, keys);
-  const dueMs = others.length === 0 ? null : await core.storage.nextDue(others, now, positions);
-  if (ordered.length === 0) return dueMs;
-  const inOrderMs = await core.storage.nextDueInOrder(orderedOf(core, ordered), now);
-  if (dueMs === null || inOrderMs === null) return dueMs ?? inOrderMs;
-  return Math.min(dueMs, inOrderMs);
+  const { whole, byTarget } = await targets.partition(keys);
+  const { ordered, others } = partitionOrdered(core, whole);
+  const times = [
+    others.length === 0 ? null : await core.storage.nextDue(others, now, positions),
+    ordered.length === 0 ? null : await core.storage.nextDueInOrder(orderedOf(core, ordered), now),
+    await targets.nextDue(byTarget),
+  ].filter((ms) => ms !== null);
+  return times.length === 0 ? null : Math.min(...times);
 }

@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import type { ReceiverLimits } from "../../declaration/receiver_limits.ts";
 import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { targetKey } from "./target_key.ts";
+import { targetKey } from "../../storage/shared/target_key.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -106,6 +106,9 @@ export class Ledger {
 
   async #write(records: readonly LimitRecord[]): Promise<Set<string>> {
     const storage = this.#core.storage.limits!;
+    if (this.#scope === "target" && storage.compareAndSetAll && records.length > 0) {
+      return await storage.compareAndSetAll(records, this.#within);
+    }
     const written = new Set<string>();
     for (const record of records) {
       if (await storage.compareAndSet(record, this.#within)) written.add(record.receiverKey);

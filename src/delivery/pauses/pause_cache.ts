@@ -24,8 +24,10 @@ export class PauseCache {
   readonly #within: StorageTransaction | undefined;
   readonly #maxAgeMs: number;
   #snapshot: PauseSnapshot = { records: [], nowMs: 0 };
-  /** The records that were in effect at the last read; usually none. */
+  /** The pauses of receivers and lanes that were in effect at the last read; usually none. */
   #active: PauseSnapshot["records"] = [];
+  /** When the pauses of targets end, by receiver and target. */
+  readonly #targets = new Map<string, Map<string, number>>();
   #readAt = -Infinity;
   #failedAt = -Infinity;
   #mayBeResumed = false;
@@ -48,7 +50,14 @@ export class PauseCache {
     if (read < this.#latestRead) return;
     this.#latestRead = read;
     this.#snapshot = snapshot;
-    this.#active = snapshot.records.filter((record) => isActive(record, snapshot.nowMs));
+    const active = snapshot.records.filter((record) => isActive(record, snapshot.nowMs));
+    this.#active = active.filter(({ target }) => target === undefined);
+    this.#targets.clear();
+    for (const { target, untilMs } of active) {
+      if (target === undefined) continue;
+      const ends = this.#targets.get(target.receiverKey) ?? new Map<string, number>();
+      this.#targets.set(target.receiverKey, ends.set(target.name, untilMs ?? Infinity));
+    }
     this.#readAt = clock.monotonic();
   }
 
@@ -71,15 +80,26 @@ export class PauseCache {
 
   /** Called when the relay is notified, which `resume` does. */
   onNotified(): void {
-    this.#mayBeResumed = this.#active.length > 0;
+    this.#mayBeResumed = this.#active.length > 0 || this.hasTargets;
   }
 
-  /** Milliseconds until the receiver's pauses end: 0 if it has none, Infinity if it must be resumed. */
-  remainingMs(key: string, now: Instant | undefined): number {
-    if (this.#active.length === 0) return 0;
+  /** Whether any target was paused at the last read. */
+  get hasTargets(): boolean {
+    return this.#targets.size > 0;
+  }
+
+  /** Whether one of the receiver's targets was paused at the last read. */
+  hasPausedTarget(key: string): boolean {
+    return this.#targets.has(key);
+  }
+
+  /** Milliseconds until the pauses of the receiver and target end: 0 without any, Infinity if one must be resumed. */
+  remainingMs(key: string, now: Instant | undefined, target?: string): number {
+    const targetEndMs = target === undefined ? undefined : this.#targets.get(key)?.get(target);
+    if (this.#active.length === 0 && targetEndMs === undefined) return 0;
     const { clock, registry } = this.#source;
     const nowMs = now === undefined ? this.#snapshot.nowMs + clock.monotonic() - this.#readAt : Number(now / 1000n);
-    let endMs = nowMs;
+    let endMs = Math.max(nowMs, targetEndMs ?? nowMs);
     for (const record of this.#active) {
       if (covers(record, key, registry)) endMs = Math.max(endMs, record.untilMs ?? Infinity);
     }
@@ -93,8 +113,10 @@ export class PauseCache {
 
   /** How long the delivery was paused between becoming due and its claim, in milliseconds. */
   pausedMs(delivery: ClaimedDelivery): number {
-    const { receiverKey, claimedNow } = delivery;
-    const records = this.#snapshot.records.filter((record) => covers(record, receiverKey, this.#source.registry));
+    const { receiverKey, target, claimedNow } = delivery;
+    const records = this.#snapshot.records.filter((record) =>
+      covers(record, receiverKey, this.#source.registry, target)
+    );
     return pausedBetween(records, Number(waitingSince(delivery) / 1000n), Number(claimedNow / 1000n));
   }
 }

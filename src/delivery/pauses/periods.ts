@@ -10,8 +10,10 @@ export function isActive({ isResumed, untilMs }: PauseRecord, nowMs: number): bo
   return !isResumed && (untilMs === null || untilMs > nowMs);
 }
 
-/** Whether the record applies to the receiver. Its declared lane decides, if this process lists it. */
-export function covers({ scope, name, receivers }: PauseRecord, key: string, registry: Registry): boolean {
+/** Whether the record applies to the receiver, or to its given target. Its declared lane decides, if this process lists it. */
+export function covers(record: PauseRecord, key: string, registry: Registry, target?: string): boolean {
+  if (record.target) return record.target.receiverKey === key && record.target.name === target;
+  const { scope, name, receivers } = record;
   const lane = scope === "lane" ? registry.receivers.get(key)?.policy.lane : undefined;
   return lane === undefined ? receivers.includes(key) : lane === name;
 }

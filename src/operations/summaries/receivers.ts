@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { DeliverySample, QueueSample } from "../../storage/samples.ts";
-import { activePauses, type Pause } from "../pause.ts";
+import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
 import { type Count, requireSamples, SAMPLE_SIZE } from "./samples.ts";
 
 const BEHIND_AFTER_MS = 60_000;
@@ -25,16 +25,16 @@ export async function summarizeReceivers(core: Core, nowMs: number): Promise<Rec
   const allPauses = await activePauses(core);
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
-  const keys = new Set([...core.registry.durableKeys, ...byKey.keys(), ...allPauses.flatMap((one) => one.receivers)]);
+  const keys = new Set([...core.registry.durableKeys, ...byKey.keys(), ...allPauses.flatMap(affectedBy)]);
   return [...keys].sort().map((key) => {
     const queue = byKey.get(key) ?? { ...EMPTY, receiverKey: key };
-    const pauses = allPauses.filter(({ receivers }) => receivers.includes(key));
+    const pauses = allPauses.filter((pause) => affects(pause, key));
     const moreAvailable = queue.owed + queue.scheduled - queue.future >= SAMPLE_SIZE;
     const moreFuture = queue.future >= SAMPLE_SIZE;
     return {
       key,
       pauses,
-      condition: pauses.length > 0 ? "paused" : conditionOf(queue, nowMs),
+      condition: pauses.some(({ target }) => target === undefined) ? "paused" : conditionOf(queue, nowMs),
       oldest: queue.oldest,
       owed: { value: queue.owed, isPartial: moreAvailable || moreFuture },
       running: { value: queue.running, isPartial: moreAvailable },

@@ -1,4 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
+import { targetDigest } from "../shared/target_key.ts";
 import { recentDeliveryOf, recentReceiversText, sweptTargetsOf } from "../shared/targets.ts";
 import type { StorageTargets } from "../targets.ts";
 import type { StorageTransaction } from "../transaction.ts";
@@ -38,6 +39,14 @@ export function postgresTargets(statements: Statements, { reading, claiming, bac
       const run = within ? reading(within) : background("find deliveries without a target");
       const [row] = await run(statements.firstUntargeted, [stampOrNull(now), receiverKey]);
       return row ? BigInt(String(row[0])) : null;
+    },
+    async count(receiverKey, target, now) {
+      const [row] = await background("count deliveries")(statements.countTarget, [
+        stampOrNull(now),
+        receiverKey,
+        targetDigest(target),
+      ]);
+      return { owed: Number(row![0]), claimed: Number(row![1]) };
     },
     async claim(request, within) {
       const { receiver: { isOrdered }, quotas, worker, now } = request;

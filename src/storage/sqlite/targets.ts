@@ -1,3 +1,4 @@
+import { targetDigest } from "../shared/target_key.ts";
 import { recentDeliveryOf, recentReceiversText, sweptTargetsOf } from "../shared/targets.ts";
 import type { StorageTargets } from "../targets.ts";
 import type { StorageTransaction } from "../transaction.ts";
@@ -32,6 +33,10 @@ export function sqliteTargets<Tx>(database: Database<Tx>): StorageTargets {
     async firstUntargeted(receiverKey, now, within) {
       const [at] = await read(database.sql.firstUntargeted, [now ?? null, receiverKey], within);
       return at === undefined ? null : BigInt(String(at));
+    },
+    async count(receiverKey, target, now) {
+      const [json] = await read(database.sql.countTarget, [now ?? null, receiverKey, targetDigest(target)]);
+      return JSON.parse(String(json));
     },
     async claim(request, within) {
       const tx = within && SqliteTransaction.of(within);

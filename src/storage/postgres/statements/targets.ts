@@ -11,6 +11,7 @@ export interface TargetStatements {
   /** The window is a literal so that the planner can use it. */
   recentTargets(window: number): Statement;
   readonly sweepTargets: Statement;
+  readonly countTarget: Statement;
   readonly firstUntargeted: Statement;
   readonly hasTargetRecords: Statement;
   readonly pruneTargets: Statement;
@@ -71,6 +72,14 @@ from t where t.at <= ${now} and (not $5::text::boolean or exists (
       })))
 union all
 select to_json(encode(t.g, 'hex'))::text from t where t.n = $4::int`,
+    ),
+
+    // $1 now, $2 receiver, $3 digest.
+    countTarget: named(
+      "count_target",
+      `
+select count(*) filter (where d.due_at is null or d.due_at <= ${now})::text, count(*) filter (where d.leased_until > ${now})::text
+from ${owed}.deliveries d where ${isOwedToTarget("$2::text", "= decode($3::text, 'hex')")}`,
     ),
 
     // $1 now, $2 receiver.

@@ -9,6 +9,7 @@ export interface TargetStatements {
   readonly hasTargetIndexes: string;
   readonly recentTargets: string;
   readonly sweepTargets: string;
+  readonly countTarget: string;
   readonly firstUntargeted: string;
   readonly claimTargets: string;
   readonly claimTargetsIgnoringBackoff: string;
@@ -101,6 +102,12 @@ export function targetStatements(tables: Tables): TargetStatements {
       where w.n = ${SWEPT_KEYS} or ${unblocked("?2", "w.o", "?6", `${isDue(now)} and ${isFree(now)}`)} is not null))
     union all
     select json_quote(hex(g)) from t where n = ?4`,
+
+    // ?2 receiver, ?3 digest.
+    countTarget: `
+    select json_object('owed', count(*) filter (where due_at is null or due_at <= ${now}),
+      'claimed', count(*) filter (where leased_until > ${now})) as row
+    ${ofTarget(targetIndex, "= unhex(?3)")}`,
 
     // ?2 receiver.
     firstUntargeted: `

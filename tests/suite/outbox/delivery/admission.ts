@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { deliverOne, deliverPending, event, receiver, type ReceiverOptions, RetryAfter } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
-import { type Cases, upTo } from "../given.ts";
+import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
 const Sent = event<{ to: string; n: number }>("admission.sent", { key: ({ n }) => `key-${n}` });
@@ -24,12 +24,99 @@ function hook(options: ReceiverOptions = {}) {
   return { declared, handle, calls, reaches, [Symbol.dispose]: gate.resolve };
 }
 
+async function deliversBesideHung(given: Given, options: ReceiverOptions, hung: number): Promise<void> {
+  const hooked = hook(options);
+  const outbox = given.outbox([hooked.declared]);
+  await given.fire(outbox, ...sent("hung", 30));
+  await using _relay = await given.relay(outbox, { concurrency: 5, batchSize: 10 });
+  using _gate = hooked;
+  await hooked.reaches("hung", hung);
+  await given.fire(outbox, ...sent("healthy", 10));
+  await hooked.reaches("healthy", 10);
+  assert.deepEqual(hooked.calls, { hung, healthy: 10 });
+}
+
 export const admissionCases: Cases = {
+  "a healthy target is delivered beside a hung one": (given) => deliversBesideHung(given, {}, 4),
+
+  "an ordered receiver's healthy target is delivered beside a hung one": (given) =>
+    deliversBesideHung(given, { ordered: true }, 4),
+
+  "a hung target does not use up its receiver's limit": (given) =>
+    deliversBesideHung(given, { globalConcurrency: 3 }, 2),
+
+  "a relay keeps to a target's concurrency": (given) => deliversBesideHung(given, { perTarget: { concurrency: 2 } }, 2),
+
+  "a healthy target is not batched with a hung one": async (given) => {
+    const hooked = hook();
+    const batched = receiver(Sent, "hook", async (all) => void await Promise.all(all.map(hooked.handle)), {
+      targets,
+      batch: { max: 3 },
+    });
+    const { outbox, clock } = clocked(given, [batched]);
+    await given.fire(outbox, ...sent("hung", 3));
+    await using _relay = await given.relay(outbox, { concurrency: 5 });
+    using _gate = hooked;
+    await hooked.reaches("hung", 3);
+    await clock.step({ seconds: 2 });
+    await given.fire(outbox, ...upTo(20).flatMap(() => [...sent("hung", 1), ...sent("healthy", 1)]));
+    await waitFor(async () => (await given.rows()).filter(({ status }) => status === "succeeded").length === 20, {
+      what: "the healthy deliveries",
+    });
+    assert.equal(hooked.calls.healthy, 20);
+  },
+
+  "a target's globalConcurrency holds across outboxes, and survives a lapse": async (given) => {
+    const options = { perTarget: { globalConcurrency: 1 } };
+    using first = hook(options);
+    const seen: string[] = [];
+    const second = receiver(Sent, "hook", ({ to, n }) => void seen.push(`${to} ${n}`), { targets, ...options });
+    const { outbox, clock } = clocked(given, [second]);
+    await given.fire(outbox, ...sent("hung", 2), ...sent("healthy", 2));
+    const running = deliverOne(given.outbox([first.declared]), (await given.rows())[1]!.id);
+    await first.reaches("hung", 1);
+    await deliverPending(outbox);
+    assert.deepEqual(seen.splice(0), ["healthy 1", "healthy 2"]);
+    clock.advance({ hours: 1 });
+    await deliverPending(outbox);
+    first[Symbol.dispose]();
+    await running;
+    assert.deepEqual(seen, ["hung 2", "hung 1"]);
+  },
+
+  "each target has its own rate limit, within the receiver's": async (given) => {
+    const { declared, calls } = hook({ perTarget: hourly(2), ...hourly(5) });
+    const { outbox, clock } = clocked(given, [declared]);
+    await given.fire(outbox, ...sent("a", 9), ...sent("b", 2));
+    assert.deepEqual(await deliverPending(outbox, { batchSize: 3 }), { succeeded: 4 });
+    await given.fire(outbox, ...sent("c", 2));
+    await deliverPending(outbox);
+    assert.deepEqual(calls, { a: 2, b: 2, c: 1 });
+    clock.advance({ minutes: 61 });
+    await deliverPending(outbox);
+    assert.deepEqual(calls, { a: 4, b: 2, c: 2 });
+  },
+
   "eager delivery obeys a target's limits": async (given) => {
     const { declared, calls } = hook({ perTarget: hourly(1), eager: true });
     const { outbox } = clocked(given, [declared]);
     for (const to of "aab") await given.fire(outbox, ...sent(to, 1));
     assert.deepEqual(calls, { a: 1, b: 1 });
+  },
+
+  "a deferral can suspend only its target": async (given) => {
+    const { handle, calls, reaches } = hook();
+    const { outbox, clock } = clocked(given, [receiver(Sent, "hook", (payload) => {
+      handle(payload);
+      if (payload.to === "a" && calls.a === 1) {
+        throw new RetryAfter({ minutes: 1 }, { counts: false, pauses: "target" });
+      }
+    }, { targets, giveUpAfter: { days: 1 } })]);
+    await given.fire(outbox, ...sent("a", 10), ...sent("b", 10));
+    await using _relay = await given.relay(outbox, { batchSize: 4 });
+    await reaches("b", 10);
+    assert.equal(calls.a, 1);
+    await waitFor(() => (clock.advance({ seconds: 30 }), calls.a === 11), { what: "the suspended target" });
   },
 
   'pauses: "target" suspends only the receiver if it has no targets': async (given) => {

@@ -1,0 +1,182 @@
+import type { Core } from "../../core.ts";
+import { byId } from "../../storage/shared/claimed.ts";
+import type { RecentDelivery, TargetedReceiver } from "../../storage/targets.ts";
+import type { StorageTransaction } from "../../storage/transaction.ts";
+import { trackInBackground } from "../../util/background.ts";
+import type { Instant } from "../../util/instant.ts";
+import { errorType, logger } from "../../util/log.ts";
+import { completesWithin } from "../../util/timeout.ts";
+import { TargetSet } from "./target_set.ts";
+
+const log = logger(["delivery"]);
+
+const RECENT_ROWS = 100;
+/** Targets per step of a sweep. */
+export const SWEEP_WINDOW = 1_000;
+/** How far a partial read looks back beyond the previous read, because rows may commit late. */
+const LOOKBACK_MS = 1_000;
+/** A slower query is followed by a pause of `PAUSE_RATIO` times its duration, up to a poll. */
+const SLOW_MS = 2;
+const PAUSE_RATIO = 10;
+/** The search for rows without a target may read a whole backlog, so it gets 1% of the time, and claims wait little for it. */
+const UNTARGETED_PAUSE_RATIO = 100;
+const UNTARGETED_WAIT_MS = 20;
+
+/** What the finders of one pipeline share. */
+export interface FinderContext {
+  readonly core: Core;
+  readonly within: StorageTransaction | undefined;
+  /** Whether searches run to their end without pauses. */
+  readonly thorough: boolean;
+  now(): Instant | undefined;
+}
+
+/** Describes a listed receiver for the storage. */
+export function targetedOf({ registry }: Core, key: string): TargetedReceiver {
+  const { ordered, onDead } = registry.receivers.get(key)!.policy;
+  return { key, isOrdered: ordered, blocksOnDead: onDead === "block" };
+}
+
+/**
+ * Finds a receiver's targets that have due rows. It reads the rows that became due last, which are usually all of them.
+ * If there are more, a sweep also visits every target, in steps between claims. Times are monotonic.
+ */
+export class TargetFinder {
+  readonly receiver: TargetedReceiver;
+  readonly set: TargetSet = new TargetSet();
+  /** When the recent rows were last read, and how many claims and sleeps have relied on that read. */
+  readAt = -Infinity;
+  uses = Infinity;
+  /** The rows of that read that are leased or not due yet. */
+  upcoming: readonly RecentDelivery[] = [];
+  /** Whether more rows are due than one read returns. */
+  hasBacklog = false;
+  readonly #context: FinderContext;
+  #newestId: string | undefined;
+  #wasPartial = false;
+  /** A full read passes all settled rows that Postgres has not vacuumed, so slow ones are spaced out. */
+  #nextFullReadAt = -Infinity;
+  /** Null between sweeps. */
+  #sweepCursor: string | null = null;
+  #nextSweepAt = -Infinity;
+  #nextStepAt = -Infinity;
+  #nextUntargetedAt = -Infinity;
+
+  constructor(context: FinderContext, key: string) {
+    this.#context = context;
+    this.receiver = targetedOf(context.core, key);
+  }
+
+  /** Reads the recent rows of several receivers in one query. */
+  static async readRecent({ core, now, within }: FinderContext, finders: readonly TargetFinder[]): Promise<void> {
+    if (finders.length === 0) return;
+    const began = core.clock.monotonic();
+    const revisions = finders.map(({ set }) => set.revision);
+    const receivers = finders.map((finder) => ({
+      ...finder.receiver,
+      lookbackMs: began < finder.#nextFullReadAt ? Math.ceil(began - finder.readAt) + LOOKBACK_MS : undefined,
+    }));
+    const rows = await core.storage.targets!.recent(receivers, RECENT_ROWS, now(), within);
+    const byReceiver = Map.groupBy(rows, ({ receiverKey }) => receiverKey);
+    finders.forEach((finder, i) => finder.#onRead(byReceiver.get(finder.receiver.key) ?? [], began, revisions[i]!));
+  }
+
+  #onRead(rows: RecentDelivery[], began: number, revision: number): void {
+    const due = rows.filter(({ isDue }) => isDue).sort((a, b) =>
+      Number(a.availableAt - b.availableAt) || byId(a.id, b.id)
+    );
+    this.#wasPartial = began < this.#nextFullReadAt;
+    this.hasBacklog = due.length >= RECENT_ROWS || (this.#wasPartial && this.hasBacklog);
+    for (const [target, own] of Map.groupBy(due.filter(({ waitMs }) => waitMs === 0), ({ target }) => target)) {
+      for (const row of own) this.set.add(target, { ...row, isFirst: !this.hasBacklog, isOnly: own.length === 1 });
+    }
+    this.readAt = this.#monotonic;
+    this.uses = 0;
+    this.upcoming = rows.filter(({ waitMs }) => waitMs !== null && waitMs > 0);
+    // New rows may have pushed others out of the read.
+    const newestId = due.at(-1)?.id ?? this.#newestId;
+    if (newestId !== this.#newestId || !this.hasBacklog) this.requestSweep();
+    this.#newestId = newestId;
+    if (this.#wasPartial) return;
+    this.#nextFullReadAt = this.#pauseEnd(began);
+    if (this.hasBacklog) return;
+    this.set.retainSince(revision);
+    this.#sweepCursor = null;
+  }
+
+  /** Starts the next sweep without waiting for a poll. */
+  requestSweep(): void {
+    this.#nextSweepAt = -Infinity;
+  }
+
+  /** Starts all searches again from the beginning. */
+  async restart(): Promise<void> {
+    this.#sweepCursor = null;
+    this.#nextSweepAt = this.#nextUntargetedAt = -Infinity;
+    await TargetFinder.readRecent(this.#context, [this]);
+  }
+
+  /** When the sweep should take its next step; Infinity if none is needed. */
+  get stepAt(): number {
+    if (!this.hasBacklog) return Infinity;
+    return this.#sweepCursor === null ? Math.max(this.#nextSweepAt, this.#nextStepAt) : this.#nextStepAt;
+  }
+
+  /** When a search may find rows that are due already. */
+  get searchAt(): number {
+    return Math.min(this.stepAt, this.#wasPartial ? this.#nextFullReadAt : Infinity);
+  }
+
+  /** Takes one step of the sweep. */
+  async step(isHeld: (target: string) => boolean): Promise<void> {
+    const { core: { storage, settings }, now, within, thorough } = this.#context;
+    if (this.#sweepCursor === null) {
+      this.#nextSweepAt = thorough ? Infinity : this.#monotonic + settings.pollMs;
+      if (this.#monotonic >= this.#nextUntargetedAt) await this.#findUntargeted();
+    }
+    const began = this.#monotonic;
+    const { targets, next } = await storage.targets!.sweep(
+      this.receiver,
+      this.#sweepCursor ?? "",
+      SWEEP_WINDOW,
+      now(),
+      within,
+    );
+    const found = targets.filter(({ target }) => !this.set.candidates.has(target) && !isHeld(target));
+    this.#sweepCursor = next;
+    // A step that finds this much work pays for itself.
+    this.#nextStepAt = found.length >= SWEEP_WINDOW / PAUSE_RATIO ? -Infinity : this.#pauseEnd(began);
+    for (const { target, availableAt, hasMore } of targets.toSorted((a, b) => Number(a.availableAt - b.availableAt))) {
+      this.set.add(target, { availableAt, isFirst: true, isOnly: !hasMore, isSwept: true });
+    }
+  }
+
+  /** Rows fired before the receiver had targets are not in the index that the sweep reads. */
+  async #findUntargeted(): Promise<void> {
+    const { core: { storage, settings, background }, now, within, thorough } = this.#context;
+    const began = this.#monotonic;
+    this.#nextUntargetedAt = Infinity;
+    const finding = storage.targets!.firstUntargeted(this.receiver.key, now(), within).then((availableAt) => {
+      if (availableAt !== null) this.set.add("", { availableAt, isFirst: true, isSwept: true });
+    }).finally(() => {
+      this.#nextUntargetedAt = began + Math.max(settings.pollMs, UNTARGETED_PAUSE_RATIO * (this.#monotonic - began));
+    });
+    if (thorough) return await finding;
+    const logged = finding.catch((error) => {
+      this.#nextUntargetedAt = this.#monotonic + settings.pollMs;
+      log.warn("could not look for deliveries without a target ({error}); trying again", { error: errorType(error) });
+    });
+    trackInBackground(background, logged);
+    await completesWithin(logged, UNTARGETED_WAIT_MS);
+  }
+
+  #pauseEnd(began: number): number {
+    const { core: { settings }, thorough } = this.#context;
+    const tookMs = this.#monotonic - began;
+    return thorough || tookMs < SLOW_MS ? -Infinity : this.#monotonic + Math.min(PAUSE_RATIO * tookMs, settings.pollMs);
+  }
+
+  get #monotonic(): number {
+    return this.#context.core.clock.monotonic();
+  }
+}
