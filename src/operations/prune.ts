@@ -1,3 +1,4 @@
+import { errorType, logger } from "../util/log.ts";
 import { type Core, coreOf, type Outbox } from "../core.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger } from "../util/validation.ts";
 import { MAX_PRUNE_ROWS } from "../declaration/settings.ts";
@@ -8,6 +9,8 @@ import type { Progress } from "../util/progress.ts";
 import type { PruneArm, PruneBatch, PruneRequest } from "../storage/operations.ts";
 import { requireLimit } from "./filters.ts";
 import { scopeOf } from "./preview.ts";
+
+const log = logger(["relay"]);
 
 const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "onProgress"];
 // `own` runs last to finish events left partly deleted by an interrupted or concurrent prune.
@@ -189,5 +192,23 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
       }
     }
   }
+  if (only === undefined) await pruneTargets(core, nowOf(), signal);
   return { events, deliveries };
+}
+
+/** Deletes idle targets' limit records and pauses. A failure only warns, since older roles lack the privilege. */
+async function pruneTargets(
+  { storage: { targets } }: Core,
+  now: Instant | undefined,
+  signal?: AbortSignal,
+): Promise<void> {
+  try {
+    let hasMore = await targets?.isIndexed();
+    while (hasMore && !signal?.aborted) hasMore = await targets!.prune(now) > 0;
+  } catch (error) {
+    log.warn(
+      "could not prune the limits and pauses of targets ({error}); the role needs delete on receiver_limits and pauses",
+      { error: errorType(error) },
+    );
+  }
 }

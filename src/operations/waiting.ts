@@ -4,7 +4,7 @@ import { reachedLimits } from "../delivery/limits/reached_limits.ts";
 import type { PauseSnapshot } from "../storage/pauses.ts";
 import type { DeliveryRecord } from "../storage/records.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
-import { activeIn, describePause, pausedUntilMs, readPauses } from "./pause.ts";
+import { activeIn, affects, describePause, pausedUntilMs, readPauses } from "./pause.ts";
 import { describeWait, type LiveRelay, liveRelays } from "./workers.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
@@ -65,11 +65,11 @@ export async function explainWaiting(
 
 function paused(
   core: Core,
-  { receiverKey, availableAt }: DeliveryRecord,
+  { receiverKey, target, availableAt }: DeliveryRecord,
   snapshot: PauseSnapshot,
 ): Waiting | undefined {
-  const pauses = activeIn(core, snapshot).filter(({ receivers }) => receivers.includes(receiverKey));
-  const untilMs = pausedUntilMs(core, snapshot, receiverKey);
+  const pauses = activeIn(core, snapshot).filter((pause) => affects(pause, receiverKey, target));
+  const untilMs = pausedUntilMs(core, snapshot, receiverKey, target);
   if (pauses.length === 0 || untilMs <= dateOf(availableAt).getTime()) return undefined;
   const message = pauses.map((pause) => describePause(pause)).join("; ");
   return { reason: "paused", message, ...untilMs < Infinity && { until: new Date(untilMs) } };
@@ -153,7 +153,7 @@ function unclaimed(core: Core, row: DeliveryRecord, pauses: PauseSnapshot, laneA
   const { lane } = core.registry.receivers.get(row.receiverKey)!.policy;
   const claimableAtMs = Math.max(
     dateOf(row.leasedUntil ?? row.availableAt).getTime(),
-    pausedUntilMs(core, pauses, row.receiverKey),
+    pausedUntilMs(core, pauses, row.receiverKey, row.target),
   );
   const idleMs = pauses.nowMs - Math.max(claimableAtMs, laneActiveAtMs);
   if (idleMs < Math.max(UNSERVED_AFTER_MS, 3 * core.settings.pollMs)) {

@@ -13,6 +13,11 @@ const harness = {
     tests: [
       "pauses: finishes running deliveries and starts none until the latest requested time",
       "receiver limits: concurrency caps one receiver and leaves the other slots free",
+      "admission: a healthy target is delivered beside a hung one",
+      "admission: an ordered receiver's healthy target is delivered beside a hung one",
+      "admission: a hung target does not use up its receiver's limit",
+      "admission: a relay keeps to a target's concurrency",
+      "admission: a healthy target is not batched with a hung one",
       "isolation: a healthy receiver is delivered beside hung receivers",
       "isolation: a healthy receiver does not wait for a slow receiver's backlog",
       "isolation: a relay's only receiver uses every slot",

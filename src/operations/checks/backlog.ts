@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
 import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
+import { SWEEP_WINDOW, targetedOf } from "../../delivery/fetcher/target_finder.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
@@ -42,12 +43,38 @@ function heldFinding(what: string): Finding {
   return { id: "W007", level: "info", what, hint };
 }
 
+/** Since when the receiver has had a due delivery that is not paused; Infinity if it has none. */
+async function claimableSinceMs(
+  core: Core,
+  key: string,
+  firstDueAt: Instant,
+  pauses: PauseSnapshot,
+  now: Instant | undefined,
+): Promise<number> {
+  const { targets } = core.storage;
+  const since = (at: Instant, target?: string): number =>
+    Math.max(Number(at / 1000n), pausedUntilMs(core, pauses, key, target));
+  if (!pauses.records.some(({ target }) => target?.receiverKey === key) || !await targets?.isIndexed()) {
+    return since(firstDueAt);
+  }
+  const untargetedAt = await targets!.firstUntargeted(key, now);
+  let earliest = untargetedAt === null ? Infinity : since(untargetedAt);
+  for (let after: string | null = ""; after !== null;) {
+    const step = await targets!.sweep(targetedOf(core, key), after, SWEEP_WINDOW, now);
+    earliest = Math.min(earliest, ...step.targets.map(({ availableAt, target }) => since(availableAt, target)));
+    after = step.next;
+  }
+  return earliest;
+}
+
 function pauseFinding(pause: Pause): Finding {
+  // A target may be a customer's text, and the hint may be pasted into a shell.
+  const target = pause.target === undefined ? "" : ` --target='${pause.target.replaceAll("'", `'\\''`)}'`;
   return {
     id: "W004",
     level: "info",
     what: describePause(pause),
-    hint: `To end the pause, run \`relay resume --${pause.scope} ${pause.name}\``,
+    hint: `To end the pause, run \`relay resume --${pause.scope} ${pause.name}${target}\``,
   };
 }
 
@@ -82,12 +109,11 @@ async function unclaimedFindings(
     !registry.orderedKeys.includes(key) && !served.has(laneOf(key)) &&
     !relays.some(({ receivers }) => receivers.includes(key))
   );
-  const late = [...await storage.firstDue(candidates, now)]
-    .map(([key, { availableAt }]) => ({
-      key,
-      ms: pauses.nowMs - Math.max(Number(availableAt / 1000n), pausedUntilMs(core, pauses, key)),
-    }))
-    .filter(({ ms }) => ms >= OVERDUE_MS);
+  const late: { key: string; ms: number }[] = [];
+  for (const [key, { availableAt }] of await storage.firstDue(candidates, now)) {
+    const ms = pauses.nowMs - await claimableSinceMs(core, key, availableAt, pauses, now);
+    if (ms >= OVERDUE_MS) late.push({ key, ms });
+  }
   const limits = await reachedLimits(core, late.map(({ key }) => key), now);
   const limited = [...limits].map(([key, { limit }]) => heldFinding(`receiver "${key}" is limited by ${limit}`));
   const unserved = late.filter(({ key }) => !limits.has(key));

@@ -75,6 +75,7 @@ import { processCases } from "./relay/processes.ts";
 import { timeoutCases } from "./delivery/timeouts.ts";
 import { twoDatabaseCases } from "./firing/two_databases.ts";
 import { unawaitedCases } from "./firing/unawaited.ts";
+import { targetClaimCases } from "./delivery/target_claims.ts";
 import { admissionCases } from "./delivery/admission.ts";
 import { isolationCases } from "./delivery/isolation.ts";
 import { starvationCases } from "./delivery/starvation.ts";
@@ -147,6 +148,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   deferrals: deferralCases,
   pauses: pauseCases,
   lanes: laneCases,
+  "claims by target": targetClaimCases,
   admission: admissionCases,
   isolation: isolationCases,
   starvation: starvationCases,

@@ -1,14 +1,16 @@
+import { MigrationsDiffer } from "../../../errors.ts";
 import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { MIGRATION_DEADLINE_MS, withDeadline } from "../../shared/deadline.ts";
 import { MIGRATION_TABLES, tableOfMigration, withoutNewerAdditive } from "../../shared/migration_tables.ts";
 import { type ExistingSchema, isAlreadyApplied, requireOwnRecords } from "../../shared/unrecorded_migrations.ts";
 import type { Migration } from "../../storage.ts";
-import type { Connections } from "../connection/connections.ts";
-import type { Joined, Session, Statement } from "../drivers/client.ts";
+import { type Connections, sessionOf } from "../connection/connections.ts";
+import type { Joined, Parameter, Session, Statement } from "../drivers/client.ts";
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";
 import { lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
+import { buildIndexesConcurrently } from "./concurrent_indexes.ts";
 import { type Applied, migrationsOf, missingFrom, type Step } from "./migrations.ts";
 import type { Statements } from "../statements/statements.ts";
 
@@ -48,7 +50,8 @@ export class Migrator {
   }
 
   /** Applies pending migrations atomically, under an advisory lock. */
-  async apply(connections: Pick<Connections<unknown>, "transaction">): Promise<Migration[]> {
+  async apply(connections: Connections<unknown>): Promise<Migration[]> {
+    await this.#buildIndexes(connections);
     const until = performance.now() + this.lockTimeoutMs;
     for (let isFirst = true;; isFirst = false) {
       try {
@@ -72,6 +75,23 @@ export class Migrator {
     );
     const schema = after > 0 ? "" : `create schema if not exists ${quoted(this.schema)};\n`;
     return `begin;\n${schema}${this.statements.createMigrations.text.trim()};\n\n${steps.join("\n")}\ncommit;\n`;
+  }
+
+  async #buildIndexes(connections: Connections<unknown>): Promise<void> {
+    const pending = await this.pending(sessionOf(connections, "migrate")).catch((error): Step[] => {
+      // Class 42: the transaction explains missing privileges and another tool's tables better.
+      if (error instanceof MigrationsDiffer || String(codeOf(error)).startsWith("42")) return [];
+      throw error;
+    });
+    // Without the first migration, a table of that name may not be ours.
+    if (pending[0]?.version === 1) return;
+    const run = (text: string, parameters: readonly Parameter[]) =>
+      connections.cold("migrate", named("migrate", text), parameters, MIGRATION_DEADLINE_MS);
+    try {
+      for (const step of pending) await buildIndexesConcurrently(run, this.schema, step);
+    } catch (error) {
+      throw translateError(new FailedStep("create index concurrently", error), this.schema, this.lockTimeoutMs);
+    }
   }
 
   async #applyIn(tx: Joined<unknown>, isFirst: boolean): Promise<Migration[]> {

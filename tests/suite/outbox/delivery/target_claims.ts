@@ -1,0 +1,159 @@
+import assert from "node:assert/strict";
+import {
+  checkOutbox,
+  deliverOne,
+  deliverPending,
+  deliverTask,
+  drainOutbox,
+  listPauses,
+  pause,
+  resume,
+  RetryAfter,
+  type Storage,
+  type TaskMessage,
+} from "../../../../mod.ts";
+import { coreOf } from "../../../../src/core.ts";
+import { MAX_CANDIDATES } from "../../../../src/delivery/fetcher/target_set.ts";
+import { summarizeReceivers } from "../../../../src/operations/summaries/receivers.ts";
+import { runOnce } from "../../../../src/relay/run_once.ts";
+import { waitFor } from "../../../support/wait_for.ts";
+import { range } from "../../storage/samples.ts";
+import { clocked } from "../clocked.ts";
+import type { Cases, Given } from "../given.ts";
+import { failing, onOrder, order } from "../samples.ts";
+
+const ACME = { receiver: "hooks", target: "acme" };
+const both = { targets: () => ["acme", "other"] };
+const nothing = () => {};
+
+/** Fires `count` events, as a release whose receiver has these targets would. */
+async function fireTo(given: Given, targets: string[] | undefined, count: number, ordered = false): Promise<void> {
+  const outbox = given.outbox([onOrder("hooks", nothing, { ordered, ...targets && { targets: () => targets } })]);
+  await given.fire(outbox, ...range(count).map((n) => order(n)));
+}
+
+/** Healthy rows, with and without a target, lie between two parts of a paused target's backlog. */
+async function deliversAroundBacklog(given: Given, ordered: boolean): Promise<void> {
+  const bury = async (): Promise<void> => {
+    await fireTo(given, ["other"], 3, ordered);
+    await fireTo(given, undefined, 2, ordered);
+    await fireTo(given, ["acme"], 110, ordered);
+  };
+  let delivered = 0;
+  const outbox = given.outbox([onOrder("hooks", () => void delivered++, { ...both, ordered })]);
+  await pause(outbox, ACME);
+  await fireTo(given, ["acme"], 5, ordered);
+  await bury();
+  assert.deepEqual(await deliverPending(outbox), { succeeded: 5 });
+  await bury();
+  await using _relay = await given.relay(outbox);
+  await waitFor(() => delivered === 10, { what: "the healthy rows" });
+  const claimed = `select id from ${
+    given.database.table("deliveries")
+  } where target = 'acme' and claimed_at is not null`;
+  assert.equal((await given.database.query(claimed)).length, 0);
+  await resume(outbox, ACME);
+  await waitFor(() => delivered === 235, { what: "the resumed target's backlog" });
+}
+
+export const targetClaimCases: Cases = {
+  "rows inside a paused target's backlog are delivered": (given) => deliversAroundBacklog(given, false),
+  "ordered rows inside a paused target's backlog are delivered": (given) => deliversAroundBacklog(given, true),
+
+  "more targets than are remembered drain in full claims": async (given) => {
+    const count = MAX_CANDIDATES + 200;
+    await fireTo(given, range(count).map(String), 1);
+    const targets = given.storage.targets!;
+    let claims = 0;
+    const storage = given.changed({ targets: { ...targets, claim: (request) => (claims++, targets.claim(request)) } });
+    const outbox = given.outbox([onOrder("hooks", nothing, both)], { storage });
+    assert.deepEqual(await deliverPending(outbox, { concurrency: 10, batchSize: 100 }), { succeeded: count });
+    assert.ok(claims <= count / 100 + 2, `${claims} claims`);
+  },
+
+  "no entry point runs a paused target, even after its receiver has lost its targets": async (given) => {
+    const outbox = given.outbox([onOrder("hooks", nothing, { ...both, eager: true })]);
+    await pause(outbox, ACME);
+    await given.fire(outbox, order(1));
+    const rowOf = async (name: string) => (await given.rows()).find(({ target }) => target === name)!;
+    assert.equal((await rowOf("other")).status, "succeeded");
+    assert.equal(await deliverOne(outbox, (await rowOf("acme")).id), null);
+    assert.deepEqual(await outbox.transaction((tx) => deliverPending(tx)), {});
+    await fireTo(given, ["other"], 2);
+    const without = given.outbox([onOrder("hooks")]);
+    assert.deepEqual(await drainOutbox(without), { succeeded: 2 });
+    await resume(given.outbox([]), ACME);
+    assert.deepEqual(await deliverPending(without), { succeeded: 1 });
+    assert.equal((await rowOf("acme")).attempts, 1);
+  },
+
+  "a paused target's queued task is released": async (given) => {
+    const queue: TaskMessage[] = [];
+    const enqueue = (message: TaskMessage) => Promise.resolve(void queue.push(message));
+    const outbox = given.outbox([onOrder("hooks", nothing, { ...both, site: "task" })], { tasks: { enqueue } });
+    await given.fire(outbox, order(1));
+    await deliverPending(outbox);
+    await pause(outbox, ACME);
+    for (const message of queue.splice(0)) await deliverTask(outbox, message);
+    await deliverPending(outbox);
+    const statuses = (await given.rows()).map(({ target, status }) => `${target} ${status}`).sort();
+    assert.deepEqual([queue, statuses], [[], ["acme pending", "other succeeded"]]);
+  },
+
+  "a paused target is next due when its pause ends, spends no giveUpAfter time, and is then forgotten": async (
+    given,
+  ) => {
+    const deferral = new RetryAfter({ seconds: 1 }, { counts: false });
+    const { outbox, clock } = clocked(given, [
+      failing("hooks", { targets: () => ["acme"], giveUpAfter: { hours: 1 } }, deferral),
+    ]);
+    const run = () => runOnce(outbox, { deadlineMs: 60_000, concurrency: 2, signal: undefined });
+    await pause(outbox, ACME, { for: { hours: 2 } });
+    await given.fire(outbox, order(1));
+    assert.equal((await run()).nextDueInSeconds, 7_200);
+    clock.advance({ hours: 2 });
+    assert.equal((await run()).counts.failed, 1);
+    clock.advance({ hours: 1, seconds: 1 });
+    assert.equal((await run()).counts.dead, 1);
+    assert.deepEqual((await given.storage.pauses!.read()).records, []);
+  },
+
+  "a target's pause is reported as such, and not as its receiver's": async (given) => {
+    const { outbox, clock } = clocked(given, [onOrder("hooks", nothing, both)]);
+    await given.fire(outbox, order(1), order(2));
+    const { name, target, receivers, owed } = await pause(outbox, ACME);
+    assert.deepEqual([name, target, receivers, owed], ["hooks", "acme", [], 2]);
+    assert.deepEqual(await resume(outbox, { receiver: "hooks" }), {
+      resumed: null,
+      remaining: await listPauses(outbox),
+    });
+    assert.deepEqual(await resume(outbox, { ...ACME, target: "other" }), { resumed: null, remaining: [] });
+    const [summary] = await summarizeReceivers(coreOf(outbox, "summarize"), clock.date.getTime());
+    assert.deepEqual([summary!.condition, summary!.pauses.length], ["healthy", 1]);
+    clock.advance({ minutes: 5 });
+    const findings = async () => (await checkOutbox(outbox)).filter(({ id }) => id === "W003" || id === "W004");
+    assert.deepEqual((await findings()).map(({ id }) => id), ["W003", "W004"]);
+    await deliverPending(outbox);
+    assert.deepEqual((await findings()).map(({ what }) => what), [
+      'target "acme" of receiver "hooks" is paused until resumed',
+    ]);
+    await assert.rejects(pause(outbox, { ...ACME, target: "" }), /non-empty string/);
+    await assert.rejects(pause(outbox, { lane: "default", target: "acme" }), /name its receiver/);
+  },
+
+  "a storage that cannot claim by target still delivers, and holds a paused target's receiver": async (given) => {
+    const unindexed = { isIndexed: () => Promise.resolve(false) };
+    for (const targets of [undefined, unindexed]) {
+      const storage = new Proxy(given.changed({}), {
+        get: (own, name: keyof Storage) => name === "targets" ? targets : own[name],
+      });
+      const outbox = given.outbox([onOrder("hooks", nothing, both)], { storage });
+      await given.fire(outbox, order(1));
+      await assert.rejects(pause(outbox, ACME), /Cannot pause a target/);
+      await pause(given.outbox([onOrder("hooks")]), ACME);
+      assert.deepEqual(await deliverPending(outbox, { concurrency: 2 }), {});
+      await resume(outbox, ACME);
+      assert.deepEqual(await deliverPending(outbox, { concurrency: 2 }), { succeeded: 2 });
+    }
+  },
+};
