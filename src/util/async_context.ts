@@ -9,8 +9,9 @@ export type Isolate = <R, Arguments extends unknown[]>(work: (...args: Arguments
 /** Captures the current async context for any number of isolated calls. */
 export function captureContext(): Isolate {
   const resource = new AsyncResource("owed");
-  return (work, ...args) => resource.runInAsyncScope(work, undefined, ...args);
+  // Node 22 stores entered values on the resource itself, so each call needs its own.
+  return (work, ...args) => resource.runInAsyncScope(() => isolate(work, ...args));
 }
 
 /** Makes one isolated call in the current async context. */
-export const isolate: Isolate = (work, ...args) => captureContext()(work, ...args);
+export const isolate: Isolate = (work, ...args) => new AsyncResource("owed").runInAsyncScope(work, undefined, ...args);
