@@ -15,6 +15,7 @@ import type { FireAllOptions } from "./options.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 import { decodePayload, PayloadUndecodable } from "../declaration/codec.ts";
+import { RELOAD_ADVICE } from "../util/copies.ts";
 import { isPromise } from "../util/realm.ts";
 
 const log = logger(["firing"]);
@@ -177,9 +178,10 @@ function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
     );
   }
   if (core.registry.events.get(definition.name) !== definition) {
-    throw new TypeError(
-      `Cannot fire "${definition.name}": this outbox does not declare it; list a receiver of it, or list it in events`,
-    );
+    const advice = core.registry.events.has(definition.name)
+      ? `it has another declaration of that name, so declare the event once and import it. ${RELOAD_ADVICE}`
+      : "list a receiver of it, or list it in events";
+    throw new TypeError(`Cannot fire "${definition.name}": this outbox does not declare it; ${advice}`);
   }
   return definition;
 }

@@ -34,6 +34,11 @@ export function recordOrigin<T extends object>(declaration: T): T {
   return declaration;
 }
 
+/** Advice for errors that arise when a module is evaluated twice. */
+export const RELOAD_ADVICE: string =
+  "If a hot reload or a bundler, as in Next.js, evaluates your modules more than once, " +
+  "create the outbox each time and keep only the database client on globalThis";
+
 /** The end of an error message about a rejected argument; empty unless another copy made it. */
 export function otherCopyHint(value: unknown): string {
   if (Array.isArray(value)) return value.map(otherCopyHint).find(Boolean) ?? "";
@@ -41,8 +46,7 @@ export function otherCopyHint(value: unknown): string {
     const origin = origins.get(object) ??
       Object.getOwnPropertySymbols(object).find((key) => key.description === thisCopy.description);
     if (origin !== undefined && origin !== thisCopy) {
-      return ". This one comes from another copy of @owed/outbox: install only one version, and create it again " +
-        "after a hot reload";
+      return `. This one comes from another copy of @owed/outbox: install only one version. ${RELOAD_ADVICE}`;
     }
   }
   return "";

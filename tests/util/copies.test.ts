@@ -80,3 +80,14 @@ it("names the other copy when it rejects an outbox, transaction or declaration",
   assert.throws(() => outboxWith(other.receiver(other.anyEvent, "audit", () => {})), named);
   await assert.rejects(own.fire({} as never, Sent({ id: 1 })), (error: Error) => !named.test(error.message));
 });
+
+it("names bundlers and hot reloads when the library or an event's module was evaluated twice", async () => {
+  await using outbox = outboxWith(own.receiver(Sent, "mail", () => {}));
+  const advice = /hot reload or a bundler.*only the database client on globalThis/;
+  await assert.rejects(outbox.transaction((tx) => other.fire(tx, Sent({ id: 1 }))), advice);
+  await assert.rejects(outbox.transaction((tx) => own.fire(tx, own.event<number>(Sent.name)(1))), advice);
+  await assert.rejects(
+    outbox.transaction((tx) => own.fire(tx, own.event<number>("parcel.lost")(1))),
+    /list it in events$/,
+  );
+});
