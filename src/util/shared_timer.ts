@@ -6,6 +6,8 @@ export interface SharedTimer {
   readonly endsAt: number;
   onTimeout: (() => void) | undefined;
   index: number;
+  /** Its own timer, where timers cannot be shared. */
+  native?: ReturnType<typeof start>;
 }
 
 /**
@@ -20,9 +22,13 @@ const pending = new Roster<SharedTimer>();
 let timer: ReturnType<typeof start> | undefined;
 let firesAt = Infinity;
 
+// workerd drops a timer when the request that started it ends.
+const canShare = globalThis.navigator?.userAgent !== "Cloudflare-Workers";
+
 /** Calls `onTimeout` after `ms` milliseconds unless cancelled. */
 export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
   const entry: SharedTimer = { endsAt: performance.now() + ms, onTimeout, index: -1 };
+  if (!canShare) return { ...entry, native: start(onTimeout, ms) };
   entry.index = pending.add(entry);
   if (entry.endsAt < firesAt) fireAt(entry.endsAt);
   return entry;
@@ -30,7 +36,8 @@ export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
 
 /** Cancels a timeout. Safe to call twice or after expiry. */
 export function cancelTimer(entry: SharedTimer): void {
-  if (pending.delete(entry.index, entry)) entry.onTimeout = undefined;
+  if (entry.native !== undefined) stop(entry.native);
+  else if (pending.delete(entry.index, entry)) entry.onTimeout = undefined;
 }
 
 function fireAt(time: number): void {

@@ -164,12 +164,18 @@ async function savepoint<R>(on: PgConnection, depth: number, work: () => Promise
   }
 }
 
+/** One pool may serve many storages, as after hot reloads, and needs its listeners only once. */
+const guardedPools = new WeakSet<object>();
+
 /** Adapts a `pg` pool. */
 export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
-  // Without a listener, the loss of an idle connection would end the process.
-  pool.on("error", () => {});
-  // A new connection has no error listener either until the pool hands it out.
-  pool.on("connect", (connection: PgPoolConnection) => void connection.on("error", () => {}));
+  if (!guardedPools.has(pool)) {
+    guardedPools.add(pool);
+    // Without a listener, the loss of an idle connection would end the process.
+    pool.on("error", () => {});
+    // A new connection has no error listener either until the pool hands it out.
+    pool.on("connect", (connection: PgPoolConnection) => void connection.on("error", () => {}));
+  }
   const options = pool.options as Options;
   return {
     max: Number(options.max ?? 10),
