@@ -79,7 +79,7 @@ it("next dev uses new receivers after each reload, and leaks no connections or l
       writeFiles(cwd, { "lib/outbox.ts": outboxModule.replace("[receipt]", receivers) });
       await waitFor(async () => {
         await placeOrder(server.url, key);
-        return (await database.sql`select 1 from owed.deliveries where receiver_key = ${key}`).length > 0;
+        return (await database.sql`select 1 from owed.every_delivery where receiver_key = ${key}`).length > 0;
       }, { what: `a delivery for ${key}`, timeoutMs });
     }
     assert.match(await page(server), /<p>fired/);

@@ -19,7 +19,7 @@ export async function shopDatabase(cwd: string, ...args: string[]): Promise<Shop
   await sql`create table orders (item text not null)`;
   await run(cwd, "env", `DATABASE_URL=${url}`, "node_modules/.bin/owed", "migrate", ...args);
   const delivered = (count: number) =>
-    waitFor(async () => (await sql`select 1 from owed.deliveries where status = 'succeeded'`).length === count, {
+    waitFor(async () => (await sql`select 1 from owed.every_delivery where status = 'succeeded'`).length === count, {
       what: `${count} successful deliveries`,
     });
   return Object.assign(cleanup.move(), { url, sql, delivered });

@@ -77,7 +77,7 @@ it("a Worker delivers eagerly after concurrent requests, and the rest from its c
     const receivers = [receiver(Placed, "receipt", () => {})];
     await using outbox = createOutbox({ storage: postgresStorage(database.sql), receivers });
     await outbox.transaction((tx) => fire(tx, Placed({ item: "milk" })));
-    assert.equal(await (await fetch(`${server.url}/cdn-cgi/handler/scheduled`)).text(), "ok");
+    assert.equal(await (await fetch(`${server.url}/cdn-cgi/local/scheduled`)).text(), "ok");
     await database.delivered(5);
     await server.line("Receipt for milk");
   });
