@@ -4,10 +4,12 @@ import type { EnvelopeFormat } from "./encode_envelope.ts";
 /** A message to send to a broker. Republishing produces identical bytes. */
 export interface OutgoingMessage {
   /**
-   * The broker's message id, a UUID: the event id, or an id derived from it for an `alsoAs` version. The envelope
-   * always contains the event id, which consumers use to deduplicate.
+   * The broker's message id, a UUID: the event id, or an id derived from it for an `alsoAs` version or a target. The
+   * envelope always contains the event id, which consumers use to deduplicate.
    */
   readonly id: string;
+  /** The recipient, if the publisher has `targets`. */
+  readonly target?: string;
   /** The destination topic. */
   readonly topic: string;
   /** The aggregate id used for ordering and partitioning, or null. */
@@ -36,6 +38,8 @@ export interface BrokerDefaults {
   readonly giveUpAfter?: Duration;
   /** Maximum number of unconfirmed messages. */
   readonly batch?: number;
+  /** Attempts before a delivery is dead. */
+  readonly maxAttempts?: number;
 }
 
 /** A destination for published events. A broker adapter creates it from the application's client. */
@@ -44,6 +48,11 @@ export interface Broker {
   readonly name: string;
   /** Overrides the defaults of `publish`. */
   readonly defaults?: BrokerDefaults;
+  /**
+   * Whether each message goes to the third party that its `target` names. Publishers then require `targets`, and
+   * `BrokerUnavailable` suspends only one target. Default false.
+   */
+  readonly sendsToTargets?: boolean;
   /**
    * Sends a message and resolves when the broker confirms it. Concurrent calls are sent in call order.
    *

@@ -1,9 +1,10 @@
 import { type AnyEvent, anyEvent, type AnyEventDefinition, publishedTopic } from "../declaration/event.ts";
-import { declareReceiver, eventsOf, type Receiver } from "../declaration/receiver.ts";
-import type { ReceiverOptions } from "../declaration/receiver_options.ts";
+import { declareReceiver, eventsOf, type PayloadOf, type Receiver } from "../declaration/receiver.ts";
+import type { ReceiverOptions, TargetsFunction } from "../declaration/receiver_options.ts";
 import { policyOf, type Publishing } from "../declaration/receiver_policy.ts";
 import { rejectUnknownOptions, requireCallable, requireInteger, requireName, show } from "../util/validation.ts";
 import type { DurableContext } from "../delivery/executor/context.ts";
+import { PermanentFailure } from "../retry/control_errors.ts";
 import { dateOf } from "../util/instant.ts";
 import type { EventRecord } from "../storage/records.ts";
 import { uuidv5 } from "../util/uuid.ts";
@@ -31,7 +32,8 @@ export interface PublishedEvent {
 }
 
 /** Options of {@linkcode publish}. */
-export interface PublishOptions extends
+// deno-lint-ignore no-explicit-any -- the payload type depends on the event
+export interface PublishOptions<Payload = any> extends
   Pick<
     ReceiverOptions,
     | "maxAttempts"
@@ -42,6 +44,7 @@ export interface PublishOptions extends
     | "concurrency"
     | "globalConcurrency"
     | "rateLimit"
+    | "perTarget"
     | "eager"
     | "onDead"
     | "giveUpAfter"
@@ -59,7 +62,7 @@ export interface PublishOptions extends
   /**
    * Sends events with the same event key one at a time, each after the previous one is confirmed. Other keys and events
    * without a key are sent concurrently. See `docs/guides/ordering.md`. Default: true for `anyEvent` or if any event
-   * declares a key, so other publishers avoid the overhead.
+   * declares a key, so other publishers avoid the overhead; false with `targets`.
    */
   readonly ordered?: boolean;
   /**
@@ -76,6 +79,12 @@ export interface PublishOptions extends
    * (derived from the event id and version), and the same event id. The delivery succeeds when all are confirmed.
    */
   readonly alsoAs?: readonly AlsoAs[];
+  /**
+   * Returns the ids of an event's recipients, for a broker such as `customerWebhookBroker`. Runs in the firing
+   * transaction. Each target gets its own delivery and message id, and a message without trace context or the ids of
+   * other events. Targets are stored and logged, so do not use URLs. Not with `alsoAs`.
+   */
+  readonly targets?: TargetsFunction<Payload>;
 }
 
 const PUBLISHER_OPTIONS = ["receiverKey", "topic", "key", "ordered", "format", "source", "batch", "alsoAs"];
@@ -92,6 +101,8 @@ const RECEIVER_OPTIONS = [
   "onDead",
   "giveUpAfter",
   "onFailure",
+  "targets",
+  "perTarget",
 ];
 const FORMATS: readonly EnvelopeFormat[] = ["envelope", "cloudevents", "cloudevents-binary"];
 
@@ -133,10 +144,10 @@ const FORMATS: readonly EnvelopeFormat[] = ["envelope", "cloudevents", "cloudeve
  * console.log(broker.published[0]?.topic, broker.published[0]?.key); // order.placed order-1
  * ```
  */
-export function publish(
+export function publish<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
   broker: Broker,
-  events: AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent,
-  options: PublishOptions = {},
+  events: Event,
+  options: PublishOptions<PayloadOf<Event>> = {},
 ): Receiver {
   if (typeof broker?.send !== "function" || typeof broker.name !== "string") {
     throw new TypeError(
@@ -144,9 +155,9 @@ export function publish(
     );
   }
   const { defaults = {} } = broker;
-  const { receiverKey = `publish.${broker.name}`, topic, key, source } = options;
+  const { receiverKey = `publish.${broker.name}`, topic, key, source, targets } = options;
   const { format = defaults.format ?? "envelope", batch = defaults.batch ?? 500 } = options;
-  const { giveUpAfter = defaults.giveUpAfter } = options;
+  const { giveUpAfter = defaults.giveUpAfter, maxAttempts = defaults.maxAttempts } = options;
   requireName(receiverKey, "declare a publisher", "its receiverKey");
   const what = `publisher "${receiverKey}"`;
   rejectUnknownOptions(options, [...PUBLISHER_OPTIONS, ...RECEIVER_OPTIONS], `declare ${what}`);
@@ -157,6 +168,7 @@ export function publish(
   if (topic !== undefined && typeof topic !== "function") requireName(topic, `declare ${what}`, "topic");
   requireCallable(key, `declare ${what}`, "key");
   if (source !== undefined) requireName(source, `declare ${what}`, "source");
+  validateTargets(what, broker, options);
 
   const subscribed = eventsOf(receiverKey, events);
   if (options.alsoAs !== undefined && subscribed === anyEvent) {
@@ -165,7 +177,7 @@ export function publish(
   const named = subscribed as readonly AnyEventDefinition[];
   const alsoAs = options.alsoAs === undefined ? [] : validateAlsoAs(what, options.alsoAs, named, topic);
 
-  const { ordered = mayHaveKey(subscribed) } = options;
+  const { ordered = targets === undefined && mayHaveKey(subscribed) } = options;
   const shared = Object.fromEntries(Object.entries(options).filter(([name]) => RECEIVER_OPTIONS.includes(name)));
   const publishes: Publishing = {
     broker: broker.name,
@@ -180,16 +192,21 @@ export function publish(
     key: receiverKey,
     events: subscribed,
     policy: Object.freeze({
-      ...policyOf(receiverKey, { ...shared, ordered, ...(giveUpAfter ? { giveUpAfter } : {}) }),
+      ...policyOf(receiverKey, {
+        ...shared,
+        ordered,
+        ...giveUpAfter && { giveUpAfter },
+        ...maxAttempts && { maxAttempts },
+      }),
       publishes: Object.freeze(publishes),
     }),
     handler: (_payload: never, context) => {
-      const { core, event, signal } = context as DurableContext;
+      const { core, event, signal, target } = context as DurableContext;
       const ordering = key ? validateKey(key(publishedEvent(event)), event) : event.key;
       const send = (one: Version, id: string): Promise<void> =>
         breaker.send(one.topic, () => {
           const input: EnvelopeInput = { ...one, key: ordering, source: source ?? `/${core.identity.app}` };
-          const message = { id, topic: one.topic, key: ordering, version: one.event.version };
+          const message = { id, topic: one.topic, key: ordering, version: one.event.version, ...targets && { target } };
           return broker.send({ ...message, ...encodeEnvelope(input, format) }, { signal });
         });
       const own = {
@@ -198,6 +215,7 @@ export function publish(
           ? validateTopic(topic(publishedEvent(event)), event)
           : topic ?? publishedTopic(event),
       };
+      if (targets) return send({ ...own, event: withoutContext(event) }, messageIdFor(target, event));
       if (!alsoAs.some((other) => other.event.name === event.name)) return send(own, event.id);
       const definition = core.registry.events.get(event.name)!;
       return otherVersionsOf(own, definition, alsoAs, core.settings.payload).then((others) => {
@@ -210,6 +228,38 @@ export function publish(
       });
     },
   });
+}
+
+function validateTargets(what: string, broker: Broker, { targets, alsoAs }: PublishOptions): void {
+  if (targets === undefined) {
+    if (!broker.sendsToTargets) return;
+    throw new TypeError(`Cannot declare ${what}: its broker requires targets, a function that returns recipients' ids`);
+  }
+  if (!broker.sendsToTargets) {
+    throw new TypeError(
+      `Cannot declare ${what}: broker "${broker.name}" would send every target's copy to the same place; remove ` +
+        `targets, or use customerWebhookBroker()`,
+    );
+  }
+  if (alsoAs?.length) {
+    throw new TypeError(
+      `Cannot declare ${what}: with alsoAs, every target would receive every version; fire a separate event for each ` +
+        `version that recipients can subscribe to`,
+    );
+  }
+}
+
+/** Removes the links to the work that caused an event, which may be another customer's. */
+function withoutContext(event: EventRecord): EventRecord {
+  return { ...event, trace: null, correlationId: null, causationId: null };
+}
+
+/** Ids differ by target, because one service may receive for several targets and deduplicate by message id. */
+function messageIdFor(target: string, { id }: EventRecord): string {
+  if (target !== "") return uuidv5(id, `target ${target}`);
+  throw new PermanentFailure(
+    `Cannot publish event ${id}: it was fired before its publisher had targets; call replayEvents to send it to them`,
+  );
 }
 
 /** Validates the result of the user's function, which becomes a stream or topic name. */

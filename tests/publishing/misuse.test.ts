@@ -4,7 +4,7 @@ import { kafkaBroker, kafkaSubscription } from "../../src/brokers/kafka/mod.ts";
 import { natsBroker, natsSubscription } from "../../src/brokers/nats/mod.ts";
 import { rabbitmqBroker, rabbitmqSubscription } from "../../src/brokers/rabbitmq/mod.ts";
 import { redisBroker, redisSubscription } from "../../src/brokers/redis/mod.ts";
-import { verifyWebhook, webhookBroker } from "../../src/brokers/webhook/mod.ts";
+import { customerWebhookBroker, verifyWebhook, webhookBroker } from "../../src/brokers/webhook/mod.ts";
 
 type Adapter = (first: never, options: never) => unknown;
 
@@ -21,6 +21,7 @@ const adapters: Record<string, [make: Adapter, first: unknown, options?: object]
   redisSubscription: [redisSubscription, later],
   kafkaBroker: [kafkaBroker, { connect: later, send: later }],
   kafkaSubscription: [kafkaSubscription, later],
+  customerWebhookBroker: [customerWebhookBroker, later],
   webhookBroker: [webhookBroker, "https://example.com/facts", { secret: "whsec_" + btoa("a secret of 24 bytes....") }],
 };
 

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
-import { createServer, type IncomingHttpHeaders } from "node:http";
+import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
+import { createServer as createTlsServer, type ServerOptions } from "node:https";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 
@@ -21,15 +22,19 @@ export interface HookResponse {
 /** An HTTP server that records its requests. */
 export interface HookServer extends AsyncDisposable {
   readonly url: string;
+  readonly port: number;
   readonly hooked: RecordedRequest[];
+  /** The number of TCP connections accepted so far. */
+  readonly connections: number;
 }
 
 /** Starts the server, which responds with 204 by default. */
 export async function hookServer(
   answer: (request: RecordedRequest) => HookResponse | undefined = () => ({ status: 204 }),
+  { host = "127.0.0.1", port = 0, tls }: { host?: string; port?: number; tls?: ServerOptions } = {},
 ): Promise<HookServer> {
   const hooked: RecordedRequest[] = [];
-  const server = createServer(async (request, response) => {
+  const listener: RequestListener = async (request, response) => {
     const chunks = [];
     for await (const chunk of request) chunks.push(chunk);
     const { method = "", url = "", headers } = request;
@@ -37,12 +42,20 @@ export async function hookServer(
     hooked.push(one);
     const given = answer(one);
     if (given) response.writeHead(given.status, given.headers).end(given.body);
-  });
-  server.listen(0, "127.0.0.1");
+  };
+  const server = tls ? createTlsServer(tls, listener) : createServer(listener);
+  let connections = 0;
+  server.on("connection", () => connections++);
+  server.listen(port, host);
   await once(server, "listening");
+  port = (server.address() as AddressInfo).port;
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `${tls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`,
+    port,
     hooked,
+    get connections() {
+      return connections;
+    },
     async [Symbol.asyncDispose]() {
       const closed = once(server, "close");
       server.close();

@@ -1,11 +1,10 @@
-import { rejectUnknownOptions, requireName, show } from "../../util/validation.ts";
-import { PermanentFailure, RetryAfter } from "../../retry/control_errors.ts";
+import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { BrokerUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { describeClientError } from "../shared/errors.ts";
-import { retryAfterSeconds } from "./retry_after.ts";
-import { signWebhook, webhookKeys } from "./signature.ts";
+import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
+import { webhookKeys } from "./signature.ts";
 
 /** Options of {@linkcode webhookBroker}. */
 export interface WebhookBrokerOptions {
@@ -25,10 +24,6 @@ export interface WebhookBrokerOptions {
 }
 
 const OPTIONS = ["secret", "name", "headers", "timeout", "fetch"];
-/** The delay of a deferral without a valid Retry-After header. */
-const DEFAULT_RETRY_AFTER_SECONDS = 30;
-/** A gateway could not reach the endpoint. 520 and above are Cloudflare's variants. */
-const GATEWAY_ERRORS = [502, 504, 520, 521, 522, 523, 524, 525, 526, 530];
 
 /**
  * Publishes each message as an HTTP POST, signed according to Standard Webhooks (`webhook-id`, `webhook-timestamp`,
@@ -45,8 +40,8 @@ const GATEWAY_ERRORS = [502, 504, 520, 521, 522, 523, 524, 525, 526, 530];
  * The publisher defaults to `format: "cloudevents"` and `batch: 20`. With `"cloudevents-binary"`, the attributes are
  * sent in headers, which the signature does not cover. Response bodies are ignored. Errors omit URL paths and queries.
  *
- * @param url the endpoint, or a deterministic function that returns it for a message. Private addresses are allowed,
- * so restrict customer-supplied URLs; see `docs/messaging/brokers.md`
+ * @param url the endpoint, or a deterministic function that returns it for a message. Private addresses are allowed
+ * and all endpoints share the secret, so use `customerWebhookBroker` for URLs that customers supply
  * @throws {TypeError | RangeError} if the URL is invalid or contains credentials, or the secret or an option is invalid
  *
  * @example
@@ -81,14 +76,7 @@ export function webhookBroker(
       signal.throwIfAborted();
       const action = `publish event ${message.id}`;
       const address = fixedUrl ?? parseEndpoint((url as (message: OutgoingMessage) => string | URL)(message), action);
-      const seconds = `${Math.floor(Date.now() / 1000)}`;
-      const headers = headersOf(own, {
-        ...message.headers,
-        "content-type": message.contentType,
-        "webhook-id": message.id,
-        "webhook-timestamp": seconds,
-        "webhook-signature": signWebhook(keys, message.id, seconds, message.body),
-      }, action);
+      const headers = headersOf(own, signedHeaders(message, keys), action);
       const timeoutSignal = AbortSignal.timeout(timeoutMs);
       let response: Response;
       try {
@@ -109,52 +97,11 @@ export function webhookBroker(
         throw new Error(`Cannot ${action}: ${address.origin} does not answer (${reason})`);
       }
       await response.body?.cancel().catch(() => {});
-      if (!response.ok) throw responseError(response, address, action, name, !isDynamicUrl);
+      if (response.ok) return;
+      // With several endpoints, a throttled one must not delay the others.
+      throw responseError(response, action, { broker: name, label: address.origin, pauses: !isDynamicUrl });
     },
   };
-}
-
-// `pauses` is false with multiple endpoints, so that one throttled endpoint does not delay the others.
-function responseError(
-  { status, headers }: Response,
-  { origin }: URL,
-  action: string,
-  name: string,
-  pauses: boolean,
-): Error {
-  const summary = `${origin} answered ${status}`;
-  if (status === 410) {
-    return new PermanentFailure(`Cannot ${action}: ${summary}, which says that it will never take it`);
-  }
-  const seconds = retryAfterSeconds(headers);
-  const isGatewayError = GATEWAY_ERRORS.includes(status);
-  if (isGatewayError && pauses && seconds === undefined) return new BrokerUnavailable(name, summary);
-  if (isGatewayError || status === 429 || status === 503) {
-    const wait = { seconds: seconds ?? DEFAULT_RETRY_AFTER_SECONDS };
-    return new RetryAfter(wait, { reason: summary, counts: false, pauses });
-  }
-  const isRedirect = status >= 300 && status < 400;
-  return new Error(
-    `Cannot ${action}: ${summary}${isRedirect ? ", and redirects are not followed; publish to where it leads" : ""}`,
-  );
-}
-
-function parseEndpoint(given: string | URL, action: string): URL {
-  let url: URL;
-  try {
-    url = new URL(given);
-  } catch {
-    throw new TypeError(
-      `Cannot ${action}: its address is no URL${typeof given === "string" ? "" : `, got ${show(given)}`}`,
-    );
-  }
-  if (!/^https?:$/.test(url.protocol)) {
-    throw new TypeError(`Cannot ${action}: its address must begin with https: or http:, got ${url.protocol}`);
-  }
-  if (url.username !== "" || url.password !== "") {
-    throw new TypeError(`Cannot ${action}: its address holds a user or a password; send an authorization header`);
-  }
-  return url;
 }
 
 function ownHeaders(headers: Readonly<Record<string, string>> = {}): Headers {

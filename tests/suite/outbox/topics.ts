@@ -44,6 +44,7 @@ import { payloadCases } from "./firing/payloads.ts";
 import { pruneCases, sweepCases } from "./operations/prune.ts";
 import { alsoAsCases } from "./publishing/also_as.ts";
 import { publishingCases } from "./publishing/publishing.ts";
+import { customerWebhookCases } from "./publishing/customer_webhooks.ts";
 import { webhookCases } from "./publishing/webhooks.ts";
 import { quietCases } from "./operations/quiet.ts";
 import { probeCases } from "./http/probes.ts";
@@ -112,6 +113,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "also as": alsoAsCases,
   "consumers seen": consumersSeenCases,
   webhooks: webhookCases,
+  "customer webhooks": customerWebhookCases,
   targets: targetCases,
   anyEvent: anyEventCases,
   "the scope": scopeCases,
