@@ -7,6 +7,10 @@ export interface Job {
   readonly to?: number;
   /** How long its handler waits, as if for a remote service. */
   readonly callMs?: number;
+  /** Its target, in a run with targets. */
+  readonly target?: string;
+  /** Whether it only competes with the measured jobs, and is not counted. */
+  readonly background?: boolean;
 }
 
 /** Creates the job with this ID. */

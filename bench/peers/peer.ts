@@ -8,6 +8,8 @@ export interface Shape {
   readonly routed?: boolean;
   /** Whether all jobs share one ordering key. */
   readonly ordered?: boolean;
+  /** Whether jobs are isolated by `Job.target`: owed's targets, or pg-boss's groups. */
+  readonly targets?: boolean;
   /** Handler calls at once. Without it, each peer uses its settings for highest throughput. */
   readonly concurrency?: number;
   /** Jobs per handler call and transaction; 1 by default. */
@@ -33,6 +35,8 @@ export interface Peer {
   openWriter(url: string, shape: Shape, connections: number): Promise<Writer>;
   /** Loads the library and connects. The returned function starts a worker that runs until the process exits. */
   openWorker(url: string, shape: Shape, received: Received): Promise<() => Promise<void>>;
+  /** Returns SQL that enqueues, for the first receiver, the rows `(i, target, payload, due)` of a query. */
+  seed?(rows: string): string;
   /** SQL that counts unacknowledged jobs. */
   readonly unsettled: string;
   /** SQL that counts successful jobs, if the peer keeps them. */
@@ -45,6 +49,11 @@ export interface Writer extends AsyncDisposable {
   fill(jobs: readonly Job[]): Promise<unknown>;
   /** Writes a business row and the job in one transaction. */
   fire(job: Job): Promise<unknown>;
+}
+
+/** The target of a job that names none is one of five healthy ones. */
+export function targetOf({ id, target }: Job): string {
+  return target ?? `healthy${id % 5}`;
 }
 
 /** The statement that writing receivers run. */

@@ -15,9 +15,9 @@ import { LIBRARIES, type Workload } from "./workload.ts";
 
 const COMMON = { names: LIBRARIES, exclusive: true, rounds: 1 };
 /** owed's default settings, and the same concurrency for the peers. */
-const DEFAULTS = { settings: {}, concurrency: 10 };
+export const DEFAULTS = { settings: {}, concurrency: 10 };
 /** How long a healthy job may wait before it counts as blocked. */
-const BLOCKED_MS = 3_000;
+export const BLOCKED_MS = 3_000;
 
 /** Workloads with slow services, many receivers, crashes and a constrained database. */
 export const production: readonly Workload[] = [

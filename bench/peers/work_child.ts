@@ -29,6 +29,7 @@ let reported = 0;
 let firstAt = 0;
 
 const start = await peers[name as Name].openWorker(url, shape, (job) => {
+  if (job.background) return sleep(job.callMs);
   if (shape.measuresLatency && !job.callMs) report({ job: job.id, at: now() });
   received += 1;
   firstAt ||= now();

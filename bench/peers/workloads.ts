@@ -7,6 +7,7 @@ import { delays } from "./latency.ts";
 import type { Shape } from "./peer.ts";
 import { production } from "./production.ts";
 import { Run } from "./run.ts";
+import { targets } from "./targets.ts";
 import { DEFAULT_CONTESTANTS, type Workload } from "./workload.ts";
 
 /** Maps the numbered aliases of workloads and figures to their names. */
@@ -102,6 +103,7 @@ export const workloads: readonly Workload[] = [
     },
   },
   ...production,
+  ...targets,
 ];
 
 function draining(

@@ -13,7 +13,7 @@ import {
 } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Job } from "../../harness/job.ts";
-import { effectOf, type Peer, type Received, type Shape } from "../peer.ts";
+import { effectOf, type Peer, type Received, type Shape, targetOf } from "../peer.ts";
 
 /** Overrides of owed's defaults. */
 export interface OwedVariant {
@@ -31,6 +31,18 @@ export function owed({ settings = {}, batch }: OwedVariant = {}): Peer {
   return {
     unsettled,
     ...settings.keepSettled === false ? {} : { succeeded },
+
+    // Ids are ascending version 7 UUIDs, like those of fired events.
+    seed: (rows) =>
+      `with jobs as (
+        select *, (lpad(to_hex((extract(epoch from now()) * 1000)::bigint), 12, '0') || '70008000' ||
+          lpad(to_hex(i), 12, '0'))::uuid as id from (${rows}) r
+      ), events as (
+        insert into owed.events (id, recorded_at, occurred_at, version, name, payload)
+        select id, now(), now(), 1, 'bench.job1_fired', payload from jobs
+      )
+      insert into owed.deliveries (event_id, available_at, owed_since, max_attempts, receiver_key, target, target_digest)
+      select id, due, due, 5, 'bench.receiver1', target, sha256(convert_to(target, 'UTF8')) from jobs`,
 
     async install(url) {
       const storage = storageAt(url);
@@ -104,6 +116,6 @@ function receiversOf(
     const key = `bench.receiver${i + 1}`;
     return batch
       ? receiver(type, key, handleMany, { batch: { max: batch } })
-      : receiver(type, key, handleOne, { ordered });
+      : receiver(type, key, handleOne, { ordered, ...shape.targets && { targets: (job: Job) => [targetOf(job)] } });
   });
 }

@@ -1,6 +1,6 @@
 import type { PoolClient } from "pg";
 import type { Job } from "../../harness/job.ts";
-import { effectOf, load, type Peer, type Shape } from "../peer.ts";
+import { effectOf, load, type Peer, type Shape, targetOf } from "../peer.ts";
 import { pgWriter } from "./pg_writer.ts";
 
 /** The subset of pg-boss's API used here. */
@@ -30,6 +30,10 @@ export const pgboss: Peer = {
   unsettled: "select count(*) from pgboss.job where state < 'completed'",
   succeeded: "select count(*) from pgboss.job where state = 'completed' and retry_count = 0",
 
+  seed: (rows) =>
+    `insert into pgboss.job (name, policy, data, group_id, start_after)
+    select 'queue1', 'standard', payload, target, due from (${rows}) r`,
+
   async install(url, { receivers, measuresLatency, ordered }) {
     const boss = await open(url, {});
     for (const name of names(receivers)) {
@@ -39,19 +43,24 @@ export const pgboss: Peer = {
     await boss.stop({ graceful: false });
   },
 
-  async openWriter(url, { receivers, routed, ordered }, connections) {
+  async openWriter(url, { receivers, routed, ordered, targets }, connections) {
+    const groupOf = (job: Job) => targets && { group: { id: targetOf(job) } };
     const boss = await open(url, { max: 2 });
     const writer = pgWriter(url, connections, {
       async fill(client, jobs) {
         for (const [name, own] of Map.groupBy(jobs, queueOf)) {
-          await boss.insert(name, own.map((data) => ({ data, ...ordered && { singletonKey: "one" } })), {
-            db: within(client),
-          });
+          await boss.insert(
+            name,
+            own.map((data) => ({ data, ...groupOf(data), ...ordered && { singletonKey: "one" } })),
+            {
+              db: within(client),
+            },
+          );
         }
       },
       fire: (client, job) =>
         receivers === 1 || routed
-          ? boss.send(queueOf(job), job, { db: within(client) })
+          ? boss.send(queueOf(job), job, { db: within(client), ...groupOf(job) })
           : boss.publish("fired", job, { db: within(client) }),
     });
     return {
@@ -67,8 +76,9 @@ export const pgboss: Peer = {
     const boss = await open(url, { max: shape.settings ? 10 : 12, useListenNotify: shape.measuresLatency });
     const { workers, batchSize } = workersOf(shape);
     const options = { batchSize, transactional: shape.writes, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5 };
+    const groups = shape.targets && { groupConcurrency: workers / 2 };
     async function startWorker(name: string): Promise<void> {
-      const id: string = await boss.work(name, options, async (fetched, tx) => {
+      const id: string = await boss.work(name, { ...options, ...groups }, async (fetched, tx) => {
         const jobs = fetched.map(({ data }) => data);
         await Promise.all(jobs.flatMap((job) => received(job) ?? []));
         if (shape.writes) await tx.executeSql(...effectOf(jobs, shape));
@@ -87,7 +97,9 @@ export const pgboss: Peer = {
 /** Returns the workers per queue and the jobs that each fetches, which is also the transaction size. */
 function workersOf(shape: Shape): { readonly workers: number; readonly batchSize: number } {
   const { receivers, concurrency, batch = 1 } = shape;
-  if (shape.writes || shape.ordered || shape.measuresLatency) return { workers: concurrency ?? 1, batchSize: batch };
+  if (shape.writes || shape.ordered || shape.targets || shape.measuresLatency) {
+    return { workers: concurrency ?? 1, batchSize: batch };
+  }
   if (concurrency !== undefined) return { workers: Math.ceil(concurrency / 10), batchSize: Math.min(concurrency, 10) };
   // pg-boss is fastest with large batches and several workers.
   return { workers: receivers > 1 ? 1 : 4, batchSize: 1000 };
