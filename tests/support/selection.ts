@@ -85,6 +85,7 @@ export const UNDER_NODE: readonly string[] = [
   "tests/firing/",
   "tests/outbox/libsql_file",
   "tests/outbox/pg.",
+  "tests/publishing/customer_webhooks/",
   "tests/relay/",
   "tests/retry/",
   "tests/storage/pglite.",
