@@ -196,7 +196,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
   return { events, deliveries };
 }
 
-/** Deletes idle targets' limit records and pauses. A failure only warns, since older roles lack the privilege. */
+/** Deletes idle targets' limit records and pauses. A failure only warns, since the events have been pruned. */
 async function pruneTargets(
   { storage: { targets } }: Core,
   now: Instant | undefined,
@@ -207,7 +207,7 @@ async function pruneTargets(
     while (hasMore && !signal?.aborted) hasMore = await targets!.prune(now) > 0;
   } catch (error) {
     log.warn(
-      "could not prune the limits and pauses of targets ({error}); the role needs delete on receiver_limits and pauses",
+      "could not prune the limits and pauses of targets ({error})",
       { error: errorType(error) },
     );
   }

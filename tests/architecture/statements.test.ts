@@ -49,7 +49,14 @@ const alone: Record<Backend, Record<string, string[]>> = {
     "a conflict that aborts the transaction is looked for first": ["duplicates"],
     "successes are in history, which has no index by receiver": ["rememberSuccesses"],
     "wakes go through the database": ["wake", "wakeTest"],
-    "what its catalogue knows": ["encoding", "heldSnapshots", "deadRows", "missingRights", "withoutReplicaIdentity"],
+    "what its catalogue knows": [
+      "encoding",
+      "heldSnapshots",
+      "deadRows",
+      "missingRights",
+      "mayPruneTargets",
+      "withoutReplicaIdentity",
+    ],
     "sequences that a copy can leave behind": ["sequences", "readSequence", "probeSequence"],
     "row-level security": ["rowSecurity"],
     "a schema has no table of migrations until one is made": ["createMigrations"],
@@ -75,6 +82,7 @@ const alone: Record<Backend, Record<string, string[]>> = {
     "a missing table has no error code": ["hasHeartbeats"],
     "nothing is locked by a look: it finds, a guarded write leases, and the events are read by themselves": [
       "claimOfManyIgnoringBackoff",
+      "claimTargetsIgnoringBackoff",
       "leaseDue",
       "leaseIgnoringBackoff",
       "leaseNamed",

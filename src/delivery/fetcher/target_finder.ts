@@ -18,6 +18,8 @@ const LOOKBACK_MS = 1_000;
 /** A slower query is followed by a pause of `PAUSE_RATIO` times its duration, up to a poll. */
 const SLOW_MS = 2;
 const PAUSE_RATIO = 10;
+/** Putting off a full read costs an extra pass of the claim loop, so it must be slower than that. */
+const SLOW_READ_MS = 5;
 /** The search for rows without a target may read a whole backlog, so it gets 1% of the time, and claims wait little for it. */
 const UNTARGETED_PAUSE_RATIO = 100;
 const UNTARGETED_WAIT_MS = 20;
@@ -98,7 +100,7 @@ export class TargetFinder {
     if (newestId !== this.#newestId || !this.hasBacklog) this.requestSweep();
     this.#newestId = newestId;
     if (this.#wasPartial) return;
-    this.#nextFullReadAt = this.#pauseEnd(began);
+    this.#nextFullReadAt = this.#pauseEnd(began, SLOW_READ_MS);
     if (this.hasBacklog) return;
     this.set.retainSince(revision);
     this.#sweepCursor = null;
@@ -170,10 +172,10 @@ export class TargetFinder {
     await completesWithin(logged, UNTARGETED_WAIT_MS);
   }
 
-  #pauseEnd(began: number): number {
+  #pauseEnd(began: number, slowMs: number = SLOW_MS): number {
     const { core: { settings }, thorough } = this.#context;
     const tookMs = this.#monotonic - began;
-    return thorough || tookMs < SLOW_MS ? -Infinity : this.#monotonic + Math.min(PAUSE_RATIO * tookMs, settings.pollMs);
+    return thorough || tookMs < slowMs ? -Infinity : this.#monotonic + Math.min(PAUSE_RATIO * tookMs, settings.pollMs);
   }
 
   get #monotonic(): number {

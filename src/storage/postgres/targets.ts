@@ -58,8 +58,12 @@ export function postgresTargets(statements: Statements, { reading, claiming, bac
     },
     async prune(now) {
       const run = background("prune the records of targets");
-      if ((await run(statements.hasTargetRecords, [stampOrNull(now)])).length === 0) return 0;
-      return Number((await run(statements.pruneTargets, [stampOrNull(now)]))[0]![0]);
+      const [allowed] = await run(statements.mayPruneTargets, []);
+      let count = 0;
+      for (const [i, statement] of [statements.pruneTargetLimits, statements.pruneTargetPauses].entries()) {
+        if (allowed![i] === "true") count += (await run(statement, [stampOrNull(now)])).length;
+      }
+      return count;
     },
   };
 }

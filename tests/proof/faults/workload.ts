@@ -42,6 +42,7 @@ const Long = event<N>("faults.long");
 const Eager = event<N>("faults.eager", { key: () => "one" });
 const Single = event<N>("faults.single");
 const Later = event<N>("faults.later");
+const Fanned = event<N>("faults.fanned");
 const Gathered = event<N>("faults.gathered");
 
 const OWED = new Map<typeof Happened, Owed>([
@@ -53,8 +54,12 @@ const OWED = new Map<typeof Happened, Owed>([
   [Eager, ["at-once", "at-once-in-order"]],
   [Single, ["single"]],
   [Later, ["later"]],
+  [Fanned, ["fanned a", "fanned-in-order a"]],
   [Gathered, ["in-batch"]],
 ]);
+
+/** The limit makes even a drain claim by target. */
+const BY_TARGET = { targets: () => ["a"], perTarget: { globalConcurrency: 1 } };
 
 // One event per retention rule. Their receivers skip the ledger, since pruning must leave no trace of them.
 const Passing = [
@@ -117,6 +122,8 @@ export class Workload {
         receiver(Eager, "at-once", outside, { eager: true }),
         receiver(Eager, "at-once-in-order", outside, { eager: true, ordered: true }),
         receiver(Single, "single", outside, { lane: "single" }),
+        receiver(Fanned, "fanned", outside, BY_TARGET),
+        receiver(Fanned, "fanned-in-order", outside, { ...BY_TARGET, ordered: true }),
         receiver(Later, "later", outside, { due: { milliseconds: 1 } }),
         receiver(Gathered, "in-batch", async (_, ctx) => {
           const { client } = await ctx.transaction();
@@ -250,6 +257,12 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   async drainSingle(workload) {
     await workload.fire(Single, 1);
     await workload.drainSingle();
+  },
+  async targets(workload) {
+    await workload.fire(Fanned, 1);
+    await workload.deliver();
+    await workload.fire(Fanned, 1);
+    await drainOutbox(workload.outbox);
   },
   async renew(workload) {
     await workload.fire(Slow, 1);

@@ -18,6 +18,9 @@ export function holdersOf(owed: string): string {
 
 /** Builds a schema's statements for global limits. */
 export function limitStatements({ owed, named }: Schema): LimitStatements {
+  const unlessLocked = (key: string): string =>
+    `where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || ${key}, 0))`;
+
   return {
     // $1 JSON of receiver keys, $2 now.
     readLimits: named(
@@ -36,7 +39,7 @@ left join ${owed}.receiver_limits l on l.receiver_key = k`,
       `
 insert into ${owed}.receiver_limits as l (receiver_key, version, holders, starts)
 select $1::text, $2::text::bigint + 1, $3::text::json, $4::text::json
-where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || $1::text, 0))
+${unlessLocked("$1::text")}
 on conflict (receiver_key) do update
 set version = excluded.version, holders = excluded.holders, starts = excluded.starts
 where l.version = $2::text::bigint
@@ -51,7 +54,7 @@ returning 1`,
 insert into ${owed}.receiver_limits as l (receiver_key, version, holders, starts, expires_at_ms)
 select key, extract(epoch from clock_timestamp()) * 1000000, value->'holders', value->'starts', (value->>'expires')::bigint
 from json_each($1::text::json)
-where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || key, 0))
+${unlessLocked("key")}
 on conflict (receiver_key) do update
 set version = l.version + 1, holders = excluded.holders, starts = excluded.starts, expires_at_ms = excluded.expires_at_ms
 where l.version = ((select $1::text::jsonb)->l.receiver_key->>'version')::bigint

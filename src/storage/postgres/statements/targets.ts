@@ -13,8 +13,9 @@ export interface TargetStatements {
   readonly sweepTargets: Statement;
   readonly countTarget: Statement;
   readonly firstUntargeted: Statement;
-  readonly hasTargetRecords: Statement;
-  readonly pruneTargets: Statement;
+  readonly mayPruneTargets: Statement;
+  readonly pruneTargetLimits: Statement;
+  readonly pruneTargetPauses: Statement;
 }
 
 /** Builds a schema's statements for targets. */
@@ -92,34 +93,37 @@ where d.receiver_key = $2::text and d.completed_at is null and d.target = '' and
 order by d.available_at, d.id limit 1`,
     ),
 
-    // $1 now. Lets roles that predate the delete privileges work until there is something to prune.
-    hasTargetRecords: named(
-      "has_target_records",
+    // Roles created for earlier releases lack these privileges.
+    mayPruneTargets: named(
+      "may_prune_targets",
       `
-select 1 where exists (select from ${owed}.pauses p where ${isEndedTargetPause})
-  or exists (select from ${owed}.receiver_limits l where l.expires_at_ms <= ${nowMs})`,
+select has_table_privilege(${literal(`${owed}.receiver_limits`)}, 'delete')::text,
+  has_table_privilege(${literal(`${owed}.pauses`)}, 'delete')::text`,
     ),
 
     // $1 now. Comparing versions skips a record written since the snapshot, whose holders this statement cannot see.
-    pruneTargets: named(
-      "prune_targets",
+    pruneTargetLimits: named(
+      "prune_target_limits",
       `
 with idle as materialized (
   select l.receiver_key, l.version from ${owed}.receiver_limits l
-  where l.expires_at_ms <= ${nowMs} and not exists (select ${holdersOf(owed)} offset 0) limit ${PRUNED_LIMITS}),
-limits as (
-  delete from ${owed}.receiver_limits where receiver_key = any(array(
+  where l.expires_at_ms <= ${nowMs} and not exists (select ${holdersOf(owed)} offset 0) limit ${PRUNED_LIMITS})
+delete from ${owed}.receiver_limits where receiver_key = any(array(
     select l.receiver_key from idle join ${owed}.receiver_limits l using (receiver_key, version)
     for update of l skip locked))
-  returning 1),
-pauses as (
-  delete from ${owed}.pauses p where case when ${isEndedTargetPause} then (
+returning 1`,
+    ),
+
+    // $1 now.
+    pruneTargetPauses: named(
+      "prune_target_pauses",
+      `
+delete from ${owed}.pauses p where case when ${isEndedTargetPause} then (
     select d.id from ${owed}.deliveries d
     where ${isOwedToTarget("(p.state->'target'->>'receiverKey')", "= decode(right(p.name, 64), 'hex')")}
       and d.owed_since <= to_timestamp(${pauseEndMs} / 1000)
     order by d.available_at, d.id limit 1) is null end
-  returning 1)
-select ((select count(*) from limits) + (select count(*) from pauses))::text`,
+returning 1`,
     ),
   };
 }

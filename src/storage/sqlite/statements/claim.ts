@@ -1,6 +1,6 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
 import { part, RECEIVER } from "../shapes.ts";
-import { EVENT_ROW, nowOr, type Tables } from "./shared.ts";
+import { EVENT_ROW, nowOr, type Tables, targetFragments } from "./shared.ts";
 
 /** Two statements that lease candidates. They share parameters and run consecutively under the write lock. */
 export interface Lease {
@@ -16,6 +16,8 @@ export interface ClaimStatements {
   readonly claimIgnoringBackoff: (receivers: number) => string;
   readonly claimOfMany: string;
   readonly claimOfManyIgnoringBackoff: string;
+  readonly claimTargets: string;
+  readonly claimTargetsIgnoringBackoff: string;
   readonly claimDeliveries: string;
   readonly claimEvents: string;
   readonly leaseDue: Lease;
@@ -63,7 +65,9 @@ export const payloadSize = (events: string, eventId: string): string =>
   `coalesce((select octet_length(e.payload) from ${events} e where e.id = ${eventId}), 0)`;
 
 /** The statements of `claim`, `claimOnly` and `take`. */
-export function claimStatements({ events, deliveries, owedIndex }: Tables): ClaimStatements {
+export function claimStatements(tables: Tables): ClaimStatements {
+  const { events, deliveries, owedIndex } = tables;
+  const { first } = targetFragments(tables);
   const head = (receiver: string, due: (now: string) => string) => `
       completed_at is null and receiver_key = ${part(receiver, RECEIVER, "key")}
       and (available_at, id) >= (${part(receiver, RECEIVER, "at")}, ${part(receiver, RECEIVER, "id")})
@@ -100,6 +104,24 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
       select * from (select available_at, id, event_id, ${i} as receiver from ${deliveries}
       where ${head(`(?1 ->> ${i})`, due)})`).join(" union all ")
   } order by available_at, id limit ?3)`;
+
+  // ?1 now, ?2 receiver, ?3 JSON [{t: digest, n: quota, at: cursor}]. LIMIT cannot refer to the quota, so a recursive
+  // query takes one row at a time. Each takes two probes, because a row-value comparison cannot seek by rowid.
+  const claimTargets = (due: (now: string) => string): string => {
+    const now = nowOr(1);
+    const next = (position: string): string =>
+      first("id", "c.g", `${position} and ${due(now)} and ${isFree(now)} order by available_at, id`);
+    return `
+    with recursive c (g, quota, at, id, event_id) as (
+      select unhex(value ->> 't'), value ->> 'n', cast(coalesce(value ->> 'at', -9e18) as integer), 0, null from json_each(?3)
+      union all
+      select c.g, c.quota - 1, d.available_at, d.id, d.event_id from c cross join ${deliveries} d
+      on d.id = coalesce(${next("available_at = c.at and id > c.id")}, ${next("available_at > c.at")})
+      where c.quota > 0)
+    select ${
+      candidateRow(now, "id", "event_id", "0", payloadSize(events, "event_id"))
+    } from c where event_id is not null`;
+  };
 
   // The named rows, through the primary key or the unique index by event.
   const claimNamed = (which: string, due: (now: string) => string) => `
@@ -140,6 +162,8 @@ export function claimStatements({ events, deliveries, owedIndex }: Tables): Clai
     claimIgnoringBackoff: claim((now) => `${isDueOrBackingOff(now)} and ?4 = 0`),
     claimOfMany: claimOfMany((now) => isDue(`${now} - ?4`)),
     claimOfManyIgnoringBackoff: claimOfMany((now) => `${isDueOrBackingOff(now)} and ?4 = 0`),
+    claimTargets: claimTargets(isDue),
+    claimTargetsIgnoringBackoff: claimTargets(isDueOrBackingOff),
     claimDeliveries: claimNamed("d.id = n.value", isDueOrPending),
     claimEvents: claimNamed("d.event_id = n.value", isDue),
     leaseDue: lease(isDue(`${readAt} - ?5`)),

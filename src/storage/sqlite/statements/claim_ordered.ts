@@ -9,7 +9,7 @@ import {
   leasedRow,
   payloadSize,
 } from "./claim.ts";
-import { nowOr, type Tables } from "./shared.ts";
+import { nowOr, type Tables, targetFragments } from "./shared.ts";
 
 /** Every claim checks rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE_MICROS = 10_000_000;
@@ -18,6 +18,7 @@ const RECENTLY_DUE_MICROS = 10_000_000;
 export interface OrderedStatements {
   readonly claimOrdered: string;
   readonly leaseOrdered: string;
+  readonly claimTargetsInOrder: string;
   readonly claimDeliveriesInOrder: string;
   readonly claimEventsInOrder: string;
   readonly leaseDeliveriesInOrder: string;
@@ -33,7 +34,7 @@ export interface OrderedStatements {
 /** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
 export function orderFragments(
   { deliveries, orderedIndex, runningIndex, blockingIndex }: Tables,
-): Record<"head" | "candidate" | "isBlocked", (...sql: string[]) => string> {
+): Record<"head" | "candidate" | "isBlocked" | "unblocked", (...sql: string[]) => string> {
   const leased = (k: string, o: string) => `
       select id from ${deliveries} indexed by ${runningIndex} where receiver_key = ${k} and order_key = ${o}
         and leased_until is not null and completed_at is null order by leased_until desc limit 1`;
@@ -46,7 +47,12 @@ export function orderFragments(
       select 1 from ${deliveries} z indexed by ${blockingIndex} where z.receiver_key = ${k} and z.order_key = ${o}
         and z.id < ${id} and z.status = 'dead' and z.passed_at is null)`;
 
-  return { head, candidate, isBlocked };
+  /** The id of a key's candidate, if it meets the condition and no dead row blocks it. */
+  const unblocked = (k: string, o: string, blocks: string, condition: string): string =>
+    `(select h.id from ${deliveries} h where h.id = ${candidate(k, o)} and ${condition}
+      and not (${blocks} and h.leased_until is null and ${isBlocked(k, o, "h.id")}))`;
+
+  return { head, candidate, isBlocked, unblocked };
 }
 
 /**
@@ -63,7 +69,8 @@ export function orderFragments(
  */
 export function orderedStatements(tables: Tables): OrderedStatements {
   const { events, deliveries, owedIndex, orderedIndex, blockingIndex } = tables;
-  const { head, candidate, isBlocked } = orderFragments(tables);
+  const { head, candidate, isBlocked, unblocked } = orderFragments(tables);
+  const { nextKey: nextKeyOfTarget } = targetFragments(tables);
 
   const nextKey = (k: string, after: string) =>
     `(
@@ -98,6 +105,7 @@ export function orderedStatements(tables: Tables): OrderedStatements {
       and completed_at is null and ${due} and ${isFree(nowOr(2))} and ${isNextForKey(5)}${leasedRow(nowOr(2))}`;
 
   const isDueFor = (ignore: string) => `(${isDue(nowOr(2))} or ${ignore} and ${isDueOrBackingOff(nowOr(2))})`;
+  const isNamed = "s.step < json_array_length(s.keys)";
   const isOfKey = `receiver_key = ?1 and status = 'dead' and order_key is not null and passed_at is null
       and order_key = ?2 || iif(target = '', '', '#' || lower(hex(target_digest)))`;
 
@@ -127,6 +135,30 @@ export function orderedStatements(tables: Tables): OrderedStatements {
     union all
     select json_array(null, null, max(o), max(n), 0) from walked where o is not null`,
     leaseOrdered: lease(isDueFor("?6")),
+
+    // ?1 now, ?2 receiver, ?3 JSON [{t: digest, n: quota, f: key cursor, h: [keys]}], ?4 window, ?5 blocks on dead,
+    // ?6 ignore backoff. Each step checks one key of a target: first the named ones, then those after the cursor.
+    // `json_each` stands in for a lateral join, so that the key is computed once.
+    claimTargetsInOrder: `
+    with recursive s (i, g, keys, quota, step, cursor, n, id) as (
+      select key, unhex(value ->> 't'), value -> 'h', value ->> 'n', 0, value ->> 'f', 0, null from json_each(?3)
+      union all
+      select s.i, s.g, s.keys, s.quota - (s.id is not null), s.step + 1, iif(${isNamed}, s.cursor, o.value),
+        iif(${isNamed}, 0, s.n + 1),
+        case when ${isNamed} or o.value not in (select value from json_each(s.keys)) then ${
+      unblocked(
+        "?2",
+        "o.value",
+        "?5",
+        `(${isDue(nowOr(1))} or ?6 and ${isDueOrBackingOff(nowOr(1))}) and ${isFree(nowOr(1))}`,
+      )
+    } end
+      from s cross join json_each(json_array(iif(${isNamed}, s.keys ->> s.step, ${
+      nextKeyOfTarget("s.g", "s.cursor")
+    }))) o
+      where s.quota > (s.id is not null) and s.n < ?4 and o.value is not null)
+    select json_array(cast(s.id as text), d.event_id, s.cursor, s.n, ${payloadSize(events, "d.event_id")}, s.i) as row
+    from s left join ${deliveries} d on d.id = s.id where s.id is not null or s.n = ?4`,
 
     // ?1 JSON of receivers, ?2 now, ?3 JSON of ids, ?4 JSON of the receivers that block.
     claimDeliveriesInOrder: claimNamed("d.id = n.value", isDueOrPending(nowOr(2))),

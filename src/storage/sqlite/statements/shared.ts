@@ -94,3 +94,24 @@ export function tablesOf(names: Names): Tables {
     succeededIndex: names("deliveries_succeeded"),
   };
 }
+
+/** Builders of the SQL that reads one target's owed rows. The receiver is ?2 unless given. */
+export function targetFragments(
+  { deliveries, owedIndex, orderedIndex, targetIndex, targetOrderedIndex }: Tables,
+): Record<"owedTo" | "ofTarget" | "first" | "nextKey", (...sql: string[]) => string> {
+  const owedTo = (index: string, receiver = "?2"): string =>
+    `from ${deliveries} indexed by ${index} where receiver_key = ${receiver} and completed_at is null`;
+  const ofTarget = (index: string, digestIs: string, receiver?: string): string =>
+    `${owedTo(index, receiver)} and target_digest <> x'' and target_digest ${digestIs}`;
+
+  /** The first `id` or `order_key` among the rows of the target with digest `g`. An empty one needs another index. */
+  const first = (column: string, g: string, rest: string): string => {
+    const [all, own] = column === "id" ? [owedIndex, targetIndex] : [orderedIndex, targetOrderedIndex];
+    return `iif(${g} = x'', (select ${column} ${owedTo(all)} and target = '' and ${rest} limit 1),
+      (select ${column} ${ofTarget(own, `= ${g}`)} and ${rest} limit 1))`;
+  };
+  const nextKey = (g: string, after: string): string =>
+    first("order_key", g, `order_key is not null and order_key > ${after} order by order_key`);
+
+  return { owedTo, ofTarget, first, nextKey };
+}

@@ -1,63 +1,26 @@
 import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../shared/targets.ts";
-import { candidateRow, isDue, isDueOrBackingOff, isFree, payloadSize } from "./claim.ts";
+import { isDue, isFree } from "./claim.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";
-import { nowOr, type Tables } from "./shared.ts";
+import { nowOr, type Tables, targetFragments } from "./shared.ts";
 
-/** Statements that find due targets and their claimable rows, and prune their records. */
+/** Statements that find due targets and prune their records. Claims by target are with the other claims. */
 export interface TargetStatements {
   readonly hasTargetIndexes: string;
   readonly recentTargets: string;
   readonly sweepTargets: string;
   readonly countTarget: string;
   readonly firstUntargeted: string;
-  readonly claimTargets: string;
-  readonly claimTargetsIgnoringBackoff: string;
-  readonly claimTargetsInOrder: string;
   readonly pruneTargetLimits: string;
   readonly pruneTargetPauses: string;
 }
 
 /** Builds the statements for targets. In all of them, ?1 is now. */
 export function targetStatements(tables: Tables): TargetStatements {
-  const { events, deliveries, limits, pauses, owedIndex, orderedIndex, targetIndex, targetOrderedIndex } = tables;
-  const { candidate, isBlocked } = orderFragments(tables);
+  const { deliveries, limits, pauses, owedIndex, targetIndex, targetOrderedIndex } = tables;
+  const { unblocked } = orderFragments(tables);
+  const { owedTo, ofTarget, nextKey } = targetFragments(tables);
   const now = nowOr(1);
-  const owedTo = (index: string, receiver = "?2"): string =>
-    `from ${deliveries} indexed by ${index} where receiver_key = ${receiver} and completed_at is null`;
-  const ofTarget = (index: string, digestIs: string, receiver?: string): string =>
-    `${owedTo(index, receiver)} and target_digest <> x'' and target_digest ${digestIs}`;
-
-  /** One value from the rows of the target with digest `g`. Rows without a target are only in the receiver's index. */
-  const first = (column: "id" | "order_key", g: string, rest: string): string => {
-    const [all, own] = column === "id" ? [owedIndex, targetIndex] : [orderedIndex, targetOrderedIndex];
-    return `iif(${g} = x'', (select ${column} ${owedTo(all)} and target = '' and ${rest} limit 1),
-      (select ${column} ${ofTarget(own, `= ${g}`)} and ${rest} limit 1))`;
-  };
-  const nextKey = (g: string, after: string): string =>
-    first("order_key", g, `order_key is not null and order_key > ${after} order by order_key`);
-
-  /** The id of a key's candidate, if it meets the condition and no dead row blocks it. */
-  const unblocked = (k: string, o: string, blocks: string, condition: string): string =>
-    `(select h.id from ${deliveries} h where h.id = ${candidate(k, o)} and ${condition}
-      and not (${blocks} and h.leased_until is null and ${isBlocked(k, o, "h.id")}))`;
-
-  // ?2 receiver, ?3 JSON [{t: digest, n: quota, at: cursor}]. LIMIT cannot refer to the quota, so a recursive query takes
-  // one row at a time. Each takes two probes, because a row-value comparison cannot seek by rowid.
-  const claim = (due: string): string => {
-    const next = (position: string): string =>
-      first("id", "c.g", `${position} and ${due} and ${isFree(now)} order by available_at, id`);
-    return `
-    with recursive c (g, quota, at, id, event_id) as (
-      select unhex(value ->> 't'), value ->> 'n', cast(coalesce(value ->> 'at', -9e18) as integer), 0, null from json_each(?3)
-      union all
-      select c.g, c.quota - 1, d.available_at, d.id, d.event_id from c cross join ${deliveries} d
-      on d.id = coalesce(${next("available_at = c.at and id > c.id")}, ${next("available_at > c.at")})
-      where c.quota > 0)
-    select ${
-      candidateRow(now, "id", "event_id", "0", payloadSize(events, "event_id"))
-    } from c where event_id is not null`;
-  };
 
   const recent = (range: string): string => `
     select json_array(cast(d.id as text), d.receiver_key, d.target, d.order_key, cast(d.available_at as text),
@@ -67,7 +30,6 @@ export function targetStatements(tables: Tables): TargetStatements {
     from json_each(?2) r cross join ${deliveries} d not indexed
     on d.id in (select id ${owedTo(owedIndex, "r.value ->> 'k'")} and ${range})`;
 
-  const isNamed = "s.step < json_array_length(s.keys)";
   const pauseEnd = "(p.state ->> 'untilMs') * 1000";
 
   return {
@@ -113,26 +75,6 @@ export function targetStatements(tables: Tables): TargetStatements {
     firstUntargeted: `
     select cast(available_at as text) as row ${owedTo(owedIndex)} and target = '' and ${isDue(now)} and ${isFree(now)}
     order by available_at, id limit 1`,
-
-    claimTargets: claim(isDue(now)),
-    claimTargetsIgnoringBackoff: claim(isDueOrBackingOff(now)),
-
-    // ?2 receiver, ?3 JSON [{t: digest, n: quota, f: key cursor, h: [keys]}], ?4 window, ?5 blocks on dead, ?6 ignore
-    // backoff. Each step checks one key of a target: first the named ones, then those after the cursor. `json_each`
-    // stands in for a lateral join, so that the key is computed once.
-    claimTargetsInOrder: `
-    with recursive s (i, g, keys, quota, step, cursor, n, id) as (
-      select key, unhex(value ->> 't'), value -> 'h', value ->> 'n', 0, value ->> 'f', 0, null from json_each(?3)
-      union all
-      select s.i, s.g, s.keys, s.quota - (s.id is not null), s.step + 1, iif(${isNamed}, s.cursor, o.value),
-        iif(${isNamed}, 0, s.n + 1),
-        case when ${isNamed} or o.value not in (select value from json_each(s.keys)) then ${
-      unblocked("?2", "o.value", "?5", `(${isDue(now)} or ?6 and ${isDueOrBackingOff(now)}) and ${isFree(now)}`)
-    } end
-      from s cross join json_each(json_array(iif(${isNamed}, s.keys ->> s.step, ${nextKey("s.g", "s.cursor")}))) o
-      where s.quota > (s.id is not null) and s.n < ?4 and o.value is not null)
-    select json_array(cast(s.id as text), d.event_id, s.cursor, s.n, ${payloadSize(events, "d.event_id")}, s.i) as row
-    from s left join ${deliveries} d on d.id = s.id where s.id is not null or s.n = ?4`,
 
     pruneTargetLimits: `
     delete from ${limits} where receiver_key in (
