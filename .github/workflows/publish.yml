@@ -29,4 +29,4 @@ jobs:
         run: deno task check
       - if: github.event_name == 'push'
         # JSR's npm layer keeps one version per package, so both imports of postgres.js must name the same one.
-        run: deno publish --import-map=tools/jsr_imports.json
+        run: npm pkg set dependencies.postgres=^4.3.0 && deno publish --allow-dirty

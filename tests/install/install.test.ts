@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import postgres from "postgres";
+import { installedBytes } from "../../bench/harness/installed_bytes.ts";
 import { readText } from "../architecture/source_files.ts";
 import { examples } from "../docs/examples.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { freePort } from "../support/free_port.ts";
 import { type Runtime, startExecutable } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
+import { readsEnvFiles } from "./env_files.ts";
+import { packAsJsr } from "./jsr.ts";
 import { env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
 
 const { version, devDependencies } = JSON.parse(readText("package.json"));
@@ -40,7 +43,7 @@ const pack = () => packing ??= run(workspace, "npm", "pack", clone);
 function worksUnder(
   runtime: Runtime,
   cwd: string,
-  [command, ...args]: readonly [string, ...string[]] = RELAY[runtime],
+  relay: readonly [string, ...string[]] = RELAY[runtime],
 ): void {
   const script = (file: string) => run(cwd, runtime, ...FLAGS[runtime], file);
 
@@ -55,9 +58,13 @@ function worksUnder(
     await script("peers.ts");
   });
 
-  it(`runs the relay on both versions of postgres.js under ${runtime}`, async () => {
+  runsRelayUnder(runtime, cwd, relay);
+}
+
+function runsRelayUnder(runtime: Runtime, cwd: string, [command, ...args]: readonly [string, ...string[]]): void {
+  it(`runs the relay with and without authentication requirements under ${runtime}`, async () => {
     await using database = await freshDatabase();
-    // Only version 4 accepts require_auth.
+    // Only postgres.js 4 accepts require_auth.
     for (const DATABASE_URL of [database.url, `${database.url}?require_auth=none,scram-sha-256`]) {
       const OWED_PORT = String(await freePort());
       await using relay = startExecutable(command, {
@@ -102,6 +109,54 @@ describe("installing", { concurrency: 2 }, () => {
     for (const runtime of ["deno", "bun", "node"] as const) worksUnder(runtime, app);
     passesTsc(app, "--module preserve --target es2022 --skipLibCheck");
     it("passes deno check", async () => assert.equal(await run(app, "deno", "check", ...SOURCES), ""));
+  });
+
+  describe("a tarball without optional dependencies", { concurrency: 1 }, () => {
+    const app = newApplication("npm-postgres");
+    before(() => pack().then(() => run(app, "npm", "install", "--omit=optional", tarball, "postgres@3")));
+    runsRelayUnder("node", app, RELAY.node);
+
+    it("is smaller than 15 MB", (t) => {
+      const bytes = installedBytes(app);
+      t.diagnostic(`${bytes} bytes`);
+      assert.ok(bytes < 15e6, `${bytes} bytes`);
+    });
+
+    it("loads every entry point, and keeps the names of classes", async () => {
+      const script = `for (const entry of Object.values(await import("./entry_points.ts"))) {
+        for (const [name, value] of Object.entries(entry)) {
+          if (typeof value === "function" && /^[A-Z]/.test(name) && value.name !== name) console.log(value.name);
+        }
+      }`;
+      assert.equal(await run(app, "node", "--input-type=module", "--eval", script), "");
+    });
+
+    it("says what to install for libSQL, which a default install adds", async () => {
+      const migrate = () => run(app, "env", "DATABASE_URL=file:shop.db", ...RELAY.node, "migrate");
+      await assert.rejects(migrate(), /@libsql\/client does not load; install it/);
+      await run(app, "npm", "install");
+      await migrate();
+      assert.ok(existsSync(join(app, "shop.db")));
+    });
+
+    describe("environment files", () => readsEnvFiles(app));
+  });
+
+  describe("the package as JSR serves it to npm", { concurrency: 1 }, () => {
+    const app = newApplication("jsr");
+    before(async () => {
+      const dependencies = { "@owed/outbox": `file:${await packAsJsr(clone)}`, hono: "5", postgres: "3" };
+      const manifest = { type: "module", dependencies, overrides: { hono: "$hono" } };
+      writeFileSync(join(app, "package.json"), JSON.stringify(manifest));
+      await run(app, "npm", "install", ...COMMON);
+    });
+    worksUnder("node", app, ["node", "node_modules/@owed/outbox/relay.js"]);
+    worksUnder("bun", app, ["bun", "node_modules/@owed/outbox/relay.js"]);
+
+    it("uses the application's Hono 5 with the documented override", async () => {
+      const copies: { version: string }[] = JSON.parse(await run(app, "npm", "query", "#hono"));
+      assert.deepEqual(copies.map(({ version }) => parseInt(version)), [5]);
+    });
   });
 
   describe("a clone in a Deno workspace", { concurrency: 1 }, () => {

@@ -13,15 +13,15 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { transform } from "esbuild";
 import { readText } from "../architecture/source_files.ts";
-import { root, run, workspace } from "./project.ts";
+import { run, workspace } from "./project.ts";
 
 const NPM_SPECIFIER = /"npm:\/?(@?[^@"]+)@([^/"]+)([^"]*)"/g;
 
 /** Returns the path of the npm tarball. Fails if JSR would have to choose between two versions of a package. */
-export async function packAsJsr(): Promise<string> {
+export async function packAsJsr(repository: string): Promise<string> {
   const folder = join(workspace, "package");
   mkdirSync(folder);
-  writeFileSync(join(workspace, "upload.tgz"), await captureUpload());
+  writeFileSync(join(workspace, "upload.tgz"), await captureUpload(repository));
   await run(folder, "tar", "-xzf", "../upload.tgz");
 
   const dependencies: Record<string, string> = {};
@@ -41,7 +41,9 @@ export async function packAsJsr(): Promise<string> {
 }
 
 /** Runs the release workflow's command against a local server. */
-async function captureUpload(): Promise<Uint8Array> {
+async function captureUpload(repository: string): Promise<Uint8Array> {
+  const checkout = join(workspace, "release");
+  await run(workspace, "git", "clone", repository, checkout);
   let upload: Uint8Array | undefined;
   await using server = createServer(async (request, response) => {
     if (request.method === "POST") upload = await buffer(request);
@@ -50,10 +52,10 @@ async function captureUpload(): Promise<Uint8Array> {
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const registry = `JSR_URL=http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  const [command] = /(?<=run: )deno publish.*/.exec(readText(".github/workflows/publish.yml"))!;
+  const [command] = /(?<=run: ).*deno publish.*/.exec(readText(".github/workflows/publish.yml"))!;
   // `deno task check` checks the types.
-  const flags = ["--token=test", "--allow-dirty", "--no-provenance", "--no-check", "--allow-slow-types"];
-  await run(root, "env", registry, ...command.split(" "), ...flags);
+  const flags = ["--token=test", "--no-provenance", "--no-check", "--allow-slow-types"];
+  await run(checkout, "env", registry, "sh", "-c", [command, ...flags].join(" "));
   assert.ok(upload, "deno publish uploaded nothing");
   return upload;
 }
