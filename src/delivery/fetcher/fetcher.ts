@@ -178,14 +178,14 @@ export class Fetcher {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
     if (!receiver?.policy.ordered) return false;
     this.#core.delivery.keyCursor.hint(delivery.receiverKey, orderKeyOf(delivery.event, delivery.target));
-    this.#targets.onClaimable(delivery);
+    this.#targets.onKeyFreed(delivery);
     return true;
   }
 
   /** Rewinds the receiver's cursor to a row that is claimable again. */
   onReleased(row: ClaimedDelivery): void {
     this.#options.cursors?.rewind(row.receiverKey, row.availableAt);
-    this.#targets.onClaimable(row);
+    this.#targets.onReleased(row);
   }
 
   /** Whether the receiver or its target was paused when the pauses were last read. */
@@ -226,6 +226,7 @@ export class Fetcher {
     if (!targets.isInUse) return await this.#claimKinds({ whole: keys, byTarget: [] }, size);
     const { whole, byTarget } = await targets.partition(keys);
     const rows = await this.#claimKinds({ whole, byTarget: await targets.find(byTarget) }, size);
+    targets.onClaimedWhole(whole, rows);
     return rows.length > 0 ? rows : await targets.claim(await targets.findAgain(byTarget), size);
   }
 

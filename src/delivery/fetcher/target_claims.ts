@@ -62,9 +62,8 @@ export class TargetClaims {
   /** If the storage cannot claim by target, a held target holds its whole receiver, which is then in neither list. */
   async partition(keys: readonly string[]): Promise<Partition> {
     const { gate, pauses, within } = this.#options;
-    // A receiver that has lost its targets may still owe rows to a paused one.
     const isByTarget = (key: string): boolean =>
-      pauses.hasPausedTarget(key) || (this.#hasTargets(key) && (!gate.isStrict || gate.holdsAny(key)));
+      (this.#hasTargets(key) && !gate.isStrict && !this.#isSpread(key)) || this.#mayHold(key);
     const { byTarget = [], whole = [] } = Object.groupBy(keys, (key) => isByTarget(key) ? "byTarget" : "whole");
     if (byTarget.length === 0) return { byTarget, whole };
     this.#isIndexed ??= await this.#core.storage.targets?.isIndexed(within) ?? false;
@@ -130,6 +129,11 @@ export class TargetClaims {
         await finder.restart();
       } else break;
       if (fills ? isFilled(size, rows) : rows.length > 0) break;
+    }
+    const isUnheld = (): boolean =>
+      [...finder.set.candidates.keys()].every((target) => this.#waitMs(finder, target) === 0);
+    if (finder.hasBacklog && !this.#mayHold(finder.receiver.key) && isUnheld()) {
+      finder.spread.onClaimedByTarget(rows, this.#core.clock.monotonic());
     }
     return rows.sort(byClaimOrder);
   }
@@ -206,8 +210,38 @@ export class TargetClaims {
     return nearest === Infinity ? null : Math.ceil(nearest);
   }
 
-  /** Called when a row was released, or its order key has become free. */
-  onClaimable({ receiverKey, target, availableAt, event }: ClaimedDelivery): void {
+  /** Called after an ordinary claim for these receivers. */
+  onClaimedWhole(keys: readonly string[], rows: readonly ClaimedDelivery[]): void {
+    for (const key of keys) {
+      const finder = this.#finders.get(key);
+      if (finder === undefined) continue;
+      finder.spread.onClaimed(rows.filter(({ receiverKey }) => receiverKey === key), this.#core.clock.monotonic());
+      finder.uses = Infinity;
+      finder.requestSweep();
+    }
+  }
+
+  /** Called when a claimed row did not start. */
+  onReleased(row: ClaimedDelivery): void {
+    this.#finders.get(row.receiverKey)?.spread.stop(this.#core.clock.monotonic());
+    this.#remember(row);
+  }
+
+  /** Called when an ordered row has been settled. */
+  onKeyFreed(row: ClaimedDelivery): void {
+    if (!this.#isSpread(row.receiverKey)) this.#remember(row);
+  }
+
+  #mayHold(key: string): boolean {
+    // A receiver that has lost its targets may still owe rows to a paused one.
+    return this.#options.pauses.hasPausedTarget(key) || (this.#hasTargets(key) && this.#options.gate.holdsAny(key));
+  }
+
+  #isSpread(key: string): boolean {
+    return this.#finders.get(key)?.spread.isActive(this.#core.clock.monotonic()) ?? false;
+  }
+
+  #remember({ receiverKey, target, availableAt, event }: ClaimedDelivery): void {
     const finder = this.#finders.get(receiverKey);
     // Only claims by target trim the set, and the receiver may no longer need them.
     if (finder === undefined || finder.set.candidates.size >= 2 * MAX_CANDIDATES) return;

@@ -6,6 +6,7 @@ import { trackInBackground } from "../../util/background.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
+import { SpreadQueue } from "./spread_queue.ts";
 import { TargetSet } from "./target_set.ts";
 
 const log = logger(["delivery"]);
@@ -46,6 +47,7 @@ export function targetedOf({ registry }: Core, key: string): TargetedReceiver {
 export class TargetFinder {
   readonly receiver: TargetedReceiver;
   readonly set: TargetSet = new TargetSet();
+  readonly spread: SpreadQueue = new SpreadQueue();
   /** When the recent rows were last read, and how many claims and sleeps have relied on that read. */
   readAt = -Infinity;
   uses = Infinity;

@@ -111,7 +111,7 @@ export const admissionCases: Cases = {
       if (payload.to === "a" && calls.a === 1) {
         throw new RetryAfter({ minutes: 1 }, { counts: false, pauses: "target" });
       }
-    }, { targets, giveUpAfter: { days: 1 } })]);
+    }, { targets, giveUpAfter: { days: 1 }, lease: { days: 1 } })]);
     await given.fire(outbox, ...sent("a", 10), ...sent("b", 10));
     await using _relay = await given.relay(outbox, { batchSize: 4 });
     await reaches("b", 10);

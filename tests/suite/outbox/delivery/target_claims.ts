@@ -67,8 +67,22 @@ export const targetClaimCases: Cases = {
     let claims = 0;
     const storage = given.changed({ targets: { ...targets, claim: (request) => (claims++, targets.claim(request)) } });
     const outbox = given.outbox([onOrder("hooks", nothing, both)], { storage });
+    // A pause keeps every claim by target.
+    await pause(outbox, ACME);
     assert.deepEqual(await deliverPending(outbox, { concurrency: 10, batchSize: 100 }), { succeeded: count });
     assert.ok(claims <= count / 100 + 2, `${claims} claims`);
+  },
+
+  "a relay uses ordinary claims for one-row targets, and still delivers a backlog behind them": async (given) => {
+    await fireTo(given, range(600).map(String), 1);
+    await fireTo(given, ["acme"], 120);
+    let [delivered, ordinary] = [0, 0];
+    const storage = given.changed({ claim: (request) => (ordinary++, given.storage.claim(request)) });
+    const { outbox, clock } = clocked(given, [onOrder("hooks", () => void delivered++, both)], { storage });
+    clock.advance({ seconds: 5 });
+    await using _relay = await given.relay(outbox);
+    await waitFor(() => delivered === 720, { what: "all targets" });
+    assert.ok(ordinary > 0);
   },
 
   "no entry point runs a paused target, even after its receiver has lost its targets": async (given) => {
