@@ -31,7 +31,7 @@ export class QueueEntry {
 }
 
 /** The claimed attempts of one receiver, or of one of its targets, that have not started. */
-export class Queue {
+export class AttemptQueue {
   readonly state: ReceiverState;
   readonly target: Target | undefined;
   /** Oldest first. */

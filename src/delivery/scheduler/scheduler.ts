@@ -13,7 +13,7 @@ import { type Attempt, retryContextOf } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Capacity, Fetcher } from "../fetcher/fetcher.ts";
-import { Queue, QueueEntry, Submission } from "./queue.ts";
+import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 import { completesWithin } from "../../util/timeout.ts";
 
 const log = logger(["delivery"]);
@@ -53,7 +53,7 @@ export class Scheduler {
   readonly #suspending = new Map<Attempt, readonly [CircuitBreaker, string]>();
   readonly #waiters: (() => void)[] = [];
   /** The queues that are not empty. */
-  #queued: Queue[] = [];
+  #queued: AttemptQueue[] = [];
   #sequence = 0;
   #isDispatching = false;
 
@@ -151,7 +151,7 @@ export class Scheduler {
       const target = state.targets?.get(attempt.delivery.target);
       let queue = queues.get(target ?? state);
       if (queue === undefined) {
-        this.#queued.push(queue = new Queue(state, target));
+        this.#queued.push(queue = new AttemptQueue(state, target));
         queues.set(target ?? state, queue);
       }
       queue.entries.push(new QueueEntry(attempt, submission, this.#sequence++));
@@ -207,8 +207,8 @@ export class Scheduler {
   }
 
   /** The queue with the lowest rank that may start, and among equals the oldest. */
-  #nextEligible(): Queue | undefined {
-    let next: Queue | undefined;
+  #nextEligible(): AttemptQueue | undefined {
+    let next: AttemptQueue | undefined;
     let lowest = Infinity;
     let oldest = Infinity;
     for (const queue of this.#queued) {
@@ -224,7 +224,7 @@ export class Scheduler {
     return next;
   }
 
-  #isSuspending({ state, entries }: Queue): boolean {
+  #isSuspending({ state, entries }: AttemptQueue): boolean {
     if (this.#suspending.size === 0) return false;
     const target = state.targetOf(entries[0]!.attempt.delivery);
     return [...this.#suspending.values()].some(([breaker, circuit]) =>
@@ -234,7 +234,7 @@ export class Scheduler {
     );
   }
 
-  #startNext(queue: Queue): void {
+  #startNext(queue: AttemptQueue): void {
     const { state, target, entries } = queue;
     const { attempt, submission } = entries.shift()!;
     this.#admission.onQueued(state, target, -1);
@@ -261,7 +261,7 @@ export class Scheduler {
   }
 
   /** Releases a submission's queued attempts, and returns their queues. */
-  #withdraw(submission: Submission, onWithdrawn?: WaitLimits["onExpired"]): Queue[] {
+  #withdraw(submission: Submission, onWithdrawn?: WaitLimits["onExpired"]): AttemptQueue[] {
     const isWithdrawn = (entry: QueueEntry): boolean => entry.submission === submission;
     const affected = this.#queued.filter((queue) => queue.entries.some(isWithdrawn));
     const entries = affected.flatMap((queue) => queue.entries.filter(isWithdrawn));
