@@ -30,7 +30,9 @@ describe("words", () => {
     const sleeping = new RegExp(
       ["timers/" + "promises", "Bun\\.sle" + "ep", "resolve, [\\d_]+\\)", "=> setTime" + "out\\("].join("|"),
     );
-    const waiting = tests.filter(({ path }) => path !== "tests/support/wait_for.ts");
+    // The simulation's timers are virtual, so they take no real time.
+    const withTimers = ["tests/support/wait_for.ts", "tests/proof/progress/simulation.ts"];
+    const waiting = tests.filter(({ path }) => !withTimers.includes(path));
     assert.deepEqual(linesWith(waiting, sleeping), [], "Use waitFor() of tests/support/wait_for.ts");
   });
 });
