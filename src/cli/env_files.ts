@@ -6,17 +6,17 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import process from "node:process";
-import { parseEnv } from "node:util";
-import { mayRead, readVariable } from "../util/environment.ts";
+import { mayRead, maySet, readVariable } from "../util/environment.ts";
 import { decodeText } from "./decode_text.ts";
+import { type EnvFile, expandVariables, parseEnvFile } from "./env_syntax.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
-
-type Variables = Record<string, string>;
 
 /** The default database, in the working directory. */
 export const DEFAULT_FILE = "owed.db";
 const SELECTS_DATABASE = /^(DATABASE_URL|OWED_SCHEMA|OWED_PREFIX|TURSO_AUTH_TOKEN|PG[A-Z]+)$/;
+/** Drivers connect by these when an application passes them no URL. */
+const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
 export function loadEnvFiles(paths: readonly string[]): void {
@@ -26,24 +26,41 @@ export function loadEnvFiles(paths: readonly string[]): void {
 
 /** Warns if an environment file in the working directory names a database other than the default. */
 export function warnOfUnusedDatabase(): void {
-  const unused = conventionalFiles().find(({ variables: { DATABASE_URL } }) => !isDefault(DATABASE_URL));
-  if (unused === undefined) return;
+  const path = fileNamingDatabase();
+  if (path === undefined) return;
   printNotice(
-    `relay: warning: ${unused.path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
-      `--env-file ${unused.path} to use that one, or set DATABASE_URL=file:${DEFAULT_FILE}`,
+    `relay: warning: ${path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
+      `--env-file ${path} to use that one, or set DATABASE_URL=file:${DEFAULT_FILE}`,
   );
+}
+
+/** Warns if an application that opens its own database was loaded without the URL in its environment file. */
+export function warnOfUnloadedUrl(): void {
+  const path = readVariable("DATABASE_URL") ? undefined : fileNamingDatabase();
+  if (path === undefined) return;
+  printNotice(
+    `relay: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
+  );
+}
+
+function fileNamingDatabase(): string | undefined {
+  return conventionalFiles().find(({ variables }) => !isDefault(variables.get("DATABASE_URL")))?.path;
 }
 
 function loadNamedFiles(paths: readonly string[]): void {
   // Bun has already put its own files into the environment. They must not override a file that the user named.
   const preloaded = process.versions.bun && !isBunAsNode() ? conventionalFiles() : [];
-  const inherited = (name: string): string | undefined =>
-    preloaded.some((file) => file.variables[name] === process.env[name] && name in file.variables)
-      ? undefined
-      : readVariable(name);
-  const variables: Variables = {};
-  for (const path of paths) Object.assign(variables, readEnvFile(path, variables, inherited));
-  for (const [name, value] of Object.entries(variables)) {
+  const inherited = (name: string): string | undefined => {
+    const value = readVariable(name);
+    return preloaded.some(({ variables }) => variables.get(name) === value) ? undefined : value;
+  };
+  let variables = new Map<string, string>();
+  for (const path of paths) {
+    variables = new Map([...variables, ...expandVariables(readNamedFile(path), inherited, variables)]);
+  }
+  for (const [name, value] of variables) {
+    // What Deno's permissions hide, the application cannot read either.
+    if (!maySet(name)) continue;
     const current = inherited(name);
     if (!current) {
       process.env[name] = value;
@@ -51,6 +68,23 @@ function loadNamedFiles(paths: readonly string[]): void {
       printNotice(`relay: warning: ${name} is already set, so its value in --env-file is ignored`);
     }
   }
+}
+
+function readNamedFile(path: string): EnvFile {
+  let file: EnvFile;
+  try {
+    file = readEnvFile(path);
+  } catch (error) {
+    throw new UsageError(`Cannot read --env-file ${path}: ${(error as Error).message}`);
+  }
+  if (file.assignments.size === 0 && file.malformedLines.length > 0) {
+    throw new UsageError(`Cannot use --env-file ${path}: expected lines of the form NAME=value`);
+  }
+  // The line itself may hold a secret.
+  for (const line of file.malformedLines) {
+    printNotice(`relay: warning: ignored line ${line} of ${path}: expected NAME=value, with matching quotes if any`);
+  }
+  return file;
 }
 
 /** `bun run --bun` and `bunx --bun` start Bun under the name `node`, which turns off its loading of `.env`. */
@@ -62,7 +96,7 @@ function loadBunFiles(): void {
   const variables = environmentOfBun();
   const added = Object.keys(variables).filter((name) => process.env[name] === undefined);
   // A deployment that has a database keeps it: it may hold owed deliveries, and the files may be a developer's.
-  const setsDatabase = added.includes("DATABASE_URL") &&
+  const setsDatabase = added.includes("DATABASE_URL") && !POSTGRES_ADDRESS.some(readVariable) &&
     (!existsSync(DEFAULT_FILE) || isDefault(variables.DATABASE_URL));
   const ignored = setsDatabase ? [] : added.filter((name) => SELECTS_DATABASE.test(name));
   const loaded = added.filter((name) => !ignored.includes(name));
@@ -74,7 +108,7 @@ function loadBunFiles(): void {
 }
 
 /** Asks Bun itself, so that file order, expansion and bunfig.toml apply exactly as for the application. */
-function environmentOfBun(): Variables {
+function environmentOfBun(): Record<string, string> {
   // Scripts that bunfig.toml preloads may print, or keep the process alive.
   const script = "console.log('\\n' + JSON.stringify(['environment', process.env])); process.exit()";
   const { stdout } = spawnSync(process.execPath, ["--eval", script], { encoding: "utf8", env: process.env });
@@ -85,38 +119,20 @@ function environmentOfBun(): Variables {
 }
 
 /** The readable files that Bun and most frameworks load, highest priority first. */
-function conventionalFiles(): { path: string; variables: Variables }[] {
+function conventionalFiles(): { path: string; variables: Map<string, string> }[] {
   const mode = readVariable("NODE_ENV") || "development";
   return [`.env.${mode}.local`, ".env.local", `.env.${mode}`, ".env"].filter(mayRead).flatMap((path) => {
     try {
       // Secret managers mount named pipes, where a read would block.
-      return statSync(path).isFile() ? { path, variables: readEnvFile(path) } : [];
+      return statSync(path).isFile() ? { path, variables: expandVariables(readEnvFile(path), readVariable) } : [];
     } catch {
       return []; // the user did not ask for this file
     }
   });
 }
 
-/** Parses a file and expands `${NAME}` outside single quotes. Unknown names are left as written. */
-function readEnvFile(path: string, earlier: Variables = {}, inherited = readVariable): Variables {
-  let text: string;
-  try {
-    text = decodeText(readFileSync(path)).replace(/\r\n?/g, "\n");
-  } catch (error) {
-    throw new UsageError(`Cannot read --env-file ${path}: ${(error as Error).message}`);
-  }
-  const parsed = parseEnv(text) as Variables;
-  const names = Object.keys(parsed).filter((name) => /^[\w.-]+$/.test(name));
-  if (names.length === 0 && /^\s*[^\s#]/m.test(text)) {
-    throw new UsageError(`Cannot use --env-file ${path}: expected lines of the form NAME=value`);
-  }
-  const expand = (name: string, outer: readonly string[]): string | undefined => {
-    if (!names.includes(name) || outer.includes(name)) return earlier[name];
-    const value = parsed[name]!;
-    if (text.includes(`'${value}'`)) return value;
-    return value.replace(/\$\{(\w+)\}/g, (all, inner) => inherited(inner) || (expand(inner, [...outer, name]) ?? all));
-  };
-  return Object.fromEntries(names.map((name) => [name, expand(name, [])!]));
+function readEnvFile(path: string): EnvFile {
+  return parseEnvFile(decodeText(readFileSync(path)));
 }
 
 function isDefault(url: string | undefined): boolean {

@@ -7,6 +7,7 @@ import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { createOutbox } from "../outbox.ts";
 import type { Storage } from "../storage/storage.ts";
+import { warnOfUnloadedUrl } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
@@ -75,6 +76,7 @@ export async function openApp({ app, fallback, receivers = [], isOffline }: AppR
   // After the module, which may configure LogTape itself.
   await configureLogging(logLevel());
   if (typeof exported !== "function") {
+    warnOfUnloadedUrl();
     return ownApp(requireOutbox(exported, name), name);
   }
   const opened = await open();
@@ -166,7 +168,8 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
 
 function exampleShop(): string {
   const url = new URL("../../examples/shop/outbox.ts", import.meta.url);
-  if (url.protocol === "file:" && existsSync(url)) return url.href;
+  // From the bundle in dist/, that path would lead out of the package.
+  if (url.protocol === "file:" && import.meta.url.endsWith(".ts") && existsSync(url)) return url.href;
   throw new UsageError("Cannot start without an application: name the module that exports its outbox, as ./outbox.ts");
 }
 
@@ -188,6 +191,7 @@ async function load(url: string, name: string): Promise<unknown> {
   try {
     module = await import(url);
   } catch (error) {
+    warnOfUnloadedUrl();
     throw new Error(`Cannot load the application "${name}": its module does not load`, { cause: error });
   }
   // A CommonJS module's exports arrive as its default export, and Node detects only some of their names.

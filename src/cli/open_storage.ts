@@ -98,15 +98,14 @@ function connectionLimit(): { maxConnections?: number } {
 
 async function openLibsql(url: string): Promise<Storage> {
   if (url.includes("://")) requireParsable(url);
+  const address = withoutSecrets(url);
   const { createClient } = await import("@libsql/client").catch((cause) => {
     throw new Error(
-      `Cannot open ${
-        withoutSecrets(url)
-      }: @libsql/client does not load; install it with its optional dependencies, or set DATABASE_URL to a Postgres database`,
+      `Cannot open ${address}: @libsql/client does not load; install it with its optional dependencies, or set ` +
+        `DATABASE_URL to a Postgres database`,
       { cause },
     );
   });
-  const address = withoutSecrets(url);
   const path = pathOf(url);
   const authToken = /^(libsql|http|ws)/i.test(url) && !/[?&]authToken=/.test(url) &&
     readVariable("TURSO_AUTH_TOKEN")?.trim();

@@ -11,6 +11,11 @@ export function readVariable(variable: string): string | undefined {
   return isGranted({ name: "env", variable }) ? process.env[variable] : undefined;
 }
 
+/** Whether Deno's permissions allow setting a variable without a prompt. Always true in other runtimes. */
+export function maySet(variable: string): boolean {
+  return isGranted({ name: "env", variable });
+}
+
 /** Whether Deno's permissions allow reading a file without a prompt. Always true in other runtimes. */
 export function mayRead(path: string): boolean {
   return isGranted({ name: "read", path });

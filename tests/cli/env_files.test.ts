@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { extractEnvFiles } from "../../src/cli/arguments.ts";
 import { loadEnvFiles } from "../../src/cli/env_files.ts";
 import { temporaryFile } from "../support/databases.ts";
-import { relay } from "./command.ts";
+import { app, relay } from "./command.ts";
 
 /** Loads the files into this process, and returns the value that they give OWED_TEST_VALUE. */
 async function valueOf(...contents: (string | Uint8Array)[]): Promise<string | undefined> {
@@ -68,16 +68,30 @@ describe("--env-file", () => {
     await assert.rejects(valueOf('{ "url": "postgres://u:secret@db/shop?a=b" }'), /of the form NAME=value$/);
   });
 
-  it("warns when the environment selects another database", async () => {
+  it("warns of malformed lines, and when the environment selects another database", async () => {
     await using file = await temporaryFile();
     const cwd = file.path;
     mkdirSync(cwd);
-    writeFileSync(join(cwd, "shop.env"), "DATABASE_URL=file:shop.db");
+    writeFileSync(join(cwd, "shop.env"), "DATABASE_URL=file:shop.db\nMAIL_KEY secret");
     const { stderr } = await relay(["migrate", "--env-file", "shop.env"], {
       cwd,
       env: { DATABASE_URL: "file:set.db" },
     });
-    assert.match(stderr, /DATABASE_URL is already set/);
+    assert.match(stderr, /ignored line 2 of shop\.env.*\n.*DATABASE_URL is already set/);
+    assert.doesNotMatch(stderr, /secret/);
     assert.deepEqual(readdirSync(cwd).filter((name) => name.endsWith(".db")), ["set.db"]);
   });
+});
+
+it("names an unused .env file for an application that opens its own database, or fails to load", async () => {
+  await using file = await temporaryFile();
+  const cwd = file.path;
+  mkdirSync(join(cwd, ".env"), { recursive: true }); // as for a Python virtual environment
+  writeFileSync(join(cwd, ".env.local"), "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop");
+  for (const [name, exitCode] of [["bound", 0], ["throws", 1]] as const) {
+    const { code, stderr } = await relay(["migrate", app(name)], { cwd, env: { DATABASE_URL: "", NODE_ENV: "" } });
+    assert.match(stderr, /DATABASE_URL is not set.*pass --env-file \.env\.local/);
+    assert.doesNotMatch(stderr, /secret/);
+    assert.equal(code, exitCode);
+  }
 });

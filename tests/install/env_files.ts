@@ -15,7 +15,18 @@ export function readsEnvFiles(cwd: string): void {
   async function migrate(line: string, files: Record<string, string>): Promise<{ database: string; stderr: string }> {
     for (const name of globSync([".env*", "*.db*", "bunfig.toml"], { cwd })) rmSync(join(cwd, name));
     for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
-    const args = ["-u", "DATABASE_URL", "-u", "NODE_ENV", ...line.split(" "), "migrate"];
+    const args = [
+      "-u",
+      "DATABASE_URL",
+      "-u",
+      "NODE_ENV",
+      "-u",
+      "PGHOST",
+      "-u",
+      "PGDATABASE",
+      ...line.split(" "),
+      "migrate",
+    ];
     await using command = startExecutable("env", { cwd, env, args });
     assert.equal((await command.exited).code, 0, command.stderr.join("\n"));
     const written = globSync("*.db", { cwd }).filter((name) => statSync(join(cwd, name)).size > 0);
@@ -56,6 +67,15 @@ export function readsEnvFiles(cwd: string): void {
     assert.equal(database, "live.db");
     assert.match(stderr, /loaded MAIL_KEY from.*\n.*ignored OWED_PREFIX in/);
     assert.doesNotMatch(stderr, /dev_|secret/);
+  });
+
+  it("takes no URL from .env if the environment names a Postgres database", async () => {
+    assert.match((await migrate(`PGDATABASE=live ${BUN_RUN}`, SHOP)).stderr, /ignored DATABASE_URL in/);
+  });
+
+  it("skips variables that Deno's permissions hide", async () => {
+    const line = "deno run -A --deny-env=MAIL_KEY node_modules/@owed/outbox/bin/owed.js --env-file .env";
+    assert.equal((await migrate(line, { ".env": `MAIL_KEY=secret\n${SHOP[".env"]}` })).database, "shop.db");
   });
 
   it("loads nothing if bunfig.toml turns .env off", async () => {

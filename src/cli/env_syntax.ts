@@ -1,0 +1,69 @@
+/**
+ * Parses environment files. `parseEnv` of `node:util` differs between runtimes, skips malformed lines silently, and on
+ * Node and Deno takes the next line as the value of `NAME= `.
+ * @module
+ */
+
+/** A variable's value as written, without its quotes. */
+export interface Assignment {
+  readonly value: string;
+  /** Whether it was in single quotes, which turn off expansion. */
+  readonly isLiteral: boolean;
+}
+
+/** The contents of an environment file. */
+export interface EnvFile {
+  /** The last assignment to each name. */
+  readonly assignments: ReadonlyMap<string, Assignment>;
+  /** The numbers of the lines that are not assignments, comments or blank. */
+  readonly malformedLines: readonly number[];
+}
+
+const SPACE = /[^\S\n]/.source;
+const NAME = `(?:export${SPACE}+)?(?<name>[\\w.-]+)`;
+// Only quoted values may span lines or contain "#".
+const VALUE = /"(?<double>(?:\\"|[^"])*)"|'(?<single>[^']*)'|`(?<backtick>[^`]*)`|(?<bare>[^\s"'`#][^#\n]*)/.source;
+const LINE = new RegExp(
+  `${SPACE}*(?:${NAME}${SPACE}*=${SPACE}*(?:(?:${VALUE})${SPACE}*)?)?(?:#[^\\n]*)?\\n|(?<malformed>[^\\n]*\\n)`,
+  "g",
+);
+
+/** Reads lines of the form `NAME=value`, with comments, quotes, `export` and any line ending. */
+export function parseEnvFile(text: string): EnvFile {
+  const assignments = new Map<string, Assignment>();
+  const malformedLines: number[] = [];
+  let line = 1;
+  for (const match of `${text.replace(/\r\n?/g, "\n")}\n`.matchAll(LINE)) {
+    const { name, double, single, backtick, bare, malformed } = match.groups!;
+    if (malformed !== undefined) malformedLines.push(line);
+    if (name !== undefined) {
+      const value = double?.replaceAll("\\n", "\n") ?? single ?? backtick ?? bare?.trimEnd() ?? "";
+      assignments.set(name, { value, isLiteral: single !== undefined });
+    }
+    line += match[0].split("\n").length - 1;
+  }
+  return { assignments, malformedLines };
+}
+
+/**
+ * Returns a file's variables, with `${NAME}` expanded. Unknown names are left as written.
+ *
+ * @param inherited looks a name up in the environment, which wins over the file
+ * @param earlier the variables of earlier files
+ */
+export function expandVariables(
+  { assignments }: EnvFile,
+  inherited: (name: string) => string | undefined,
+  earlier: ReadonlyMap<string, string> = new Map(),
+): Map<string, string> {
+  const expand = (name: string, outer: readonly string[]): string | undefined => {
+    const assignment = assignments.get(name);
+    if (assignment === undefined || outer.includes(name)) return earlier.get(name);
+    if (assignment.isLiteral) return assignment.value;
+    return assignment.value.replace(
+      /\$\{(\w+)\}/g,
+      (reference, inner) => inherited(inner) || (expand(inner, [...outer, name]) ?? reference),
+    );
+  };
+  return new Map([...assignments.keys()].map((name) => [name, expand(name, [])!]));
+}
