@@ -12,6 +12,7 @@ import { rejectUnknownOptions, requireCallable, requireName } from "./util/valid
 import type { TaskBackend } from "./declaration/task.ts";
 import { Announcer } from "./maintenance/announcer.ts";
 import { claimEager } from "./delivery/eager.ts";
+import { commitWatcherOf } from "./firing/commit_watcher.ts";
 import { joinTransactions } from "./firing/joining.ts";
 import { ownTransaction } from "./firing/own_transaction.ts";
 import type { FiringSource } from "./firing/transaction.ts";
@@ -208,6 +209,9 @@ class BoundOutbox<Client> implements Outbox<Client> {
 
   async #close(): Promise<void> {
     this.#stop.abort();
+    // Receivers that are still running may fire in transactions of their own.
+    await Promise.all(this.#core.background);
+    await commitWatcherOf(this.#core as Core).close();
     while (this.#core.background.size > 0) await Promise.all(this.#core.background);
     this.#waker.flush();
     this.#isClosed = true;

@@ -1,5 +1,6 @@
 import { type InstantLike, instantOf } from "../util/instant.ts";
 import { coreOf, type Outbox } from "../core.ts";
+import { commitWatcherOf } from "../firing/commit_watcher.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { deliverDue } from "./deliver_pending.ts";
@@ -17,6 +18,8 @@ export interface DrainOutboxOptions {
  * Runs all due deliveries to completion through the relay's pipeline, for tests. Skips retry backoff, so a failing
  * delivery is dead after one call, but respects scheduled times. Rows of unknown receivers are orphaned immediately,
  * and rows of undeclared events or versions become dead. Ignores `rateLimit`.
+ *
+ * First waits for the on-commit receivers and eager deliveries of `joinTransaction`, which the counts do not include.
  *
  * With `now` in the future, a receiver that throws `NotYet` based only on the real clock repeats until `signal` aborts.
  * Compare with `ctx.dueAt` too, as in the `NotYet` example.
@@ -44,6 +47,7 @@ export interface DrainOutboxOptions {
 export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = {}): Promise<DeliveryCounts> {
   rejectUnknownOptions(options, ["now", "signal"], "drain the outbox");
   const core = coreOf(outbox, "drain the outbox");
+  await commitWatcherOf(core).flush();
   return await deliverDue({ core, within: undefined }, {
     worker: workerName(),
     limit: core.settings.batchSize,

@@ -28,16 +28,21 @@ export interface OnCommitCall {
  * caller would take an error for a failed commit.
  */
 export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> {
-  if (fired.length === 0) return;
-  core.liveness.isWriter = true;
-  core.announceIfDue();
-  if (fired.every(needsOnlyWake)) {
-    reportFired(core, fired);
-    return wake(core, fired);
-  }
-  const running = run(core, fired);
+  const running = startAfterCommit(core, fired);
+  if (running === undefined) return;
   if (core.settings.afterCommit === "await") return await running;
   trackInBackground(core.background, running);
+}
+
+/** Starts post-commit work, and returns a promise if any of it is still running. */
+export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> | undefined {
+  if (fired.length === 0) return undefined;
+  core.liveness.isWriter = true;
+  core.announceIfDue();
+  if (!fired.every(needsOnlyWake)) return run(core, fired);
+  reportFired(core, fired);
+  wake(core, fired);
+  return undefined;
 }
 
 /** Whether post-commit work would be wrong for a rolled-back event. Waking a relay needlessly is harmless. */

@@ -1,10 +1,12 @@
+import process from "node:process";
 import type { Core } from "../core.ts";
 import { DatabaseUnreachable } from "../errors.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
 import { captureContext } from "../util/async_context.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { type AfterCommit, findCommitted, inFiringOrder, runAfterCommit } from "./after_commit.ts";
+import { type AfterCommit, findCommitted, inFiringOrder, startAfterCommit } from "./after_commit.ts";
 import { backendOf, LOOKUP_TIMEOUT_MS } from "./open_joins.ts";
 import { captureScope } from "./scope.ts";
 
@@ -18,58 +20,100 @@ const MIN_POLL_MS = 5;
 const MAX_POLL_MS = 500;
 /** How long after a fire polling keeps the process alive. Limited, because a transaction may be abandoned. */
 const KEEP_ALIVE_MS = 10_000;
+/** After this many failed polls in a row, an error other than an outage is taken to be permanent. */
+const MAX_FAILURES = 10;
+/** A flush polls again for what its receivers fire. Limited, because requests may keep firing too. */
+const MAX_FLUSH_POLLS = 10;
 
 /** Receivers must not inherit a request's context, in which the framework would hand them its ended transaction. */
 const outsideRequests = captureContext();
 const watchers = new WeakMap<Core, CommitWatcher>();
 
-/** Runs post-commit work in the background for those of these events that their joined transactions go on to commit. */
-export function runWhenCommitted(core: Core, fired: readonly AfterCommit[]): void {
-  if (fired.length === 0) return;
+/** Returns the outbox's watcher, which is idle until it is given events. */
+export function commitWatcherOf(core: Core): CommitWatcher {
   if (!watchers.has(core)) watchers.set(core, new CommitWatcher(core));
-  const inScope = captureScope();
-  watchers.get(core)!.add(fired.map((one) => ({
-    ...one,
-    onCommit: one.onCommit.map(({ receiverKey, call }) => ({ receiverKey, call: () => inScope(call) })),
-  })));
+  return watchers.get(core)!;
 }
 
 /** Polls for the end of joined transactions. One poll covers them all, so it uses at most one connection. */
-class CommitWatcher {
+export class CommitWatcher {
   readonly #core: Core;
   readonly #pending = new Set<AfterCommit>();
+  readonly #running = new Set<Promise<void>>();
   #addedAt = 0;
+  #failures = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #dueAt = Infinity;
   #polling: Promise<void> | undefined;
+  #state: "open" | "closing" | "closed" = "open";
 
   constructor(core: Core) {
     this.#core = core;
-    core.closing.addEventListener("abort", () => this.#close());
   }
 
-  add(fired: readonly AfterCommit[]): void {
-    for (const one of fired) this.#pending.add(one);
+  /** Runs post-commit work in the background for those of these events that their transactions go on to commit. */
+  watch(fired: readonly AfterCommit[]): void {
+    if (fired.length === 0) return;
+    const inScope = captureScope();
+    for (const one of fired) {
+      const onCommit = one.onCommit.map(({ receiverKey, call }) => ({ receiverKey, call: () => inScope(call) }));
+      this.#pending.add({ ...one, onCommit });
+    }
     this.#addedAt = monotonic();
-    if (this.#core.closing.aborted) this.#close();
+    if (this.#state === "closed") this.#giveUp("the outbox was closed first");
     else this.#schedule();
+  }
+
+  /** Finishes the work of ended transactions. Does not wait for open ones, since their owner may be the caller. */
+  async flush(): Promise<void> {
+    for (let polls = 0; polls < MAX_FLUSH_POLLS; polls++) {
+      const addedAt = this.#addedAt;
+      // A poll in progress may have started before the commit.
+      const polled = this.#pending.size === 0 ||
+        await completesWithin(Promise.resolve(this.#polling).then(() => this.#poll()), LOOKUP_TIMEOUT_MS);
+      await Promise.all(this.#running);
+      if (!polled || this.#addedAt === addedAt) return;
+    }
+  }
+
+  /** Flushes, and gives up on the remaining events. */
+  async close(): Promise<void> {
+    this.#state = "closing";
+    this.#cancelTimer();
+    await this.flush();
+    this.#state = "closed";
+    this.#giveUp("the outbox was closed first");
   }
 
   /** Most transactions end soon after their last fire, so the interval grows from then. */
   #schedule(): void {
-    if (this.#pending.size === 0 || this.#polling || this.#core.closing.aborted) return;
+    if (this.#pending.size === 0 || this.#polling || this.#state !== "open") return;
     const now = monotonic();
     const quietMs = now - this.#addedAt;
-    const delayMs = Math.min(MIN_POLL_MS + quietMs / 2, MAX_POLL_MS);
+    const delayMs = Math.min(MIN_POLL_MS * 2 ** this.#failures + quietMs / 2, MAX_POLL_MS);
     if (this.#dueAt <= now + delayMs) return;
+    this.#cancelTimer();
     this.#dueAt = now + delayMs;
-    clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#poll(), delayMs);
-    if (quietMs > KEEP_ALIVE_MS) this.#timer.unref?.();
+    // A pool that the application has ended looks like an outage, and must not delay the exit.
+    if (quietMs <= KEEP_ALIVE_MS && this.#failures === 0) return;
+    this.#timer.unref?.();
+    process.once("beforeExit", this.#beforeExit);
   }
 
-  #poll(): Promise<void> {
+  #cancelTimer(): void {
+    clearTimeout(this.#timer);
     this.#dueAt = Infinity;
+    process.off("beforeExit", this.#beforeExit);
+  }
+
+  readonly #beforeExit = async (): Promise<void> => {
+    await this.flush();
+    this.#giveUp("the process is exiting; call outbox.close() before you close the database client");
+  };
+
+  #poll(): Promise<void> {
+    this.#cancelTimer();
     return this.#polling ??= outsideRequests(() => this.#runEnded()).finally(() => {
       this.#polling = undefined;
       this.#schedule();
@@ -77,39 +121,42 @@ class CommitWatcher {
   }
 
   async #runEnded(): Promise<void> {
-    const core = this.#core;
-    const pending = [...this.#pending];
-    if (pending.length === 0) return;
+    if (this.#pending.size === 0) return;
     try {
-      const all = [...new Set(pending.map(({ firedIn }) => backendOf(firedIn)))];
-      const ended = new Set(await core.storage.operations.endedTransactions?.(all) ?? all.filter((tx) => !tx.isOpen));
-      const decided = pending.filter(({ firedIn }) => ended.has(backendOf(firedIn)));
-      // Only the rows show what survived savepoints. `close` may have given up on them meanwhile.
-      const committed = (await findCommitted(core, decided)).filter((one) => this.#pending.has(one));
-      for (const one of decided) this.#pending.delete(one);
+      const committed = await this.#takeCommitted();
+      this.#failures = 0;
       // A slow receiver delays only the later events of its own transaction.
       const groups = Map.groupBy(committed, ({ firedIn }) => backendOf(firedIn).id ?? backendOf(firedIn).client);
       for (const fired of groups.values()) {
-        trackInBackground(core.background, runAfterCommit(core, inFiringOrder(fired)));
+        const running = startAfterCommit(this.#core, inFiringOrder(fired));
+        if (running === undefined) continue;
+        trackInBackground(this.#running, running);
+        trackInBackground(this.#core.background, running);
       }
     } catch (error) {
-      if (!(error instanceof DatabaseUnreachable)) this.#giveUp(pending, errorType(error));
+      if (++this.#failures >= MAX_FAILURES && !(error instanceof DatabaseUnreachable)) this.#giveUp(errorType(error));
     }
   }
 
-  /** Polls a last time. Does not wait for open transactions, since their owner may be waiting for `close`. */
-  #close(): void {
-    clearTimeout(this.#timer);
-    const pending = [...this.#pending];
-    const lastPoll = Promise.resolve(this.#polling).then(() => this.#poll());
-    trackInBackground(
-      this.#core.background,
-      completesWithin(lastPoll, LOOKUP_TIMEOUT_MS).then(() => this.#giveUp(pending, "the outbox was closed first")),
-    );
+  /** Stops watching the events of ended transactions, and returns those that were committed. */
+  async #takeCommitted(): Promise<AfterCommit[]> {
+    const all = [...new Set([...this.#pending].map(({ firedIn }) => backendOf(firedIn)))];
+    const ended = await this.#core.storage.operations.endedTransactions?.(all) ?? all.filter((tx) => !tx.isOpen);
+    // Includes what these transactions fired during the query, so that their receivers run in order.
+    const identities = new Set(ended.map(identityOf));
+    const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(backendOf(firedIn))));
+    // Only the rows show what survived savepoints. `close` may have given up on them meanwhile.
+    const committed = (await findCommitted(this.#core, decided)).filter((one) => this.#pending.has(one));
+    for (const one of decided) this.#pending.delete(one);
+    return committed;
   }
 
-  #giveUp(fired: readonly AfterCommit[], reason: string): void {
-    const count = fired.filter((one) => this.#pending.delete(one)).length;
+  #giveUp(reason: string): void {
+    // Durable deliveries lose nothing: relays also poll.
+    const count = [...this.#pending].filter(({ onCommit, eagerKeys }) => onCommit.length + eagerKeys.length > 0).length;
+    this.#pending.clear();
+    this.#failures = 0;
+    this.#cancelTimer();
     if (count === 0) return;
     log.warn(
       "could not verify whether {count} events were committed ({reason}); skipping their on-commit receivers and " +
@@ -117,4 +164,9 @@ class CommitWatcher {
       { count, reason },
     );
   }
+}
+
+/** Equal for all joins of one transaction, if the server gives it an id. */
+function identityOf(tx: StorageTransaction): unknown {
+  return tx.id ?? tx;
 }

@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../core.ts";
 import type { Tx } from "../declaration/context.ts";
-import { runWhenCommitted } from "./commit_watcher.ts";
+import { commitWatcherOf } from "./commit_watcher.ts";
 import { joinAny } from "./join_orm.ts";
 import { TxScope } from "./transaction.ts";
 
@@ -36,7 +36,7 @@ class WatchedScope<Client> extends TxScope<Client> {
     try {
       return await work();
     } finally {
-      runWhenCommitted(this.core, this.afterCommit.splice(0));
+      commitWatcherOf(this.core).watch(this.afterCommit.splice(0));
     }
   }
 }

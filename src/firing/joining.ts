@@ -5,7 +5,7 @@ import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, dependsOnCommit, filterCommitted, inFiringOrder, runAfterCommit } from "./after_commit.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
-import { runWhenCommitted } from "./commit_watcher.ts";
+import { commitWatcherOf } from "./commit_watcher.ts";
 import { backendOf, LOOKUP_TIMEOUT_MS, OpenJoins, probe } from "./open_joins.ts";
 import { TxScope } from "./transaction.ts";
 
@@ -38,7 +38,7 @@ export async function joinTransactions<R, Client>(
     return scope;
   };
   const endedEarly = (): boolean => scopes.some((scope) => scope.storageTx.endedEarly);
-  const state: JoinedState = { isOpen: false, predating: [], unknown: [] };
+  const state: JoinedState = { isOpen: false, holdsFullPool: false, predating: [], unknown: [] };
   const run = async (): Promise<R> => {
     try {
       const working = work(join);
@@ -47,6 +47,7 @@ export async function joinTransactions<R, Client>(
     } finally {
       // Read now, before the next writer can begin on the same SQLite connection.
       state.isOpen = scopes.some(({ storageTx }) => backendOf(storageTx).isOpen);
+      state.holdsFullPool = scopes.some(({ storageTx }) => backendOf(storageTx).holdsFullPool);
       state.unknown = scopes.map(({ storageTx }) => storageTx).filter(isUnknown);
     }
   };
@@ -62,11 +63,13 @@ export async function joinTransactions<R, Client>(
     const late = await failures(scopes);
     const all = firedIn(scopes);
     const mustVerify = late.length > 0 || dependsOnCommit(core as Core, all);
-    const fired = await committedSoFar(core as Core, all, state, mustVerify);
-    const committed = new Set(fired.map((one) => one.eventId));
-    const failure = late.find(({ scope }) => !wasConfinedToSavepoint(scope, scopes, committed));
-    await runAfterCommit(core as Core, fired);
-    if (failure) throw failure.error;
+    const lookup = committedSoFar(core as Core, all, state, mustVerify);
+    await (mustVerify ? runWhenFound(core as Core, lookup, state) : runAfterCommit(core as Core, await lookup));
+    if (late.length > 0) {
+      const committed = new Set((await lookup).map((one) => one.eventId));
+      const failure = late.find(({ scope }) => !wasConfinedToSavepoint(scope, scopes, committed));
+      if (failure) throw failure.error;
+    }
     if (endedEarly()) throw new TransactionEndedEarly();
     return result;
   } catch (error) {
@@ -92,6 +95,8 @@ function firedIn<Client>(scopes: readonly TxScope<Client>[]): AfterCommit[] {
 interface JoinedState {
   /** Whether a driver reports an open one. */
   isOpen: boolean;
+  /** Whether the caller still has one's connection, and its pool has no other to spare. */
+  holdsFullPool: boolean;
   /** Those whose driver cannot tell. */
   unknown: readonly StorageTransaction[];
   /** Those of them that were joined before the work's first `await`, and so began outside it. */
@@ -113,29 +118,36 @@ async function committedSoFar(
   mustVerify: boolean,
 ): Promise<readonly AfterCommit[]> {
   if (fired.length === 0) return [];
-  if (!isOpen && !await holdsConnection(predating)) {
+  if (!isOpen && !await isLastOpen(predating)) {
     if (!mustVerify) return fired;
     const lookup = filterCommitted(core, fired);
-    if (await completesWithin(lookup.then(() => {}), STALLED_LOOKUP_MS) || !await holdsConnection(unknown)) {
+    if (await completesWithin(lookup.then(() => {}), STALLED_LOOKUP_MS) || !await isLastOpen(unknown)) {
       const committed = new Set(await lookup);
-      if (unknown.length > 0) runWhenCommitted(core, fired.filter((one) => !committed.has(one)));
+      if (unknown.length > 0) commitWatcherOf(core).watch(fired.filter((one) => !committed.has(one)));
       return [...committed];
     }
   }
-  runWhenCommitted(core, fired);
+  commitWatcherOf(core).watch(fired);
   return [];
 }
 
-async function holdsConnection(joined: readonly StorageTransaction[]): Promise<boolean> {
+async function isLastOpen(joined: readonly StorageTransaction[]): Promise<boolean> {
   return joined.length > 0 && await probe(joined.at(-1)!) !== "ended";
 }
 
-/** Work that threw may have committed transactions before. An outage or a full pool must not hold back its error. */
+/** Work that threw may have committed transactions before. */
 async function runAfterFailure(core: Core, fired: readonly AfterCommit[], state: JoinedState): Promise<void> {
-  if (!dependsOnCommit(core, fired)) return;
-  const lookup = committedSoFar(core, fired, state, true);
+  if (dependsOnCommit(core, fired)) await runWhenFound(core, committedSoFar(core, fired, state, true), state);
+}
+
+/** Runs post-commit work after the lookup: in the background if that may need a connection that the caller holds. */
+async function runWhenFound(
+  core: Core,
+  lookup: Promise<readonly AfterCommit[]>,
+  { holdsFullPool }: JoinedState,
+): Promise<void> {
   const running = lookup.then((committed) => runAfterCommit(core, committed));
-  if (await completesWithin(lookup.then(() => {}), LOOKUP_TIMEOUT_MS)) await running;
+  if (!holdsFullPool && await completesWithin(lookup.then(() => {}), LOOKUP_TIMEOUT_MS)) await running;
   else trackInBackground(core.background, running);
 }
 

@@ -8,6 +8,7 @@ import {
   createOutbox,
   currentScope,
   DatabaseUnreachable,
+  drainOutbox,
   event,
   fire,
   joinTransaction,
@@ -18,6 +19,7 @@ import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { freshSchema, postgresUrls, temporaryFile } from "../support/databases.ts";
 import { startHrana } from "../support/hrana_server.ts";
+import { startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 
 const Placed = event<{ id: number }>("placed");
@@ -44,6 +46,15 @@ async function application(max: number, onCommit: (id: number) => unknown = () =
   return Object.assign(stack, { outbox, storage, pool, schema, ran, request, place, until });
 }
 
+async function placeHoldingClient(app: Awaited<ReturnType<typeof application>>, id: number, end: string) {
+  const client = await app.pool.connect();
+  await app.outbox.joining(async (join) => {
+    await client.query("begin");
+    await fire(join(client), Placed({ id }));
+    await client.query(end);
+  }).finally(() => client.release());
+}
+
 describe("firing in a transaction that other code commits", () => {
   for (const form of ["joinTransaction", "joining"]) {
     it(`serves 50 requests on one connection with ${form}, and counts only commits`, async () => {
@@ -59,6 +70,59 @@ describe("firing in a transaction that other code commits", () => {
       assert.match(await (await health.request("/metrics")).text(), /fired_total\{.*"placed".*\} 25$/m);
     });
   }
+
+  for (const max of [1, 2]) {
+    it(`serves 50 requests that keep their client until joining returns, on a pool of ${max}`, async () => {
+      await using app = await application(max);
+      const ids = Array.from({ length: 50 }, (_, id) => id);
+      await Promise.all(ids.map((id) => placeHoldingClient(app, id, id % 2 ? "commit" : "rollback")));
+      await app.outbox.close();
+      assert.deepEqual(app.ran.toSorted((a, b) => a - b), ids.filter((id) => id % 2));
+    });
+  }
+
+  it("awaits receivers in joining if the caller's client leaves a connection to spare", async () => {
+    await using app = await application(2);
+    await placeHoldingClient(app, 1, "commit");
+    assert.deepEqual(app.ran, [1]);
+  });
+
+  it("runs a transaction's receivers together, even if it fires during a poll", async () => {
+    await using app = await application(1);
+    const lookups: (number | undefined)[] = [];
+    const findEvents = app.storage.findEvents.bind(app.storage);
+    app.storage.findEvents = (filter) => (lookups.push(filter.ids?.length), findEvents(filter));
+    await app.request(async (client) => {
+      await app.place(1)(client);
+      await waitFor(() => app.pool.waitingCount > 0, { what: "a poll" });
+      await app.place(2)(client);
+    });
+    await app.outbox.close();
+    assert.deepEqual({ lookups, ran: app.ran }, { lookups: [2], ran: [1, 2] });
+  });
+
+  it("finishes at close what a receiver fires in its own transaction", async () => {
+    await using app = await application(2, (id): unknown => id < 3 && app.request(app.place(id + 1)));
+    await app.request(app.place(1));
+    await app.outbox.close();
+    assert.deepEqual(app.ran.toSorted(), [1, 2, 3]);
+  });
+
+  it("finishes committed work in drainOutbox", async () => {
+    await using app = await application(1);
+    await app.request(app.place(1));
+    await drainOutbox(app.outbox);
+    assert.deepEqual(app.ran, [1]);
+  });
+
+  it("warns and exits if the pool is ended before the outbox is closed", async () => {
+    await using app = await application(1);
+    await using script = startProcess(new URL("./ends_pool_first.ts", import.meta.url), {
+      args: [postgresUrls().at(-1)!.url, app.schema],
+    });
+    await script.exited;
+    assert.match(script.stdout.join(), /whether 1 events were committed .*call outbox\.close\(\) before/);
+  });
 
   it("lets neither a long transaction nor a slow receiver delay others", async () => {
     const slow = Promise.withResolvers<void>();
@@ -121,17 +185,19 @@ describe("firing in a transaction that other code commits", () => {
     assert.deepEqual(ran, [1]);
   });
 
-  it("retries the lookup after an outage", async () => {
-    await using app = await application(1);
-    const { findEvents } = app.storage;
-    app.storage.findEvents = () => {
-      app.storage.findEvents = findEvents;
-      return Promise.reject(new DatabaseUnreachable("find events", "test", new Error("down")));
-    };
-    await app.request(app.place(1));
-    await app.until(1);
-    assert.equal(app.storage.findEvents, findEvents);
-  });
+  for (const error of [new DatabaseUnreachable("find events", "test", new Error("down")), new Error("cancelled")]) {
+    it(`retries the lookup after ${error.name}`, async () => {
+      await using app = await application(1);
+      const { findEvents } = app.storage;
+      app.storage.findEvents = () => {
+        app.storage.findEvents = findEvents;
+        return Promise.reject(error);
+      };
+      await app.request(app.place(1));
+      await app.until(1);
+      assert.equal(app.storage.findEvents, findEvents);
+    });
+  }
 
   it("writes nothing for a late fire, even in the connection's next transaction", async () => {
     await using app = await application(1);

@@ -79,6 +79,10 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return watch?.seesEveryEnd || watch?.hasEnded ? !watch.hasEnded : this.#joined.isOpen?.();
   }
 
+  get holdsFullPool(): boolean {
+    return this.#joined.holdsFullPool?.() ?? false;
+  }
+
   get endedEarly(): boolean {
     return this.#mark?.watch?.endedEarly ?? false;
   }

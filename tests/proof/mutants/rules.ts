@@ -159,8 +159,8 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "only committed events of a joined transaction trigger follow-up work",
-      "await committedSoFar(core as Core, all, state, mustVerify);",
-      "all;",
+      "committedSoFar(core as Core, all, state, mustVerify);",
+      "Promise.resolve(all);",
       "joining",
     ],
   ]),

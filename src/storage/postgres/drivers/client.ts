@@ -36,6 +36,8 @@ export interface Joined<Tx> extends Session {
   readonly marksEachUse?: boolean;
   /** Whether an ORM still has the transaction open, if it can tell. */
   readonly isOpen?: (() => boolean | undefined) | undefined;
+  /** Whether the connection has yet to return to a storage's pool, which has no other to spare. */
+  holdsFullPool?(): boolean;
   /** Runs work in a savepoint, and rolls back if it throws or one of its statements failed. */
   savepoint<R>(work: (inner: Joined<Tx>) => Promise<R>): Promise<R>;
   /**

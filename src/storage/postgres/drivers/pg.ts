@@ -139,11 +139,21 @@ async function execute(on: PgConnection, text: string): Promise<PgResult> {
   return await enqueueQuery(on, { text });
 }
 
+/** The current checkout of each connection of a storage's pool. */
+const checkouts = new WeakMap<object, { readonly pool: PgPool<unknown> }>();
+
+function isFull(pool: PgPool<unknown>): boolean {
+  const { idleCount = 0, waitingCount = 0 } = pool as { idleCount?: number; waitingCount?: number };
+  return pool.totalCount - idleCount + waitingCount >= Number((pool.options as Options).max ?? 10);
+}
+
 /** Adapts an open `pg` transaction. */
 export function joinPg<Tx>(handle: Tx, depth = 0): Joined<Tx> {
   const on = handle as PgConnection;
+  const checkout = checkouts.get(on);
   return {
     handle,
+    holdsFullPool: () => checkout !== undefined && checkouts.get(on) === checkout && isFull(checkout.pool),
     run: (statement, parameters, prepare) => run(on, statement, parameters, prepare),
     savepoint: (work) => savepoint(on, depth, () => work(joinPg(handle, depth + 1))),
   };
@@ -175,6 +185,8 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
     pool.on("error", () => {});
     // A new connection has no error listener either until the pool hands it out.
     pool.on("connect", (connection: PgPoolConnection) => void connection.on("error", () => {}));
+    pool.on("acquire", (connection: object) => checkouts.set(connection, { pool }));
+    pool.on("release", (_error: unknown, connection: object) => checkouts.delete(connection));
   }
   const options = pool.options as Options;
   return {

@@ -98,8 +98,7 @@ function scopeOf<Tx>(handle: Tx, depth: number): Joined<Tx> {
   const tx = handle as Queryable;
   return {
     handle,
-    // Older versions do not set `closed` after a rollback.
-    isOpen: () => tx.closed ? false : undefined,
+    isOpen: () => !tx.closed,
     run: ({ text }, parameters) => run(tx, text, parameters),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;
