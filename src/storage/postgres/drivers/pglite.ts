@@ -98,7 +98,8 @@ function scopeOf<Tx>(handle: Tx, depth: number): Joined<Tx> {
   const tx = handle as Queryable;
   return {
     handle,
-    isOpen: () => !tx.closed,
+    // Older versions do not set `closed` after a rollback.
+    isOpen: () => tx.closed ? false : undefined,
     run: ({ text }, parameters) => run(tx, text, parameters),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;
