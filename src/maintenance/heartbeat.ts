@@ -1,5 +1,6 @@
 import type { Core } from "../core.ts";
 import type { WorkerReport } from "../operations/workers.ts";
+import { rejectionScope } from "../storage/shared/permanent_errors.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
@@ -9,6 +10,8 @@ const log = logger(["relay"]);
 const INTERVAL_MS = 5_000;
 /** How long a lost worker's heartbeat is kept. */
 const KEEP_MS = 3_600_000;
+/** How long to wait after the database has rejected a heartbeat, which it logs as an error each time. */
+const REJECTED_RETRY_MS = 300_000;
 /** How long a shutdown waits for the heartbeat's removal. */
 const REMOVE_TIMEOUT_MS = 1_000;
 
@@ -19,7 +22,7 @@ export class Heartbeat implements AsyncDisposable {
   readonly #report: () => Promise<WorkerReport>;
   readonly #stop = new AbortController();
   #writing: Promise<void> | undefined;
-  #isFailing = false;
+  #rejectedAt = -Infinity;
 
   constructor(source: Pick<Core, "storage" | "clock">, worker: string, report: () => Promise<WorkerReport>) {
     this.#source = source;
@@ -36,23 +39,26 @@ export class Heartbeat implements AsyncDisposable {
     }
   }
 
-  /** Writes one heartbeat. */
+  /** Takes a report, and stores it unless the database has recently rejected one. */
   async beat(): Promise<void> {
     const { storage, clock } = this.#source;
     try {
       // ASCII can be stored in every database encoding.
       const report = JSON.stringify(await this.#report())
         .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
-      if (this.#stop.signal.aborted) return;
+      if (this.#stop.signal.aborted || clock.monotonic() - this.#rejectedAt < REJECTED_RETRY_MS) return;
       await (this.#writing = storage.heartbeats?.write(this.#worker, report, KEEP_MS, clock.now()));
-      this.#isFailing = false;
     } catch (error) {
-      log[this.#isFailing ? "debug" : "warn"](
-        "could not write a heartbeat ({error}), so `check` cannot see this process; if the database is reachable, " +
-          "grant select, insert, update and delete on the table heartbeats",
+      // The worker's own loop reports outages.
+      if (rejectionScope(error) === undefined) {
+        return log.debug("could not write a heartbeat ({error})", { error: errorType(error) });
+      }
+      log[this.#rejectedAt === -Infinity ? "warn" : "debug"](
+        "could not write a heartbeat ({error}), so `check` cannot see this process; grant select, insert, update and " +
+          "delete on the table heartbeats",
         { error: errorType(error) },
       );
-      this.#isFailing = true;
+      this.#rejectedAt = clock.monotonic();
     }
   }
 

@@ -4,6 +4,7 @@ import { reachedLimits } from "../delivery/limits/reached_limits.ts";
 import type { PauseSnapshot } from "../storage/pauses.ts";
 import type { DeliveryRecord } from "../storage/records.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
+import { limitedTargets } from "./due_targets.ts";
 import { activeIn, affects, describePause, pausedUntilMs, readPauses } from "./pause.ts";
 import { describeWait, type LiveRelay, liveRelays } from "./workers.ts";
 
@@ -50,12 +51,15 @@ export async function explainWaiting(
   const relays = await liveRelays(core, now);
   for (const [key, own] of Map.groupBy(waiting, ({ receiverKey }) => receiverKey)) {
     let activity: ReceiverActivity | undefined;
+    const limited = await limitedTargets(core, key, own.map(({ target }) => target), now);
     for (const row of own) {
       let reason = paused(core, row, pauses) ?? notDue(row, pauses.nowMs) ?? await behindKey(core, row) ??
         undeclared(core, key);
       if (reason === undefined) {
         activity ??= await readActivity(core, key, now, pauses.nowMs);
-        reason = activity.limited ?? reportedBy(relays, row) ?? unclaimed(core, row, pauses, activity.laneActiveAtMs);
+        if (limited.has(row.target)) reason = { reason: "limited", message: "limited by perTarget" };
+        reason = activity.limited ?? reason ?? reportedBy(relays, row) ??
+          unclaimed(core, row, pauses, activity.laneActiveAtMs);
       }
       explained.set(row.id, reason);
     }
@@ -138,8 +142,11 @@ async function reachedLimit(
 function reportedBy(relays: readonly LiveRelay[], { receiverKey, target }: DeliveryRecord): Waiting | undefined {
   const serving = relays.filter(({ receivers }) => receivers.includes(receiverKey));
   for (const relay of serving) {
-    const reason = relay.heldTargets.find((one) => one.receiverKey === receiverKey && one.target === target)?.hold ??
-      relay.waits.find((one) => one.receiverKey === receiverKey && one.target === target)?.reason;
+    const isOwn = (one: { receiverKey: string; target: string }): boolean =>
+      one.receiverKey === receiverKey && one.target === target;
+    const reason = relay.suspended.includes(receiverKey)
+      ? "suspended"
+      : relay.heldTargets.find(isOwn)?.hold ?? relay.waits.find(isOwn)?.reason;
     // The caller has read the current pauses.
     if (reason === undefined || reason === "paused") continue;
     const message = `${describeWait(reason, relay)} (relay ${relay.worker})`;

@@ -13,7 +13,7 @@ export type WaitReason = Hold | "rateLimit" | "globalConcurrency" | "stalled";
 export interface ReceiverWait {
   readonly receiverKey: string;
   readonly reason: WaitReason;
-  /** The target of its oldest due delivery; empty if it has none. */
+  /** The target of the delivery that was examined; empty if it has none. */
   readonly target: string;
   /** How long the relay has seen no progress, in milliseconds. */
   readonly forMs: number;
@@ -38,7 +38,11 @@ export interface RelayReport extends WorkerReport {
   readonly receivers: readonly string[];
   /** The receivers whose handlers are running. */
   readonly running: readonly string[];
+  /** False while the relay drains or cannot read the deliveries. Empty `waits` then prove nothing. */
+  readonly isMonitoring: boolean;
   readonly waits: readonly ReceiverWait[];
+  /** The receivers that are suspended as a whole. */
+  readonly suspended: readonly string[];
   /** Targets that are suspended or at a limit. */
   readonly heldTargets: readonly { readonly receiverKey: string; readonly target: string; readonly hold: Hold }[];
   /** Whether a list was cut to bound the report's size. */

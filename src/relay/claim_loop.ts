@@ -81,7 +81,6 @@ export class ClaimLoop {
     });
     this.monitor = new StallMonitor(core, this.pipeline, {
       receivers: this.#receivers,
-      concurrency,
       signal: options.signal,
       stalled: heartbeat.stalled,
     });

@@ -1,15 +1,13 @@
 import type { Core } from "../core.ts";
-import { type Attempt, timeoutOf } from "../delivery/attempt.ts";
-import { orderedOf } from "../delivery/fetcher/ordered_claims.ts";
-import { reachedLimits } from "../delivery/limits/reached_limits.ts";
-import { isActive } from "../delivery/pauses/periods.ts";
+import { timeoutOf } from "../delivery/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import { readPauses } from "../operations/pause.ts";
-import type { ReceiverWait, RelayReport, WaitReason } from "../operations/workers.ts";
+import type { ReceiverWait, RelayReport } from "../operations/workers.ts";
+import type { Instant } from "../util/instant.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
+import { diagnose, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
 
 const log = logger(["relay"]);
 
@@ -17,13 +15,17 @@ const log = logger(["relay"]);
 const STALLED_AFTER_MS = 30_000;
 /** A slower sample goes into a later report, so that the relay does not appear lost. */
 const SAMPLE_TIMEOUT_MS = 5_000;
+/** A sample is followed by a rest of this many times its duration, which bounds the load on a slow database. */
+const REST_RATIO = 20;
+const MAX_REST_MS = 60_000;
+/** An older sample no longer describes the relay. */
+const MAX_SAMPLE_AGE_MS = MAX_REST_MS + STALLED_AFTER_MS;
 /** The maximum JSON length of each list in a report. */
 const MAX_LIST_LENGTH = 16_000;
 
 /** Options of {@linkcode StallMonitor}. */
 export interface StallMonitorOptions {
   readonly receivers: readonly string[];
-  readonly concurrency: number;
   /** The relay's stop signal. A draining relay is not stalled. */
   readonly signal: AbortSignal;
   /** Kept equal to the stalled receivers, for metrics. */
@@ -34,7 +36,8 @@ export interface StallMonitorOptions {
 interface Watch {
   readonly id: string;
   readonly since: number;
-  unexplainedSince: number;
+  /** The delivery that no rule has held in the latest samples. It may belong to another target than the oldest. */
+  unheld: { readonly availableAt: Instant; readonly since: number } | undefined;
   lastSuccess?: bigint | undefined;
 }
 
@@ -50,6 +53,8 @@ export class StallMonitor {
   #watches = new Map<string, Watch>();
   #waits: readonly ReceiverWait[] = [];
   #sampling: Promise<void> | undefined;
+  #sampledAt = -Infinity;
+  #restsUntil = -Infinity;
 
   constructor(core: Core, pipeline: DeliveryPipeline, options: StallMonitorOptions) {
     this.#core = core;
@@ -57,18 +62,16 @@ export class StallMonitor {
     this.#options = options;
   }
 
-  /** Takes a sample, and describes the relay. */
+  /** Takes a sample if one is due, and describes the relay. */
   async report(): Promise<RelayReport> {
-    this.#sampling ??= this.#sample().then((waits) => this.#publish(waits), (error) => {
-      // The claim loop reports outages, and their duration does not count towards a stall.
-      this.#watches.clear();
-      log.debug("could not check for stalls ({error})", { error: errorType(error) });
-    }).finally(() => this.#sampling = undefined);
-    await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
-
-    const { identity, registry } = this.#core;
-    const { scheduler } = this.#pipeline;
-    const { receivers, concurrency } = this.#options;
+    const { identity, registry, clock } = this.#core;
+    const { scheduler, admission } = this.#pipeline;
+    const { receivers, signal } = this.#options;
+    if (clock.monotonic() >= this.#restsUntil) {
+      this.#sampling ??= this.#sample().finally(() => this.#sampling = undefined);
+      await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
+    }
+    const isMonitoring = !signal.aborted && clock.monotonic() - this.#sampledAt < MAX_SAMPLE_AGE_MS;
     let isPartial = false;
     const bounded = <T>(items: Iterable<T>): T[] => {
       let length = 0;
@@ -81,32 +84,47 @@ export class StallMonitor {
       host: hostName(),
       ...identity,
       version: VERSION,
-      slots: concurrency,
+      slots: admission.slots.size,
       busySlots: sharedSlotsOf(scheduler.running),
       lanes: bounded(receivers.map((key) => registry.receivers.get(key)!.policy.lane)),
       receivers: bounded(receivers),
       running: bounded(scheduler.running.map(({ delivery }) => delivery.receiverKey)),
-      waits: bounded(this.#waits),
+      isMonitoring,
+      waits: bounded(isMonitoring ? this.#waits : []),
+      suspended: bounded(receivers.filter((key) => admission.refusalOf(admission.stateOf(key), "") === "suspended")),
       heldTargets: bounded(scheduler.heldTargets()),
       isPartial,
     };
   }
 
+  async #sample(): Promise<void> {
+    const { clock } = this.#core;
+    const began = clock.monotonic();
+    try {
+      this.#publish(await this.#findWaits());
+      this.#sampledAt = clock.monotonic();
+      this.#restsUntil = this.#sampledAt + Math.min((this.#sampledAt - began) * REST_RATIO, MAX_REST_MS);
+    } catch (error) {
+      // The claim loop reports outages, and their duration does not count towards a stall.
+      this.#watches.clear();
+      this.#sampledAt = -Infinity;
+      log.debug("could not check for stalls ({error})", { error: errorType(error) });
+    }
+  }
+
   /** Costs at most one query, unless a delivery has waited since the previous sample. */
-  async #sample(): Promise<ReceiverWait[]> {
-    const { storage, clock } = this.#core;
+  async #findWaits(): Promise<ReceiverWait[]> {
     const { receivers, signal } = this.#options;
     const idle = signal.aborted ? [] : receivers.filter((key) => !this.#hasStarted(key));
-    const due = await storage.firstDue(idle, clock.now());
     const watches = new Map<string, Watch>();
     const waits: ReceiverWait[] = [];
-    for (const key of idle) {
-      const id = due.get(key)?.id ?? this.#queued(key)?.delivery.fence.id;
-      if (id === undefined || signal.aborted) continue;
-      const watch = this.#watches.get(key);
-      const since = clock.monotonic();
-      watches.set(key, watch?.id === id ? watch : { id, since, unexplainedSince: since });
-      const wait = watch?.id === id && await this.#explain(key, watch);
+    for (const oldest of await this.#oldestDeliveries(idle)) {
+      if (signal.aborted) break;
+      const { receiverKey, id, availableAt } = oldest;
+      const watch = this.#watches.get(receiverKey);
+      const since = this.#core.clock.monotonic();
+      watches.set(receiverKey, watch?.id === id ? watch : { id, since, unheld: { availableAt, since } });
+      const wait = watch?.id === id && await this.#explain(oldest, watch);
       if (wait) waits.push(wait);
     }
     this.#watches = watches;
@@ -121,63 +139,45 @@ export class StallMonitor {
     return lastStart !== previous;
   }
 
-  /** An attempt that this relay has claimed but not started. */
-  #queued(key: string): Attempt | undefined {
-    const { running, unfinished } = this.#pipeline.scheduler;
-    return unfinished.find((one) => one.delivery.receiverKey === key && !one.outcome && !running.includes(one));
+  /** Each receiver's first due delivery, or else one that this relay has claimed but not started. */
+  async #oldestDeliveries(keys: readonly string[]): Promise<OldestDelivery[]> {
+    const due = await this.#core.storage.firstDue(keys, this.#core.clock.now());
+    const { scheduler } = this.#pipeline;
+    const running = new Set(scheduler.running);
+    const waiting = scheduler.unfinished.filter((attempt) => !attempt.outcome && !running.has(attempt));
+    const queued = Map.groupBy(waiting.map(({ delivery }) => delivery), ({ receiverKey }) => receiverKey);
+    return keys.flatMap((receiverKey): OldestDelivery[] => {
+      const first = due.get(receiverKey);
+      if (first) return [{ receiverKey, ...first, isQueued: queued.has(receiverKey) }];
+      const row = queued.get(receiverKey)?.[0];
+      return row ? [{ receiverKey, id: row.fence.id, availableAt: row.availableAt, isQueued: true }] : [];
+    });
   }
 
-  async #explain(key: string, watch: Watch): Promise<ReceiverWait | undefined> {
-    const { storage, clock, settings, registry } = this.#core;
-    const ordered = this.#queued(key) ? [] : orderedOf(this.#core, [key]);
-    const isDue = ordered.length === 0 || await storage.nextDueInOrder(ordered, clock.now()) === 0;
-    const [row] = isDue ? await storage.findDeliveries({ deliveryId: watch.id }, clock.now()) : [];
-    const reason = row && await this.#ruleFor(key, row.target);
+  async #explain(oldest: OldestDelivery, watch: Watch): Promise<ReceiverWait | undefined> {
+    const { clock, settings, registry } = this.#core;
+    const { receiverKey } = oldest;
+    const found = await diagnose(this.#core, this.#pipeline, oldest);
     const now = clock.monotonic();
-    const wait = { receiverKey: key, target: row?.target ?? "", forMs: Math.round(now - watch.since) };
-    if (!row || reason || await this.#isServedElsewhere(key, watch)) {
-      watch.unexplainedSince = now;
-      return reason && { ...wait, reason };
+    if (!found || found.reason || await this.#isServedElsewhere(oldest, watch)) {
+      watch.unheld = undefined;
+      const forMs = Math.round(now - watch.since);
+      return found?.reason && { receiverKey, target: found.target, reason: found.reason, forMs };
     }
-    // A receiver's open transaction locks its row after the lease has lapsed, at most until its timeout.
-    const mayBeLocked = row.leasedUntil !== null && !this.#queued(key);
-    const lockedMs = mayBeLocked ? timeoutOf(this.#core, registry.receivers.get(key)) ?? Infinity : 0;
-    const isStalled = now - watch.unexplainedSince >= Math.max(STALLED_AFTER_MS, 3 * settings.pollMs) + lockedMs;
-    return isStalled ? { ...wait, reason: "stalled" } : undefined;
+    const { target, availableAt, mayBeLocked } = found;
+    if (watch.unheld?.availableAt !== availableAt) watch.unheld = { availableAt, since: now };
+    const forMs = Math.round(now - watch.unheld.since);
+    const receiver = registry.receivers.get(receiverKey)!;
+    // A lock lasts at most until the receiver's timeout. Publishers open no transaction.
+    const lockedMs = mayBeLocked && !receiver.policy.publishes ? timeoutOf(this.#core, receiver) ?? Infinity : 0;
+    const isStalled = forMs >= Math.max(STALLED_AFTER_MS, 3 * settings.pollMs) + lockedMs;
+    return isStalled ? { receiverKey, target, reason: "stalled", forMs } : undefined;
   }
 
-  /** The rule that holds the delivery, if any. */
-  async #ruleFor(key: string, target: string): Promise<WaitReason | undefined> {
-    const { scheduler, fetcher } = this.#pipeline;
-    await fetcher.pauses.refreshForStart();
-    const reached = (await reachedLimits(this.#core, [key], this.#core.clock.now())).get(key);
-    const hold = scheduler.holdOf(key, target || undefined) ?? scheduler.holdOf(key);
-    if (hold === "paused" || hold === "suspended" || hold === "targetLimit") return hold;
-    if (reached) return reached.limit;
-    if (hold && this.#isAccountedFor(key, hold)) return hold;
-    if (!target || !this.#core.registry.orderedKeys.includes(key)) return undefined;
-    // The oldest row may wait for its key, while the due head belongs to another target.
-    const { records, nowMs } = await readPauses(this.#core, this.#core.clock.now());
-    return records.some((one) => one.target?.receiverKey === key && isActive(one, nowMs)) ? "paused" : undefined;
-  }
-
-  /** Whether the running attempts justify a hold that concerns slots. */
-  #isAccountedFor(key: string, hold: WaitReason): boolean {
-    const { scheduler: { running }, admission } = this.#pipeline;
-    const { concurrency } = this.#options;
-    if (running.length === 0) return false;
-    // In serial mode a publisher takes the only slot too.
-    if (hold === "crashSuspect" || concurrency === 1) return true;
-    const own = running.find(({ delivery }) => delivery.receiverKey === key);
-    if (own && (hold !== "slots" || own.receiver?.policy.publishes)) return true;
-    return concurrency - sharedSlotsOf(running) <= admission.slots.reserved;
-  }
-
-  /** With ordering keys or targets, the oldest due row can stay the same while other workers make progress. */
-  async #isServedElsewhere(key: string, watch: Watch): Promise<boolean> {
+  /** With ordering keys, the oldest due row can stay the same while other workers make progress. */
+  async #isServedElsewhere({ receiverKey: key, isQueued }: OldestDelivery, watch: Watch): Promise<boolean> {
     const { storage, clock, registry } = this.#core;
-    const { ordered, targets } = registry.receivers.get(key)!.policy;
-    if (!ordered && !targets || this.#queued(key)) return false;
+    if (isQueued || !registry.orderedKeys.includes(key)) return false;
     if ((await storage.backlog?.claimed([key], clock.now()))?.get(key)) return true;
     const previous = watch.lastSuccess;
     watch.lastSuccess = (await storage.operations.lastSuccesses([key], clock.now())).successes[0]?.succeededAt;
@@ -205,9 +205,4 @@ export class StallMonitor {
       );
     }
   }
-}
-
-/** A batch takes one slot, and publishers have slots of their own. */
-function sharedSlotsOf(running: readonly Attempt[]): number {
-  return new Set(running.filter(({ receiver }) => !receiver?.policy.publishes).map((one) => one.batch ?? one)).size;
 }

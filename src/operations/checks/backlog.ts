@@ -1,10 +1,11 @@
 import type { Core } from "../../core.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
+import { isGlobal } from "../../declaration/receiver_limits.ts";
 import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
-import { SWEEP_WINDOW, targetedOf } from "../../delivery/fetcher/target_finder.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
+import { dueTargets } from "../due_targets.ts";
 import { activeIn, describePause, type Pause, pausedUntilMs, readPauses } from "../pause.ts";
 import { describeWait, type LiveRelay, liveRelays } from "../workers.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
@@ -12,30 +13,43 @@ import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 /** Far longer than a poll interval. A relay that is merely busy holds claims in the lane. */
 const OVERDUE_MS = 60_000;
 
+/** A receiver, and how long its oldest claimable delivery has been due. */
+interface Overdue {
+  readonly key: string;
+  readonly ms: number;
+}
+
 /** Finds deliveries that are unclaimed, stalled, held, paused or dead. */
 export async function backlogFindings(core: Core, now: Instant | undefined): Promise<Finding[]> {
   const health = await core.storage.health(now);
   const pauses = await readPauses(core, now);
-  const relays = await liveRelays(core, now);
+  const relays = (await liveRelays(core, now)).filter(({ isMonitoring }) => isMonitoring);
   return [
-    ...await unclaimedFindings(core, now, health, pauses, relays),
-    ...relays.flatMap(waitFindings),
+    ...await overdueFindings(core, now, health, pauses, relays),
+    ...waitFindings(relays),
     ...activeIn(core, pauses).map(pauseFinding),
     ...health.dead > 0 ? [deadFinding(health)] : [],
   ];
 }
 
-/** Pauses have a finding of their own. */
-function waitFindings(relay: LiveRelay): Finding[] {
-  return relay.waits.filter(({ reason }) => reason !== "paused").map(({ receiverKey, target, reason, forMs }) => {
-    const oldest = target && ` (oldest target ${JSON.stringify(target)})`;
-    const what = `receiver "${receiverKey}"${oldest} has waited ${formatDuration(forMs)} in relay ${relay.worker}: ` +
-      describeWait(reason, relay);
-    if (reason !== "stalled") return heldFinding(what);
-    const hint =
-      "Look for failed claims in the relay's log, and for locked rows; otherwise restart it and report a bug";
-    return { id: "W006", level: "warning", what, hint };
-  });
+/** Every stall, and one long wait per receiver. Pauses and the suspensions of whole receivers are found elsewhere. */
+function waitFindings(relays: readonly LiveRelay[]): Finding[] {
+  const stalls: Finding[] = [];
+  const held = new Map<string, Finding>();
+  for (const relay of relays) {
+    for (const { receiverKey, target, reason, forMs } of relay.waits) {
+      const what = `receiver "${receiverKey}"${target && ` (target ${JSON.stringify(target)})`} has waited ` +
+        `${formatDuration(forMs)} in relay ${relay.worker}: ${describeWait(reason, relay)}`;
+      if (reason === "stalled") {
+        const hint =
+          "Look for failed claims in the relay's log, and for locked rows; otherwise restart it and report a bug";
+        stalls.push({ id: "W006", level: "warning", what, hint });
+      } else if (forMs >= OVERDUE_MS && reason !== "paused" && !relay.suspended.includes(receiverKey)) {
+        held.set(receiverKey, heldFinding(what));
+      }
+    }
+  }
+  return [...stalls, ...held.values()];
 }
 
 function heldFinding(what: string): Finding {
@@ -43,7 +57,7 @@ function heldFinding(what: string): Finding {
   return { id: "W007", level: "info", what, hint };
 }
 
-/** Since when the receiver has had a due delivery that is not paused; Infinity if it has none. */
+/** Since when the receiver has had a due delivery that no pause or target's limit holds; Infinity if it has none. */
 async function claimableSinceMs(
   core: Core,
   key: string,
@@ -51,18 +65,16 @@ async function claimableSinceMs(
   pauses: PauseSnapshot,
   now: Instant | undefined,
 ): Promise<number> {
-  const { targets } = core.storage;
+  const { storage: { targets }, registry } = core;
   const since = (at: Instant, target?: string): number =>
     Math.max(Number(at / 1000n), pausedUntilMs(core, pauses, key, target));
-  if (!pauses.records.some(({ target }) => target?.receiverKey === key) || !await targets?.isIndexed()) {
-    return since(firstDueAt);
-  }
+  const mayHoldTargets = isGlobal(registry.receivers.get(key)!.policy.limits?.perTarget) ||
+    pauses.records.some(({ target }) => target?.receiverKey === key);
+  if (!mayHoldTargets || !await targets?.isIndexed()) return since(firstDueAt);
   const untargetedAt = await targets!.firstUntargeted(key, now);
   let earliest = untargetedAt === null ? Infinity : since(untargetedAt);
-  for (let after: string | null = ""; after !== null;) {
-    const step = await targets!.sweep(targetedOf(core, key), after, SWEEP_WINDOW, now);
-    earliest = Math.min(earliest, ...step.targets.map(({ availableAt, target }) => since(availableAt, target)));
-    after = step.next;
+  for await (const { target, availableAt, isLimited } of dueTargets(core, key, now)) {
+    if (!isLimited) earliest = Math.min(earliest, since(availableAt, target));
   }
   return earliest;
 }
@@ -88,11 +100,8 @@ function deadFinding({ dead, receivers }: HealthRecord): Finding {
   };
 }
 
-/**
- * Finds lanes with overdue deliveries, no claims and no heartbeat, whose relay is probably missing. Ignores ordered
- * receivers, whose deliveries may legitimately wait behind an earlier one, and paused time.
- */
-async function unclaimedFindings(
+/** Explains overdue deliveries that no relay works on: by a suspension, a limit, or else a missing relay. */
+async function overdueFindings(
   core: Core,
   now: Instant | undefined,
   health: HealthRecord,
@@ -105,31 +114,49 @@ async function unclaimedFindings(
   for (const { receiverKey, claimed } of health.receivers) {
     if (claimed > 0 && registry.durableKeys.includes(receiverKey)) served.add(laneOf(receiverKey));
   }
-  const candidates = registry.durableKeys.filter((key) =>
-    !registry.orderedKeys.includes(key) && !served.has(laneOf(key)) &&
-    !relays.some(({ receivers }) => receivers.includes(key))
-  );
-  const late: { key: string; ms: number }[] = [];
+  // An ordered receiver's deliveries may legitimately wait behind an earlier one.
+  const isUnclaimed = (key: string): boolean => !registry.orderedKeys.includes(key) && !served.has(laneOf(key));
+  const relaysOf = (key: string): LiveRelay[] => relays.filter(({ receivers }) => receivers.includes(key));
+  const candidates = registry.durableKeys.filter((key) => {
+    const serving = relaysOf(key);
+    return serving.length === 0 ? isUnclaimed(key) : serving.every(({ suspended }) => suspended.includes(key));
+  });
+  const overdue: Overdue[] = [];
   for (const [key, { availableAt }] of await storage.firstDue(candidates, now)) {
     const ms = pauses.nowMs - await claimableSinceMs(core, key, availableAt, pauses, now);
-    if (ms >= OVERDUE_MS) late.push({ key, ms });
+    if (ms >= OVERDUE_MS) overdue.push({ key, ms });
   }
-  const limits = await reachedLimits(core, late.map(({ key }) => key), now);
-  const limited = [...limits].map(([key, { limit }]) => heldFinding(`receiver "${key}" is limited by ${limit}`));
-  const unserved = late.filter(({ key }) => !limits.has(key));
-  const findings = [...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, rows]): Finding => {
-    const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${lane}, or --all-lanes)`;
-    return {
-      id: "W003",
-      level: "warning",
-      what: `deliveries have been due for ${
-        formatDuration(Math.max(...rows.map(({ ms }) => ms)))
-      } without being claimed, for ` +
-        rows.map(({ key }) =>
-          `"${key}"`
-        ).join(", "),
-      hint: `Run a relay${where}; if one is running, check its log for an unavailable database or destination`,
-    };
-  });
-  return [...findings, ...limited];
+  const limits = await reachedLimits(core, overdue.map(({ key }) => key), now);
+  const suspended = overdue.filter(({ key }) => relaysOf(key).length > 0);
+  const { limited = [], unserved = [] } = Object.groupBy(
+    overdue.filter((one) => !suspended.includes(one)),
+    ({ key }) => limits.has(key) ? "limited" : "unserved",
+  );
+  return [
+    ...[...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, own]) => unservedFinding(lane, own)),
+    ...suspended.map((one) => suspendedFinding(one, isUnclaimed(one.key) ? "warning" : "info")),
+    ...limited.map(({ key }) => heldFinding(`receiver "${key}" is limited by ${limits.get(key)!.limit}`)),
+  ];
+}
+
+function unservedFinding(lane: string, overdue: readonly Overdue[]): Finding {
+  const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${lane}, or --all-lanes)`;
+  const longest = formatDuration(Math.max(...overdue.map(({ ms }) => ms)));
+  const keys = overdue.map(({ key }) => `"${key}"`).join(", ");
+  return {
+    id: "W003",
+    level: "warning",
+    what: `deliveries have been due for ${longest} without being claimed, for ${keys}`,
+    hint: `Run a relay${where}; if one is running, check its log for an unavailable database or destination`,
+  };
+}
+
+function suspendedFinding({ key, ms }: Overdue, level: Finding["level"]): Finding {
+  return {
+    id: "W007",
+    level,
+    what: `receiver "${key}" has had due deliveries for ${formatDuration(ms)}, and is suspended after a deferral or ` +
+      `an outage of the destination`,
+    hint: "See the errors with `relay failed`, and repair the destination",
+  };
 }

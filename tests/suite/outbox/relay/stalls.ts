@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import {
+  BrokerUnavailable,
   checkOutbox,
   type CreateOutboxOptions,
   event,
   pause,
+  publish,
   type Receiver,
   receiver,
   type ReceiverOptions,
@@ -22,6 +24,7 @@ const Keyed = event<{ orderId: number }>("keyed", { key: ({ orderId }) => String
 const onOrder = (key: string, handler: () => unknown = nothing, options: ReceiverOptions = {}) =>
   receiver(Keyed, key, handler, options);
 const nothing = () => {};
+const SHORT = { seconds: 5 };
 
 /** A relay with three events to deliver. It claims only when told to, as if its scheduler were broken. */
 async function manualRelay(given: Given, receiver: Receiver, options: Partial<CreateOutboxOptions> = {}) {
@@ -132,7 +135,8 @@ export const stallCases: Cases = {
       await relay.startOne();
       await relay.pipeline.scheduler.idle();
       await relay.beat();
-      assert.match(await relay.check(), byTarget ? /^W007 .*"café".*suspended.*$/ : /^W007 .*suspended.*$/);
+      const expected = byTarget ? /^W007 info .*"café".*suspended.*$/ : /^W007 warning .*suspended.*$/;
+      assert.match(await relay.check(), expected);
       const explained = await explainWaiting(coreOf(relay.outbox, "ask"), await given.rows(), relay.clock.now());
       assert.match([...explained.values()].at(-1)!.message, /^suspended/);
       relay.clock.advance({ seconds: 20 });
@@ -145,6 +149,83 @@ export const stallCases: Cases = {
     await pause(relay.outbox, { receiver: "mail" });
     await relay.beat();
     assert.match(await relay.check(), /^W004 .*$/);
+  },
+
+  "a publisher's outage stays a warning while the relay probes": async (given) => {
+    const broker = { name: "down", send: () => Promise.reject(new BrokerUnavailable("down", "refused")) };
+    await using relay = await manualRelay(given, publish(broker, Keyed, { ordered: false }));
+    relay.clock.advance({ minutes: 1 });
+    await relay.startOne();
+    await relay.pipeline.scheduler.idle();
+    await relay.heartbeat.beat();
+    assert.match(await relay.check(), /^W007 warning receiver "publish.down" .*suspended.*$/);
+  },
+
+  "a paused target is no stall, and does not hide another target's": async (given) => {
+    const targets = ["paused"];
+    await using relay = await manualRelay(given, onOrder("mail", nothing, { targets: () => targets, timeout: SHORT }));
+    await pause(relay.outbox, { receiver: "mail", target: "paused" });
+    await relay.beat();
+    assert.match(await relay.check(), /^W004 .*$/);
+    targets.push("starved");
+    await given.fire(relay.outbox, Keyed({ orderId: 2 }));
+    await relay.beat(3);
+    assert.match(await relay.check(), /^W006 warning receiver "mail" \(target "starved"\) has waited 40 seconds/);
+  },
+
+  "a target's limit is neither a stall nor a missing relay": async (given) => {
+    for (const ordered of [false, true]) {
+      await given.database.clear();
+      const perTarget = { rateLimit: { max: 1, per: { hours: 1 } } };
+      const target = ordered ? "a" : "b";
+      await using relay = await manualRelay(
+        given,
+        onOrder("mail", nothing, { targets: () => [target], perTarget, ordered }),
+      );
+      await relay.startOne();
+      await relay.pipeline.scheduler.idle();
+      await relay.beat();
+      assert.match(await relay.check(), /^W007 info .*limited by perTarget$/);
+      await relay.heartbeat[Symbol.asyncDispose]();
+      assert.equal(await relay.check(), "");
+      const explained = await explainWaiting(coreOf(relay.outbox, "ask"), await given.rows(), relay.clock.now());
+      assert.equal([...explained.values()][0]!.message, "limited by perTarget");
+    }
+  },
+
+  "the heartbeat of a relay that cannot read deliveries hides nothing": async (given) => {
+    const storage = given.changed({ firstDue: () => Promise.reject(new Error("permission denied")) });
+    await using relay = await manualRelay(given, onOrder("mail"), { storage });
+    await relay.beat();
+    assert.equal((await given.storage.heartbeats!.read())!.length, 1);
+    assert.match(await relay.check(), /^W003 .*$/);
+  },
+
+  "a slow sample is followed by a rest": async (given) => {
+    let samples = 0;
+    const firstDue = (): Promise<Map<string, never>> => {
+      samples++;
+      relay.clock.advance({ milliseconds: 2_500 });
+      return Promise.resolve(new Map<string, never>());
+    };
+    await using relay = await manualRelay(given, onOrder("mail"), { storage: given.changed({ firstDue }) });
+    await relay.beat(3);
+    assert.equal(samples, 1);
+    await relay.beat(1);
+    assert.equal(samples, 2);
+  },
+
+  "a rejected heartbeat warns once, and is retried after five minutes": async (given) => {
+    let writes = 0;
+    const write = () => Promise.reject(Object.assign(new Error("denied"), { code: writes++ ? "42501" : "ECONNRESET" }));
+    const storage = given.changed({ heartbeats: { ...given.storage.heartbeats!, write } });
+    await using relay = await manualRelay(given, onOrder("mail"), { storage });
+    await pause(relay.outbox, { receiver: "mail" });
+    await relay.beat(16);
+    assert.equal(writes, 2);
+    await relay.beat(1);
+    assert.equal(writes, 3);
+    assert.match(given.logs.lines("warning", "relay").join("\n"), /^could not write a heartbeat .*42501.*grant.*$/);
   },
 
   "a backlog that another relay works on is no stall": async (given) => {

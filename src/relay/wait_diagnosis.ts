@@ -1,0 +1,99 @@
+import type { Core } from "../core.ts";
+import type { Hold } from "../delivery/admission/hold.ts";
+import type { Attempt } from "../delivery/attempt.ts";
+import { orderedOf } from "../delivery/fetcher/ordered_claims.ts";
+import { reachedLimits } from "../delivery/limits/reached_limits.ts";
+import type { DeliveryPipeline } from "../delivery/pipeline.ts";
+import { dueTargets, limitedTargets } from "../operations/due_targets.ts";
+import type { WaitReason } from "../operations/workers.ts";
+import type { Instant } from "../util/instant.ts";
+
+/** A due delivery, and the rule that holds it. */
+export interface Diagnosis {
+  readonly target: string;
+  readonly availableAt: Instant;
+  /** Undefined if no rule holds it, so it should start. */
+  readonly reason: WaitReason | undefined;
+  /** Whether a receiver's open transaction may still lock the row, although its lease has lapsed. */
+  readonly mayBeLocked: boolean;
+}
+
+/** A receiver's oldest waiting delivery. */
+export interface OldestDelivery {
+  readonly receiverKey: string;
+  readonly id: string;
+  readonly availableAt: Instant;
+  /** Whether this relay has claimed it. */
+  readonly isQueued: boolean;
+}
+
+/**
+ * Looks for a due delivery of the receiver that no rule holds, and otherwise names the rule. Returns undefined if
+ * nothing is due any more, or everything waits for its ordering key.
+ */
+export async function diagnose(
+  core: Core,
+  pipeline: DeliveryPipeline,
+  { receiverKey: key, id, isQueued }: OldestDelivery,
+): Promise<Diagnosis | undefined> {
+  const { storage, clock } = core;
+  const ordered = isQueued ? [] : orderedOf(core, [key]);
+  if (ordered.length > 0 && await storage.nextDueInOrder(ordered, clock.now()) !== 0) return undefined;
+  const [row] = await storage.findDeliveries({ deliveryId: id }, clock.now());
+  if (row === undefined) return undefined;
+  const { target, availableAt } = row;
+
+  await pipeline.fetcher.pauses.refreshForStart();
+  const holdOf = holdsOf(pipeline, key);
+  const reached = (await reachedLimits(core, [key], clock.now())).get(key);
+  const commonHold = holdOf("");
+  const common = commonHold === "paused" || commonHold === "suspended" ? commonHold : reached?.limit ?? commonHold;
+  const oldest = { target, availableAt, reason: common, mayBeLocked: !isQueued && row.leasedUntil !== null };
+  if (common || !target) return oldest;
+
+  const isLimited = (await limitedTargets(core, key, [target], clock.now())).size > 0;
+  let found: Diagnosis = { ...oldest, reason: holdOf(target, isLimited) };
+  if ((!found.reason && ordered.length === 0) || !await storage.targets?.isIndexed()) return found;
+  // A held target must not hide a starved one.
+  for await (const due of dueTargets(core, key, clock.now())) {
+    const other = { ...due, reason: holdOf(due.target, due.isLimited), mayBeLocked: true };
+    if (ordered.length > 0) {
+      // It is unknown whose key is due, so any held target explains the wait.
+      if (found.reason || other.reason) return found.reason ? found : other;
+    } else if (!other.reason && (found.reason || other.availableAt < found.availableAt)) {
+      found = other;
+    }
+  }
+  return found;
+}
+
+/** Returns a function from a target to its hold. A lack of slots counts only if running attempts account for it. */
+function holdsOf(
+  { admission, scheduler }: DeliveryPipeline,
+  key: string,
+): (target: string, isLimited?: boolean) => Hold | undefined {
+  const state = admission.stateOf(key);
+  const { running } = scheduler;
+  const { size, reserved } = admission.slots;
+  const held = new Map<string, Hold>();
+  for (const { receiverKey, target, hold } of scheduler.heldTargets()) if (receiverKey === key) held.set(target, hold);
+  const own = running.find(({ delivery }) => delivery.receiverKey === key);
+  const areSlotsTaken = size - sharedSlotsOf(running) <= reserved;
+  const isAccountedFor = (hold: Hold): boolean => {
+    if (running.length === 0) return false;
+    // In serial mode a publisher takes the only slot too.
+    if (hold === "crashSuspect" || size === 1) return true;
+    return areSlotsTaken || (own !== undefined && (hold !== "slots" || state.pool !== admission.slots));
+  };
+  return (target, isLimited) => {
+    const rule = admission.refusalOf(state, target) ?? held.get(target) ?? (isLimited ? "targetLimit" : undefined);
+    if (rule) return rule;
+    const hold = admission.holdOf(state, target);
+    return hold && isAccountedFor(hold) ? hold : undefined;
+  };
+}
+
+/** How many shared slots the attempts hold. A batch takes one, and publishers have slots of their own. */
+export function sharedSlotsOf(running: readonly Attempt[]): number {
+  return new Set(running.filter(({ receiver }) => !receiver?.policy.publishes).map((one) => one.batch ?? one)).size;
+}
