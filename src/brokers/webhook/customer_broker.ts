@@ -3,6 +3,7 @@ import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broke
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { rejectUnknownOptions, requireCallable, requireName } from "../../util/validation.ts";
+import { unlessAborted } from "../shared/unless_aborted.ts";
 import type { GuardedClient } from "./guarded_client.ts";
 import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
 import { webhookKeys } from "./signature.ts";
@@ -39,7 +40,10 @@ export interface WebhookAddress {
 export interface CustomerWebhookBrokerOptions {
   /** The name used in errors, logs and the publisher's default key. Default `"customer-webhooks"`. */
   readonly name?: string;
-  /** The time limit for resolving, connecting and receiving the response's headers. Default 15 seconds. */
+  /**
+   * The time limit for resolving, connecting and receiving the response's headers. The endpoint's lookup and `onGone`
+   * each get the same time again. Default 15 seconds.
+   */
   readonly timeout?: Duration;
   /** Called for each 410 response, before the delivery is marked dead. If it throws, the delivery is retried. */
   readonly onGone?: (endpoint: GoneEndpoint) => unknown;
@@ -64,8 +68,8 @@ const RESERVED_HEADER = /^(host|content-length|transfer-encoding|connection|keep
  * The publisher defaults to `format: "cloudevents"`, `batch: 100`, `maxAttempts: 20` and a `giveUpAfter` of 3 days. See
  * `docs/messaging/webhooks.md`.
  *
- * @param findEndpoint called at each attempt. If it returns null or undefined, the delivery is dead; if it throws, the
- * attempt fails with that error
+ * @param findEndpoint called at each attempt. If it returns null or undefined, the delivery is dead; if it throws or
+ * exceeds `timeout`, the attempt fails
  * @throws {TypeError | RangeError} if `findEndpoint` is not a function or an option is invalid
  *
  * @example
@@ -112,7 +116,9 @@ export function customerWebhookBroker(
       const { id, target, body } = message;
       const action = `send webhook ${id}`;
       if (!target) throw new TypeError(`Cannot ${action}: it has no target; pass targets to publish()`);
-      const endpoint = await findEndpoint(target, { signal });
+      const callback = <T>(what: string, call: (signal: AbortSignal) => T): Promise<Awaited<T>> =>
+        callWithin(timeoutMs, signal, `Cannot ${action}: ${what}`, call);
+      const endpoint = await callback("its endpoint's lookup", (signal) => findEndpoint(target, { signal }));
       if (!endpoint) throw new PermanentFailure(`Cannot ${action}: its target has no endpoint`);
       const givenUrl = String(endpoint.url);
       const url = parseEndpoint(givenUrl, action);
@@ -142,7 +148,7 @@ export function customerWebhookBroker(
         throw new BrokerUnavailable(name, `the endpoint is unreachable (${reason})`);
       }
       if (result.status >= 200 && result.status < 300) return;
-      if (result.status === 410) await onGone?.({ target, url: givenUrl });
+      if (result.status === 410 && onGone) await callback("onGone", () => onGone({ target, url: givenUrl }));
       throw responseError(result, action, {
         broker: name,
         // Even a host name can be a secret.
@@ -152,6 +158,26 @@ export function customerWebhookBroker(
       });
     },
   };
+}
+
+/** Bounds an application's callback. Otherwise it would keep its slot for minutes, and be blamed on the endpoint. */
+async function callWithin<T>(
+  timeoutMs: number,
+  signal: AbortSignal,
+  subject: string,
+  call: (signal: AbortSignal) => T,
+): Promise<Awaited<T>> {
+  const timeout = new AbortController();
+  const timer = setTimeout(
+    () => timeout.abort(new Error(`${subject} did not finish within ${timeoutMs / 1000} seconds`)),
+    timeoutMs,
+  );
+  const either = AbortSignal.any([signal, timeout.signal]);
+  try {
+    return await unlessAborted(Promise.resolve(call(either)), either);
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 function endpointHeaders({ headers }: WebhookEndpoint, action: string): Record<string, string> {

@@ -69,6 +69,31 @@ describe("customerWebhookBroker", () => {
     assert.equal(server.hooked.length, 1);
   });
 
+  it("fails an attempt whose lookup throws or finds nothing", async () => {
+    const failing = customerWebhookBroker(() => Promise.reject(new Error("database down")));
+    await assert.rejects(send(failing, "a"), /^Error: database down$/);
+    for (const nothing of [null, undefined]) {
+      await assert.rejects(send(customerWebhookBroker(() => nothing), "a"), /^PermanentFailure: .*has no endpoint/);
+    }
+  });
+
+  it("ends a hung lookup at the timeout, or when the attempt is aborted", async () => {
+    const signals: AbortSignal[] = [];
+    const hang = (_target: string, { signal }: { signal: AbortSignal }) => {
+      signals.push(signal);
+      return new Promise<never>(() => {});
+    };
+    await assert.rejects(
+      send(customerWebhookBroker(hang, { timeout: { milliseconds: 5 } }), "a"),
+      /^Error: .*lookup did not finish within 0.005 seconds$/,
+    );
+    const stop = new AbortController();
+    const sending = send(customerWebhookBroker(hang), "a", stop.signal);
+    stop.abort(new Error("stopping"));
+    await assert.rejects(sending, /^Error: stopping$/);
+    assert.deepEqual(signals.map(({ aborted }) => aborted), [true, true]);
+  });
+
   it("caps Retry-After at an hour", async () => {
     await using server = await hookServer(() => ({ status: 429, headers: { "retry-after": "9".repeat(400) } }));
     const broker = customerWebhookBroker(() => ({ url: server.url, secret }), local);
