@@ -12,9 +12,6 @@ const SLOT_WAIT_TIMEOUT_MS = 1_000;
 /** A delivery that has been due this long is a backlog, not one that another eager call is about to claim. */
 const BACKLOG_MS = 1_000;
 
-/** Monotonic time at which each limited receiver was last fired eagerly. */
-const lastFiredAt = new WeakMap<Core, Map<string, number>>();
-
 /**
  * Claims the rows just committed for eager receivers, and returns a function that delivers them. The claims are ordinary
  * leases, so the relay takes over after a failure or a crash.
@@ -34,6 +31,7 @@ export async function claimEager(
     worker: workerName("eager"),
     concurrency: clampedConcurrency(core.storage, concurrency),
     settleTimeoutMs: SETTLE_TIMEOUT_MS,
+    onOverLimit: ({ receiverKey }) => watchBacklog(core, receiverKey),
   });
   const claim = await pipeline.fetcher.fetchOnly(await withoutBacklog(core, receiverKeys), { eventIds });
   return async () => {
@@ -68,21 +66,21 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
   if (rejections.firstRejection) throw rejections.firstRejection;
 }
 
-/** Omits limited receivers whose backlog would starve, because constant firing would use up their limits. */
+/** Called when a delivery is left to the relay. Later ones must not keep taking the limit that it waits for. */
+function watchBacklog({ registry, clock, delivery }: Core, key: string): void {
+  const { limits } = registry.receivers.get(key)!.policy;
+  const periodMs = Math.max(BACKLOG_MS, limits?.rate?.perMs ?? 0, limits?.perTarget?.rate?.perMs ?? 0);
+  delivery.eagerBacklogUntil.set(key, clock.monotonic() + BACKLOG_MS + periodMs);
+}
+
+/** Omits receivers that recently reached a limit and still have a backlog, which constant firing would starve. */
 async function withoutBacklog(core: Core, keys: readonly string[]): Promise<readonly string[]> {
-  const { registry, clock, storage } = core;
-  if (!registry.hasLimits) return keys;
-  const firedAt = lastFiredAt.get(core) ?? new Map<string, number>();
-  lastFiredAt.set(core, firedAt);
-  const busy = keys.filter((key) => {
-    const { limits } = registry.receivers.get(key)!.policy;
-    const sinceMs = clock.monotonic() - (firedAt.get(key) ?? -Infinity);
-    firedAt.set(key, clock.monotonic());
-    return limits && sinceMs < Math.max(BACKLOG_MS, limits.rate?.perMs ?? 0, limits.perTarget?.rate?.perMs ?? 0);
-  });
-  if (busy.length === 0) return keys;
+  const { clock, storage, delivery: { eagerBacklogUntil } } = core;
+  const watched = keys.filter((key) => (eagerBacklogUntil.get(key) ?? -Infinity) > clock.monotonic());
+  if (watched.length === 0) return keys;
   // Clock skew only shifts the threshold.
   const before = (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(BACKLOG_MS) * 1000n;
-  const backlogs = await storage.firstDue(busy, before, true);
+  const backlogs = await storage.firstDue(watched, before, true);
+  for (const key of backlogs.keys()) watchBacklog(core, key);
   return keys.filter((key) => !backlogs.has(key));
 }

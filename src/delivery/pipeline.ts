@@ -27,6 +27,8 @@ export interface DeliveryPipelineOptions
   readonly settleNow?: Instant | undefined;
   /** Called when more rows may be claimable: a retry was scheduled, a row released, or an ordering key freed. */
   readonly onClaimable?: () => void;
+  /** Called with each claimed row that is released because it would exceed a limit. */
+  readonly onOverLimit?: (row: ClaimedDelivery) => void;
 }
 
 /**
@@ -72,7 +74,10 @@ export class DeliveryPipeline implements Disposable {
     this.fetcher = new Fetcher(core, { ...options, within }, {
       targets: this.#targetGate(options.isStrict ?? concurrency === 1),
       startable: (key) => this.admission.startable(this.admission.stateOf(key)),
-      release: (rows) => this.submit({ rows, sentAt: performance.now() }, { signal: AbortSignal.abort() }),
+      release: (rows) => {
+        for (const row of rows) options.onOverLimit?.(row);
+        return this.submit({ rows, sentAt: performance.now() }, { signal: AbortSignal.abort() });
+      },
     });
     this.executor = new Executor(core, this.fetcher.leases, { within, runsTasks: options.runsTasks ?? false });
     this.completer = new Completer(core, options);

@@ -20,6 +20,8 @@ export class DeliveryState {
   readonly limitedClaimAt: Map<string, number> = new Map();
   /** Whether limited receivers filled the last claim. The others then go first in the next. */
   limitedFilledClaim = false;
+  /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
+  readonly eagerBacklogUntil: Map<string, number> = new Map();
   readonly pauses: PauseCache;
   readonly databaseCheck: DatabaseCheck;
   readonly versionSkew: VersionSkew;

@@ -160,6 +160,19 @@ export const admissionCases: Cases = {
     assert.deepEqual(seen, [1, 2]);
   },
 
+  "a due retry does not stop eager delivery below a limit": async (given) => {
+    const seen: number[] = [];
+    const { outbox, clock } = clocked(given, [onOrder("mail", ({ orderId }) => {
+      seen.push(orderId);
+      if (orderId === 1) throw new RetryAfter({ seconds: 1 });
+    }, { eager: true, ...hourly(100) })]);
+    for (const n of upTo(3)) {
+      await given.fire(outbox, order(n));
+      clock.advance({ minutes: 1 });
+    }
+    assert.deepEqual(seen, [1, 2, 3]);
+  },
+
   "eager delivery releases rows behind a hung handler, and runs those that remain": async (given) => {
     using hooked = hook({ eager: true });
     const outbox = given.outbox([hooked.declared], { settings: { concurrency: 1 } });
