@@ -77,7 +77,7 @@ export class RetryAfter extends Error {
   /**
    * Requests a retry after `wait`.
    *
-   * @throws {TypeError} for a bare number or an unknown unit
+   * @throws {TypeError} for a bare number, an unknown unit, or a `pauses` string other than `"target"`
    * @throws {RangeError} for a negative wait, or one of zero that does not count and so would never end
    */
   constructor(wait: Duration, options: RetryAfterOptions = {}) {
@@ -87,6 +87,9 @@ export class RetryAfter extends Error {
     if (waitMs < 0) throw new RangeError(`Cannot retry after a negative wait, got ${waitMs} ms`);
     if (!counts && waitMs === 0) {
       throw new RangeError("Cannot defer by zero: RetryAfter with counts: false requires a positive delay");
+    }
+    if (typeof pauses === "string" && pauses !== "target") {
+      throw new TypeError(`Cannot use pauses: "${pauses}" in RetryAfter: it must be true, false or "target"`);
     }
     this.waitMs = waitMs;
     this.counts = counts;

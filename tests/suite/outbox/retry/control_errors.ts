@@ -32,6 +32,10 @@ const misbuilt: Record<string, [build: () => unknown, error: RegExp]> = {
     () => new RetryAfter({ seconds: 0 }, { counts: false }),
     /^RangeError: Cannot defer by zero/,
   ],
+  "an unknown thing to pause": [
+    () => new RetryAfter({ seconds: 1 }, { pauses: "receiver" as never }),
+    /^TypeError: .*must be true, false or "target"/,
+  ],
   "a past time": [() => new NotYet(new Date(Date.now() - 1000)), /^RangeError: .*in the future/],
   "a time without a zone": [() => new NotYet("2999-01-01T00:00:00" as never), /^TypeError: .*until of NotYet/],
 };
