@@ -5,6 +5,8 @@ const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;
 /** How long a probe holds back other receivers or targets, which may be faster. */
 const PROBE_PATIENCE_MS = 1_000;
+/** How long a circuit that others are using again waits for a probe. Until then, each claim costs an extra query. */
+const MAX_PROBE_WAIT_MS = 60_000;
 
 interface Suspension {
   /** Monotonic time at which it ends. */
@@ -103,8 +105,13 @@ export class CircuitBreaker {
 
   /** Called when a delivery starts. Returns a probe if it is the first after a suspension. */
   startProbe(circuit: string, receiverKey?: string, hasTargets: boolean = false): Probe | undefined {
-    const suspension = this.#affecting(circuit, receiverKey);
+    const suspension = this.#suspensions.get(circuit);
     if (suspension === undefined) return undefined;
+    if (this.#affecting(circuit, receiverKey) === undefined) {
+      // Another relay may have taken the deferred delivery, so that no probe ever comes.
+      if (!suspension.probe && this.#now() - suspension.until >= MAX_PROBE_WAIT_MS) this.#suspensions.delete(circuit);
+      return undefined;
+    }
     suspension.probeUntil = hasTargets || suspension.causes.size > 1 ? this.#now() + PROBE_PATIENCE_MS : Infinity;
     return suspension.probe = { breaker: this, circuit, until: suspension.until };
   }

@@ -7,6 +7,10 @@ const RECHECK_MS = 50;
 /** Rows are claimed ahead only if they are likely to start within this time. */
 const LOOKAHEAD_MS = 100;
 const MAX_PREFETCH = 1_000;
+/** With fewer slots, a batch for a single target would cost too much of the receiver's throughput. */
+const MIN_SLOTS_FOR_TRIAL = 5;
+/** The handler may be slow for every target, so the pause after slow trials grows to this many times their length. */
+const MAX_TRIAL_BACKOFF = 4;
 /** How many targets of a receiver are remembered. A forgotten one is treated as new. */
 export const MAX_TARGETS = 10_000;
 
@@ -21,6 +25,8 @@ export class Target {
   speed: "unknown" | "fast" | "slow" = "unknown";
   /** Whether its last attempt timed out. */
   hasTimedOut = false;
+  /** Whether it has had a slot to itself since it became slow. Otherwise another target of its batch may be the cause. */
+  wasTriedAlone = false;
   /** Shared by untried targets that appeared together and outnumber the slots. Counts those running or found slow. */
   crowd: { unproven: number } | undefined;
 }
@@ -37,6 +43,9 @@ export class TargetSlot {
     this.isSlow = isSlow;
   }
 }
+
+/** Deliveries of one receiver share a batch only within a group. */
+export type BatchGroup = Target | "slow" | "others";
 
 /** Free slots, by who may take them. */
 interface Room {
@@ -61,6 +70,10 @@ export class TargetShares {
   readonly #cap: number;
   readonly #targets = new Map<string, Target>();
   readonly #slots: TargetSlot[] = [];
+  /** The batch of a slow target that runs alone, to find out whether the target is what made its batches slow. */
+  #trial: TargetSlot | undefined;
+  #trialBackoff = 0;
+  #nextTrialAt = -Infinity;
   #slowSlots = 0;
   #prefetch = 0;
   #checkedAt = -Infinity;
@@ -162,11 +175,24 @@ export class TargetShares {
     target.prefetch = this.#prefetch = 0;
   }
 
-  /** Assigns a slot of the receiver to the target, or adds the target to a batch's slot. */
-  acquire(target: Target, slot?: TargetSlot): TargetSlot {
+  /** With whom the target may share a batch: nobody, or the targets that are or are not slow. */
+  batchGroupOf(target: Target): BatchGroup {
+    if (target.hasTimedOut || this.#cap < Infinity) return target;
+    if (target.speed !== "slow") return "others";
+    return this.#trial?.targets[0] === target || this.#mayBeginTrial(target) ? target : "slow";
+  }
+
+  #mayBeginTrial({ speed, wasTriedAlone, hasTimedOut }: Target): boolean {
+    if (this.#trial || speed !== "slow" || wasTriedAlone || hasTimedOut) return false;
+    return this.#now() >= this.#nextTrialAt && this.#room().part >= MIN_SLOTS_FOR_TRIAL;
+  }
+
+  /** Assigns a slot of the receiver to the target, or adds the target to the slot of a batch of the given group. */
+  acquire(target: Target, slot?: TargetSlot, group?: BatchGroup): TargetSlot {
     if (slot === undefined) {
       this.#slots.push(slot = new TargetSlot(this.#now(), target.speed === "slow"));
       if (slot.isSlow) this.#slowSlots++;
+      if (group === target && this.#mayBeginTrial(target)) this.#trial = slot;
     }
     if (slot.targets.includes(target)) return slot;
     slot.targets.push(target);
@@ -185,13 +211,29 @@ export class TargetShares {
     if (slot.isSlow) this.#slowSlots--;
     if (!isSlow) this.#prefetch = nextPrefetch(this.#prefetch, this.#slots.length - this.#slowSlots, tookMs);
     this.#slots.splice(this.#slots.indexOf(slot), 1);
+    if (slot === this.#trial) {
+      this.#trial = undefined;
+      if (!hasTimedOut) this.#nextTrialAt = this.#now() + this.#trialBackoff * tookMs;
+      this.#trialBackoff = isSlow ? Math.min(this.#trialBackoff + 1, MAX_TRIAL_BACKOFF) : 0;
+    }
     for (const target of slot.targets) {
+      if (!isSlow && target.speed === "slow") this.#leaveSharedSlots(target);
+      target.wasTriedAlone = isSlow && (target.wasTriedAlone || slot.targets.length === 1);
       target.speed = isSlow ? "slow" : "fast";
       target.hasTimedOut = hasTimedOut;
       target.prefetch = isSlow ? 0 : nextPrefetch(target.prefetch, target.running, tookMs);
       target.running--;
       if (target.crowd && !isSlow) target.crowd.unproven--;
       target.crowd = undefined;
+    }
+  }
+
+  /** The target has proved fast, so the batches that it still shares are slow because of others. */
+  #leaveSharedSlots(target: Target): void {
+    for (const { targets } of this.#slots) {
+      if (targets.length < 2 || !targets.includes(target)) continue;
+      targets.splice(targets.indexOf(target), 1);
+      target.running--;
     }
   }
 

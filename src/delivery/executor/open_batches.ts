@@ -1,5 +1,5 @@
 import { Batch } from "./batch.ts";
-import type { Target } from "../admission/target_shares.ts";
+import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
@@ -15,8 +15,8 @@ export class OpenBatches {
   }
 
   /** Whether the attempt would join an open batch. */
-  hasRoomFor(attempt: Attempt, target?: Target): boolean {
-    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(groupOf(attempt, target));
+  hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
+    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -27,21 +27,21 @@ export class OpenBatches {
   }
 
   /** Adds a batch receiver's attempt to a batch. Returns whether that batch already existed. */
-  join(attempt: Attempt, target?: Target): boolean {
+  join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
     const isAlone = isLastRetry(attempt);
-    const group = isAlone ? attempt : groupOf(attempt, target);
+    const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
     // A member must reach the handler while its rate limit still counts it.
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
-    const open = this.#open.get(group)?.batch;
+    const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
-      this.#open.delete(group);
+      this.#open.delete(key);
       if (this.onClosed) { for (const member of members) this.onClosed(member); }
     });
-    if (open === undefined) this.#open.set(group, { batch, receiverKey: attempt.delivery.receiverKey, max });
+    if (open === undefined) this.#open.set(key, { batch, receiverKey: attempt.delivery.receiverKey, max });
     batch.join(attempt);
     if (batch.size === max) batch.close();
     return open !== undefined;
@@ -71,10 +71,8 @@ export function groupForBatches(attempts: readonly Attempt[]): readonly Attempt[
   return [...groups.values()].flat();
 }
 
-/** Targets share batches, but slow ones only with each other. One that timed out or has a `concurrency` gets its own. */
-function groupOf({ receiver, delivery: { receiverKey } }: Attempt, target: Target | undefined): unknown {
-  if (target?.hasTimedOut || receiver?.policy.limits?.perTarget?.concurrency !== undefined) return target;
-  return target?.speed === "slow" ? `${receiverKey}\0slow` : receiverKey;
+function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undefined): unknown {
+  return typeof group === "string" ? `${receiverKey}\0${group}` : group ?? receiverKey;
 }
 
 /** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */

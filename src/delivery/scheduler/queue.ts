@@ -1,5 +1,5 @@
 import type { ReceiverState } from "../admission/receiver_state.ts";
-import type { Target } from "../admission/target_shares.ts";
+import type { BatchGroup, Target } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt.ts";
 
 /** The progress of one claim's attempts through the queues. */
@@ -40,5 +40,11 @@ export class AttemptQueue {
   constructor(state: ReceiverState, target: Target | undefined) {
     this.state = state;
     this.target = target;
+  }
+
+  /** Undefined unless the receiver has both batches and targets. */
+  get batchGroup(): BatchGroup | undefined {
+    const { state, target } = this;
+    return target && state.receiver?.policy.batch && state.targets!.batchGroupOf(target);
   }
 }

@@ -216,7 +216,8 @@ export class Scheduler {
       const { attempt, sequence } = queue.entries[0]!;
       const rank = this.#admission.rankOf(state, target);
       if (rank > lowest || (rank === lowest && sequence > oldest) || this.#isSuspending(queue)) continue;
-      if (this.#admission.slotHoldOf(state, target) && !this.#output.batches.hasRoomFor(attempt, target)) continue;
+      const needsSlot = this.#admission.slotHoldOf(state, target) !== undefined;
+      if (needsSlot && !this.#output.batches.hasRoomFor(attempt, queue.batchGroup)) continue;
       next = queue;
       lowest = rank;
       oldest = sequence;
@@ -235,7 +236,7 @@ export class Scheduler {
   }
 
   #startNext(queue: AttemptQueue): void {
-    const { state, target, entries } = queue;
+    const { state, target, entries, batchGroup } = queue;
     const { attempt, submission } = entries.shift()!;
     this.#admission.onQueued(state, target, -1);
     submission.started++;
@@ -251,11 +252,11 @@ export class Scheduler {
     }
     attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery));
     this.#running.add(attempt);
-    if (!this.#output.batches.join(attempt, target)) state.pool.acquire(state);
+    if (!this.#output.batches.join(attempt, batchGroup)) state.pool.acquire(state);
     if (target) {
       const holder = attempt.batch ?? attempt;
-      holder.slot = state.targets!.acquire(target, holder.slot);
-      if (this.#output.batches.hasRoomFor(attempt, target)) holder.slot.since = Infinity;
+      holder.slot = state.targets!.acquire(target, holder.slot, batchGroup);
+      if (this.#output.batches.hasRoomFor(attempt, batchGroup)) holder.slot.since = Infinity;
     }
     this.#output.start(attempt);
   }

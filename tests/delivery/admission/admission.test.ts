@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { event, receiver, type ReceiverOptions } from "../../../mod.ts";
 import { Admission, type AdmissionOptions } from "../../../src/delivery/admission/admission.ts";
 import { CircuitBreaker } from "../../../src/delivery/admission/circuit_breaker.ts";
-import { MAX_TARGETS } from "../../../src/delivery/admission/target_shares.ts";
+import { MAX_TARGETS, type Target } from "../../../src/delivery/admission/target_shares.ts";
 
 const Happened = event<object>("admission.happened");
 const fansOut = { targets: () => [] };
@@ -164,6 +164,42 @@ it("probes a lane only with the receiver that suspended it", () => {
   assert.equal(hold("report"), "suspended");
   clock.now = 500;
   assert.deepEqual([start("report", "", 3).length, start("mail").length], [3, 1]);
+});
+
+it("stops claiming for a probe that never comes", () => {
+  const { admission, breaker, clock, run } = given({ mail: {}, report: {} });
+  breaker.suspend("default", 500, "mail");
+  clock.now = 500;
+  run("report", [""], 60_000);
+  assert.deepEqual(admission.capacity(100).separate, [{ receivers: ["mail"], limit: 1 }]);
+  run("report", [""], 1);
+  assert.deepEqual(admission.capacity(100), { receivers: ["mail", "report"], limit: 100, separate: [] });
+});
+
+it("finds the slow target of a batch by running one target alone at a time", () => {
+  const { admission, clock } = given({ hook: fansOut });
+  const state = admission.stateOf("hook");
+  const shares = state.targets!;
+  const [slow, healthy] = [shares.get("slow"), shares.get("healthy")];
+  const groups = () =>
+    [slow, healthy].map((one) => shares.batchGroupOf(one) === one ? "alone" : shares.batchGroupOf(one));
+  const startBatch = (first: Target, ...others: Target[]) => {
+    const group = shares.batchGroupOf(first);
+    state.pool.acquire(state);
+    const slot = shares.acquire(first, undefined, group);
+    for (const other of others) shares.acquire(other, slot, group);
+    return () => (state.pool.release(state), shares.release(slot));
+  };
+  const [endFirst, endSecond] = [startBatch(slow, healthy), startBatch(slow, healthy)];
+  clock.now += 2000;
+  endFirst();
+  const endTrial = startBatch(slow);
+  assert.deepEqual(groups(), ["alone", "slow"]);
+  startBatch(healthy)();
+  clock.now += 2000;
+  endSecond();
+  endTrial();
+  assert.deepEqual([...groups(), healthy.running], ["slow", "others", 0]);
 });
 
 it("does not let a hung probe hold other targets", () => {
