@@ -6,6 +6,7 @@ import { MissedRowScanner } from "../delivery/fetcher/missed_row_scanner.ts";
 import { dependsOnSettlement } from "../delivery/fetcher/ordered_claims.ts";
 import { receiversOf } from "../delivery/lanes.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
+import { SLOT_WAIT_TIMEOUT_MS } from "../delivery/admission/admission.ts";
 import { CircuitBreaker } from "../delivery/admission/circuit_breaker.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
@@ -23,8 +24,6 @@ import { completesWithin } from "../util/timeout.ts";
 
 const log = logger(["relay"]);
 
-/** How long claimed rows wait for a slot before they are released to other relays. */
-const SLOT_WAIT_TIMEOUT_MS = 250;
 /** How long a claim's rows may wait for slots before the loop goes on to claim for other receivers. */
 const SLOW_CLAIM_MS = 50;
 /** How long the loop waits for an ordering key to be settled before it claims anyway. */

@@ -23,6 +23,19 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
   ),
   "a target beside a hung one": oneRelay({ key: "a", perTarget: {}, loads: [hung, healthy] }),
   "an ordered target beside a hung one": oneRelay({ key: "a", ordered: true, perTarget: {}, loads: [hung, healthy] }),
+  "a target beside twenty hung ones": oneRelay({ key: "a", perTarget: {}, loads: [{ ...hung, targets: 20 }, healthy] }),
+  "a receiver beside a busy target with a limit": oneRelay(
+    { key: "a", perTarget: {}, concurrency: 2, loads: [{ count: 10, takesMs: 300 }] },
+    { key: "b", loads: [{ count: 10, at: 400, takesMs: 4_000 }] },
+    { key: "c", loads: [] },
+  ),
+  "an ordered receiver beside a slow one, with one slot": {
+    relays: [{ slots: 1 }],
+    receivers: [
+      { key: "a", ordered: true, loads: [{ count: 2, takesMs: 4_000 }] },
+      { key: "b", loads: [{ count: 30, everyMs: 250, takesMs: 300 }] },
+    ],
+  },
   "a slow delivery after a deferral": oneRelay(
     { key: "a", loads: [{ count: 1, defers: { forMs: 500, pauses: true } }] },
     { key: "b", loads: [{ count: 1, at: 100, takesMs: 10_000 }] },

@@ -6,6 +6,8 @@ import { ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
 import type { Target } from "./target_shares.ts";
 
+/** How long a relay's claimed rows wait for a slot before they are released to other relays. */
+export const SLOT_WAIT_TIMEOUT_MS = 250;
 /** The largest `batchSize`. A prefetch beyond it limits nothing. */
 const MAX_CLAIM = 1_000;
 /** How many backlogged receivers get a query of their own in one claim. */
@@ -66,6 +68,7 @@ export class Admission {
   /** Receivers that have had rows recently. The others can take a whole claim. */
   readonly #active = new Set<ReceiverState>();
   #isTargetWaiting = false;
+  #claimedAt = -Infinity;
 
   constructor(options: AdmissionOptions, inputs: AdmissionInputs) {
     const { concurrency, reservedSlots = 0, receivers = [], serial } = options;
@@ -191,12 +194,18 @@ export class Admission {
 
   /** Raises the prefetch of the claim's receivers, and stops keeping slots for those that had no rows. */
   onClaimed({ receivers, separate }: Capacity, rows: readonly { readonly receiverKey: string }[]): void {
+    const now = this.#inputs.now();
+    // Rows claimed ahead of such slow handlers would only be released, and their receiver would lose its turn each time.
+    const isSlow = rows.length > 0 && now - this.#claimedAt >= SLOT_WAIT_TIMEOUT_MS;
+    this.#claimedAt = now;
     for (const state of this.#active) {
       const { key, pool, hasRefusedTarget } = state;
       state.hasRefusedTarget = false;
       if (state.prefetch === Infinity && !pool.backlogged.has(state)) continue;
       if (!separate.some((group) => group.receivers.includes(key)) && !receivers.includes(key)) continue;
-      state.prefetch += state.prefetch >= MAX_CLAIM ? Infinity : Math.max(1, Math.floor(state.prefetch / 4));
+      if (!isSlow) {
+        state.prefetch += state.prefetch >= MAX_CLAIM ? Infinity : Math.max(1, Math.floor(state.prefetch / 4));
+      }
       if (hasRefusedTarget || state.queued > 0 || rows.some(({ receiverKey }) => receiverKey === key)) continue;
       pool.backlogged.delete(state);
     }

@@ -6,12 +6,15 @@ const TEST = "tests/proof/progress.test.ts";
 export const progressMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", TEST, [
     ["a hung receiver leaves a slot free", "Math.min(this.reserved, owners)", "0", "a receiver beside a hung one"],
+    ["a target's reserve is kept once", "other.hasTargets && this.reserved > 0", "false", "a busy target with a limit"],
   ]),
   ...mutantsOf("src/delivery/admission/admission.ts", TEST, [
     ["a backlogged receiver gets its share", "state.pool.backlogged.add(state);", "", "beside a slow backlog"],
+    ["nothing is claimed ahead of slow handlers", "if (!isSlow) state.prefetch", "state.prefetch", "with one slot"],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
+    ["many new targets leave a slot free", "return crowd !== undefined &&", "return false &&", "twenty hung ones"],
   ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],

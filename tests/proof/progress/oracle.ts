@@ -10,8 +10,8 @@ const MAX_LOST_TURNS = 15;
 const SAMPLE_MS = 100;
 /** The time of a few statements. */
 const SLACK_MS = 50;
-/** A rate limit counts claims, which may start this much later. */
-const START_DELAY_MS = 250;
+/** A rate limit may count a start this much before the handler is called. */
+const START_DELAY_MS = 50;
 /** Storage calls allowed for each handler call, and for each relay and receiver on each fire and poll. */
 const STATEMENT_BUDGET = { call: 12, fire: 6, poll: 8 };
 

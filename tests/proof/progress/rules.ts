@@ -4,11 +4,14 @@ import { LEASE_MS, type Limits, RATE_PERIOD_MS, type ReceiverSpec } from "./scen
 
 /** A target counts as slow once an attempt has run this long. */
 const SLOW_MS = 1_000;
+/** How long a firing process keeps eager deliveries for which it has no slot. */
+const EAGER_WAIT_MS = 1_000;
 
 export const RULES = [
   "pause",
   "ordering key",
   "lease of a crashed process",
+  "claim of a firing process",
   "no relay",
   "deferral",
   "trial delivery",
@@ -22,6 +25,7 @@ export const RULES = [
   "no free slot",
   "reserved slots",
   "target's share",
+  "last slot",
 ] as const;
 
 export type Rule = typeof RULES[number];
@@ -109,6 +113,8 @@ export class Moment {
     const { pauses, workers } = this.#history;
     if (pauses.some((pause) => contains(pause, this.at) && isPausedBy(pause, delivery))) return "pause";
     if (this.isBehindKey(delivery)) return "ordering key";
+    const isFiredWith = (call: Call): boolean => call.isEager && call.deliveries[0]!.dueAt === delivery.dueAt;
+    if (this.at < delivery.dueAt + EAGER_WAIT_MS && this.running.some(isFiredWith)) return "claim of a firing process";
     // A relay keeps its claim on a suspect while its other handlers end.
     const isDraining = (relay: Worker): boolean => this.relayHold(delivery, relay) === "crash suspect";
     if (delivery.suspectedAt <= this.at && this.relaysFor(delivery).some(isDraining)) return "crash suspect";
@@ -182,7 +188,7 @@ export class Moment {
 
     const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
     if (isIsolated && own.length > 1 && targets.size === 1 && !targets.has(delivery.target)) return undefined;
-    if (free === 0) return "no free slot";
+    if (free === 0) return isIsolated && this.#isBehindCrowd(delivery, own) ? undefined : "no free slot";
     // A busy fan-out receiver may have an idle target.
     const idle = receivers.filter((other) =>
       other !== delivery.receiver && serves(worker, other) && (!busy.has(other) || other.perTarget)
@@ -195,5 +201,23 @@ export class Moment {
     const share = Math.min(own.length + available, concurrency, globalConcurrency);
     const wasSlow = this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
     if ((targets.has(delivery.target) || wasSlow) && own.length >= Math.floor(share / 2)) return "target's share";
+    if (share - own.length === 1 && this.#isInCrowd(delivery, worker)) return "last slot";
+  }
+
+  /** Whether the calls are the only ones so far, all for other targets that appeared together and far outnumber them. */
+  #isBehindCrowd(delivery: Delivery, calls: readonly Call[]): boolean {
+    const { load } = calls[0]!.deliveries[0]!;
+    const isCrowd = !load.everyMs && Math.min(load.count, load.targets ?? 1) >= 2 * calls.length;
+    return isCrowd && calls.length > 2 && load !== delivery.load && !delivery.receiver.batch &&
+      this.#started.every((call) => calls.includes(call) && call.deliveries[0]!.load === load);
+  }
+
+  /** Whether the relay has not tried the delivery's target, and has chosen several others while it waited. */
+  #isInCrowd(delivery: Delivery, worker: Worker): boolean {
+    const calls = this.#started.filter((call) => call.worker === worker && call.receiver === delivery.receiver);
+    if (calls.some((call) => call.end <= this.at && includesQueue(call, delivery))) return false;
+    const { dueAt } = this.#history.deliveries.find((other) => sameQueue(other, delivery))!;
+    const chosen = calls.filter(({ start }) => start >= dueAt).flatMap(({ deliveries }) => deliveries);
+    return new Set(chosen.map(({ target }) => target)).size >= 2;
   }
 }
