@@ -8,6 +8,8 @@ import { TxScope } from "./transaction.ts";
  * Wraps an open transaction of your driver or ORM for `fire`. You or your framework commit it. On-commit receivers and
  * eager deliveries then run in the background; to await them, wrap the commit in `outbox.joining` instead.
  *
+ * Given the `client` of one of the outbox's own transactions, it returns that transaction.
+ *
  * @param trx the transaction; a pool or an ORM's root object is refused
  * @throws {TypeError} if `trx` is not an open transaction, or the outbox is closed
  *
@@ -26,7 +28,9 @@ import { TxScope } from "./transaction.ts";
  * ```
  */
 export function joinTransaction<Client>(outbox: Outbox<Client>, trx: unknown): Tx<Client> {
-  return new WatchedScope(coreOf(outbox, "join a transaction"), joinAny(outbox.storage, trx), true);
+  const core = coreOf(outbox, "join a transaction");
+  return TxScope.ownerOf(core, trx) as Tx<Client> | undefined ??
+    new WatchedScope(core, joinAny(outbox.storage, trx), true);
 }
 
 /** A scope that nobody finishes, so each fire or savepoint hands over its own post-commit work. */

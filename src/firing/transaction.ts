@@ -4,7 +4,7 @@ import type { Tx } from "../declaration/context.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
-import { joinAny } from "./join_orm.ts";
+import { drizzleSession, joinAny } from "./join_orm.ts";
 import { Tracker } from "./tracker.ts";
 
 /** The internal interface behind the first argument of `fire`. */
@@ -31,6 +31,14 @@ interface Fire {
 
 const NONE: readonly Fire[] = [];
 
+/** The scopes of the library's own transactions, by `keyOf` their client. */
+const ownScopes = new WeakMap<object, TxScope>();
+
+/** A nested Drizzle transaction is another object on the same session. */
+function keyOf(client: unknown): object {
+  return drizzleSession(client)?.session ?? Object(client);
+}
+
 /** The state of one transaction or savepoint: its pending fires, its veto and its post-commit work. */
 export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   readonly core: Core;
@@ -48,6 +56,13 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     this.core = core;
     this.storageTx = storageTx;
     this.#joined = joined;
+    if (!joined) ownScopes.set(keyOf(storageTx.client), this as TxScope);
+  }
+
+  /** The scope whose client this is, if the outbox opened that transaction and has yet to end it. */
+  static ownerOf<Client>(core: Core<Client>, client: unknown): TxScope<Client> | undefined {
+    const scope = ownScopes.get(keyOf(client));
+    return scope?.core === core && !scope.#closed ? scope as TxScope<Client> : undefined;
   }
 
   /** The scope of a transaction that the application opened with a driver or an ORM. */

@@ -354,6 +354,20 @@ export function ormContract(name: OrmName): void {
       assert.deepEqual(await orders(), [1]);
     });
 
+    it("joins the client of the outbox's own transaction, and transactions nested in it", async () => {
+      const place = async (trx: unknown, id: number) => {
+        await orm.insert(trx, id);
+        await fire(joinTransaction(outbox, trx), Placed({ id }));
+      };
+      await outbox.transaction(async ({ client }) => {
+        await place(client, 1);
+        await assert.rejects(orm.nested(client, (inner) => place(inner, 2).then(fail)), failure);
+        await orm.nested(client, (inner) => place(inner, 3));
+      });
+      await waitFor(() => notified.includes(3), { what: "the on-commit receiver" });
+      await assertStored([1, 3]);
+    });
+
     it("commits a consumer's work with its inbox record", async () => {
       const placed = handle(Placed, async ({ id }, ctx) => {
         await orm.insert(ctx.client, id);

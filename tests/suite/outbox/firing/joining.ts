@@ -77,6 +77,20 @@ export const joiningCases: Cases = {
     await given.nothing();
   },
 
+  "joinTransaction of the outbox's own client belongs to that transaction": async (given) => {
+    const { outbox, ran } = watched(given);
+    await outbox.transaction((tx) => fire(joinTransaction(outbox, tx.client), order(1)));
+    assert.deepEqual(ran, ["wake", "eager 1", "after 1"]);
+  },
+
+  "a caught veto in joinTransaction of the outbox's own client rolls back": async (given) => {
+    const veto = new Error("veto");
+    const { outbox } = watched(given, veto);
+    const vetoed = outbox.transaction((tx) => fire(joinTransaction(outbox, tx.client), order()).catch(() => {}));
+    assert.equal(await rejection(vetoed), veto);
+    await given.nothing();
+  },
+
   "a rollback stores and runs nothing": async (given) => {
     const { outbox, ran } = watched(given);
     await outbox.joining(async (join) => {
