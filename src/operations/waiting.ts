@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import { receiversOf } from "../delivery/lanes.ts";
 import { reachedLimits } from "../delivery/limits/reached_limits.ts";
+import { indexByTarget } from "../delivery/pauses/periods.ts";
 import type { PauseSnapshot } from "../storage/pauses.ts";
 import type { DeliveryRecord } from "../storage/records.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
@@ -47,16 +48,18 @@ export async function explainWaiting(
   const explained = new Map<string, Waiting>();
   const waiting = rows.filter(({ status }) => status === "pending" || status === "failed");
   if (waiting.length === 0) return explained;
-  const pauses = await readPauses(core, now);
+  const { records, nowMs } = await readPauses(core, now);
+  const recordsOf = indexByTarget(records);
   const relays = await liveRelays(core, now);
   for (const [key, own] of Map.groupBy(waiting, ({ receiverKey }) => receiverKey)) {
     let activity: ReceiverActivity | undefined;
     const limited = await limitedTargets(core, key, own.map(({ target }) => target), now);
     for (const row of own) {
-      let reason = paused(core, row, pauses) ?? notDue(row, pauses.nowMs) ?? await behindKey(core, row) ??
+      const pauses = { records: recordsOf(row.target), nowMs };
+      let reason = paused(core, row, pauses) ?? notDue(row, nowMs) ?? await behindKey(core, row) ??
         undeclared(core, key);
       if (reason === undefined) {
-        activity ??= await readActivity(core, key, now, pauses.nowMs);
+        activity ??= await readActivity(core, key, now, nowMs);
         if (limited.has(row.target)) reason = { reason: "limited", message: "limited by perTarget" };
         reason = activity.limited ?? reason ?? reportedBy(relays, row) ??
           unclaimed(core, row, pauses, activity.laneActiveAtMs);

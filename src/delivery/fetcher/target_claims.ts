@@ -206,6 +206,7 @@ export class TargetClaims {
           : pauses.remainingMs(receiverKey, now(), target);
         nearest = Math.min(nearest, Math.max(finder.readAt + waitMs! - time, heldMs));
       }
+      nearest = Math.min(nearest, Math.max(1, finder.unreadFrom - time));
     }
     return nearest === Infinity ? null : Math.ceil(nearest);
   }

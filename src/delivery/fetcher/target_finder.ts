@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
 import { byId } from "../../storage/shared/claimed.ts";
+import { UPCOMING_ROWS } from "../../storage/shared/targets.ts";
 import type { RecentDelivery, TargetedReceiver } from "../../storage/targets.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";
@@ -53,6 +54,8 @@ export class TargetFinder {
   uses = Infinity;
   /** The rows of that read that are leased or not due yet. */
   upcoming: readonly RecentDelivery[] = [];
+  /** When rows beyond `upcoming` may become due. Those that it lists may all belong to held targets. */
+  unreadFrom = Infinity;
   /** Whether more rows are due than one read returns. */
   hasBacklog = false;
   readonly #context: FinderContext;
@@ -97,6 +100,9 @@ export class TargetFinder {
     this.readAt = this.#monotonic;
     this.uses = 0;
     this.upcoming = rows.filter(({ waitMs }) => waitMs !== null && waitMs > 0);
+    const futureMs = this.upcoming.filter(({ isDue }) => !isDue).map(({ waitMs }) => waitMs!);
+    const isCut = futureMs.length > 0 && rows.length - due.length >= UPCOMING_ROWS;
+    this.unreadFrom = isCut ? this.readAt + Math.max(...futureMs) : Infinity;
     // New rows may have pushed others out of the read.
     const newestId = due.at(-1)?.id ?? this.#newestId;
     if (newestId !== this.#newestId || !this.hasBacklog) this.requestSweep();

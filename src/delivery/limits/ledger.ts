@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { ReceiverLimits } from "../../declaration/receiver_limits.ts";
+import { isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
 import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { targetKey } from "../../storage/shared/target_key.ts";
@@ -44,7 +44,8 @@ export class Ledger {
   }
 
   /** Adds one receiver's rows to the usage, and returns those that fit. */
-  async charge(limits: ReceiverLimits, rows: readonly ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
+  async charge(limits: ReceiverLimits | undefined, rows: ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
+    if (limits === undefined || !isGlobal(limits)) return rows;
     const { rate } = limits;
     const byKey = Map.groupBy(
       rows,

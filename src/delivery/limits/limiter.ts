@@ -123,7 +123,7 @@ export class Limiter {
   }
 
   async #claimAllowed(receiver: Receiver, room: number, usage: LimitUsage | undefined): Promise<ClaimedDelivery[]> {
-    const { claimDue, claimByIds } = this.#options;
+    const { claimByIds } = this.#options;
     const limits = this.#limitsOf(receiver);
     const local = this.#runsHere(receiver) ? this.#core.delivery.localSlots.free(receiver) : Infinity;
     const allowed = Math.min(room, local, usage ? freeStarts(limits, usage) : Infinity);
@@ -136,11 +136,19 @@ export class Limiter {
     }
     const more = Math.min(allowed - rows.length, freeSlots(limits, usage?.holders ?? []));
     if (more <= 0) return rows;
-    this.#lapsedOfTargets.clear();
-    const due = await claimDue(receiver.key, more);
-    const holders = [...this.#lapsedOfTargets].slice(0, more - due.length);
-    rows.push(...holders.length > 0 ? await claimByIds(receiver.key, holders) : [], ...due);
+    rows.push(...await this.#claimDue(receiver.key, more));
     this.#idle?.onClaimed(receiver.key, rows.length);
+    return rows;
+  }
+
+  /** Lapsed holders of targets' slots displace due rows, or other targets' backlogs would keep those slots taken. */
+  async #claimDue(key: string, limit: number): Promise<ClaimedDelivery[]> {
+    const { claimDue, claimByIds, release } = this.#options;
+    this.#lapsedOfTargets.clear();
+    const due = await claimDue(key, limit);
+    if (this.#lapsedOfTargets.size === 0) return due;
+    const rows = [...await claimByIds(key, [...this.#lapsedOfTargets].slice(0, limit)), ...due];
+    if (rows.length > limit) await release(rows.splice(limit));
     return rows;
   }
 
@@ -210,10 +218,14 @@ export class Limiter {
     const limited = rows.filter(({ receiverKey }) => this.applies(receiverKey));
     if (limited.length === 0) return rows;
     const surplus = new Set(limited);
+    const overLimit: ClaimedDelivery[] = [];
     try {
       for (const [key, own] of Map.groupBy(limited, ({ receiverKey }) => receiverKey)) {
+        const receiver = this.#receiver(key);
         const local = own.slice(0, this.#startable(key)).filter((row) => this.#acquireLocal(row));
-        for (const row of await this.#charge(this.#receiver(key), local)) surplus.delete(row);
+        const fitting = await this.#targetLedger.charge(this.#targetLimitsOf(receiver), local);
+        if (fitting.length < local.length) overLimit.push(...local.filter((row) => !fitting.includes(row)));
+        for (const row of await this.#receiverLedger.charge(this.#limitsOf(receiver), fitting)) surplus.delete(row);
       }
     } catch (error) {
       for (const row of limited) this.onFinished(row);
@@ -221,6 +233,8 @@ export class Limiter {
       throw error;
     }
     if (surplus.size > 0) await this.#options.release([...surplus]);
+    // An ordinary claim does not read the targets' usage, and would take these rows again at once.
+    for (const { receiverKey, target } of overLimit) this.#hold(receiverKey, target, SLOT_POLL_MS);
     return rows.filter((row) => !surplus.has(row));
   }
 
@@ -270,14 +284,6 @@ export class Limiter {
     if (!this.#core.delivery.localSlots.tryAcquire(receiver, row.target)) return false;
     this.#local.add(row);
     return true;
-  }
-
-  /** Returns the rows that fit within the global limits. */
-  async #charge(receiver: Receiver, rows: ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
-    const limits = this.#limitsOf(receiver);
-    const perTarget = this.#targetLimitsOf(receiver);
-    const fitting = isGlobal(perTarget) ? await this.#targetLedger.charge(perTarget!, rows) : rows;
-    return isGlobal(limits) ? await this.#receiverLedger.charge(limits, fitting) : fitting;
   }
 
   /** Prefetched rows would use up a global limit while they wait, and then start in a burst. */

@@ -5,7 +5,7 @@ import { waitingSince } from "../../storage/shared/claimed.ts";
 import type { Storage, StorageTransaction } from "../../storage/storage.ts";
 import type { Clock } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import { covers, isActive, pausedBetween } from "./periods.ts";
+import { covers, indexByTarget, isActive, pausedBetween } from "./periods.ts";
 
 /** Applies when the poll interval is longer. */
 const MAX_AGE_MS = 1_000;
@@ -28,6 +28,7 @@ export class PauseCache {
   #active: PauseSnapshot["records"] = [];
   /** When the pauses of targets end, by receiver and target. */
   readonly #targets = new Map<string, Map<string, number>>();
+  #recordsOf = indexByTarget([]);
   #readAt = -Infinity;
   #failedAt = -Infinity;
   #mayBeResumed = false;
@@ -50,6 +51,7 @@ export class PauseCache {
     if (read < this.#latestRead) return;
     this.#latestRead = read;
     this.#snapshot = snapshot;
+    this.#recordsOf = indexByTarget(snapshot.records);
     const active = snapshot.records.filter((record) => isActive(record, snapshot.nowMs));
     this.#active = active.filter(({ target }) => target === undefined);
     this.#targets.clear();
@@ -114,7 +116,7 @@ export class PauseCache {
   /** How long the delivery was paused between becoming due and its claim, in milliseconds. */
   pausedMs(delivery: ClaimedDelivery): number {
     const { receiverKey, target, claimedNow } = delivery;
-    const records = this.#snapshot.records.filter((record) =>
+    const records = this.#recordsOf(target).filter((record) =>
       covers(record, receiverKey, this.#source.registry, target)
     );
     return pausedBetween(records, Number(waitingSince(delivery) / 1000n), Number(claimedNow / 1000n));

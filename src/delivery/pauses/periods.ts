@@ -18,6 +18,13 @@ export function covers(record: PauseRecord, key: string, registry: Registry, tar
   return lane === undefined ? receivers.includes(key) : lane === name;
 }
 
+/** Returns a lookup of the records that may cover a target's deliveries. Thousands of other targets may be paused. */
+export function indexByTarget(records: readonly PauseRecord[]): (target: string) => readonly PauseRecord[] {
+  const byTarget = Map.groupBy(records, ({ target }) => target?.name);
+  const general = byTarget.get(undefined) ?? [];
+  return (target) => byTarget.get(target)?.concat(general) ?? general;
+}
+
 /** The `earlier` periods for the pause that follows an ended one. */
 export function periodsAfter({ earlier, sinceMs, untilMs }: PauseRecord): PauseRecord["earlier"] {
   const periods = [...earlier, [sinceMs, untilMs!] as const];

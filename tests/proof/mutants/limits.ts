@@ -37,7 +37,18 @@ export const limitMutants: readonly Mutant[] = [
     ["a local slot must be free", "if (this.free(receiver) <= 0) return false;", "", "wait for a local one"],
   ]),
   ...mutantsOf("src/delivery/limits/limiter.ts", SQLITE, [
-    ["targets' global limits are charged", "isGlobal(perTarget) ?", "false ?", "obeys a target's limits"],
+    [
+      "targets' global limits are charged",
+      "this.#targetLimitsOf(receiver), local",
+      "undefined, local",
+      "obeys a target's limits",
+    ],
+    [
+      "a target's lapsed slot is taken over",
+      "this.#lapsedOfTargets.size === 0",
+      "due.length === limit",
+      "fill every claim",
+    ],
     ["a late start is recorded again", "this.#receiverLedger.correct(row, true);", "", "lingering batch from its call"],
   ]),
 ];

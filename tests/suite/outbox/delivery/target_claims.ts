@@ -7,8 +7,11 @@ import {
   drainOutbox,
   listPauses,
   pause,
+  replayEvents,
+  requeueDead,
   resume,
   RetryAfter,
+  showEvent,
   type Storage,
   type TaskMessage,
 } from "../../../../mod.ts";
@@ -16,6 +19,8 @@ import { coreOf } from "../../../../src/core.ts";
 import { MAX_CANDIDATES } from "../../../../src/delivery/fetcher/target_set.ts";
 import { summarizeReceivers } from "../../../../src/operations/summaries/receivers.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
+import { targetKey } from "../../../../src/storage/shared/target_key.ts";
+import { UPCOMING_ROWS } from "../../../../src/storage/shared/targets.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { range } from "../../storage/samples.ts";
 import { clocked } from "../clocked.ts";
@@ -130,6 +135,64 @@ export const targetClaimCases: Cases = {
     clock.advance({ hours: 1, seconds: 1 });
     assert.equal((await run()).counts.dead, 1);
     assert.deepEqual((await given.storage.pauses!.read()).records, []);
+  },
+
+  "a paused target's scheduled rows do not hide when another target is due": async (given) => {
+    const later = (target: string, minutes: number) =>
+      clocked(given, [onOrder("hooks", nothing, { targets: () => [target], due: { minutes } })]).outbox;
+    await given.fire(later("acme", 1), ...range(UPCOMING_ROWS).map((n) => order(n)));
+    const outbox = later("other", 10);
+    await given.fire(outbox, order());
+    await pause(outbox, ACME);
+    const { nextDueInSeconds } = await runOnce(outbox, { deadlineMs: 60_000, concurrency: 2, signal: undefined });
+    assert.equal(Math.round(nextDueInSeconds! / 60), 1);
+  },
+
+  "a crashed worker's slot of a target is taken over while other targets fill every claim": async (given) => {
+    const seen: string[] = [];
+    const options = { ...both, perTarget: { globalConcurrency: 1 } };
+    const { outbox, clock } = clocked(given, [onOrder("hooks", (_, { target }) => void seen.push(target), options)]);
+    await fireTo(given, ["acme"], 1);
+    clock.advance({ minutes: 1 });
+    const receivers = [{ key: "hooks", leaseMs: 1 }];
+    const [held] = await given.storage.claim({ worker: "crashed", receivers, limit: 1, now: clock.now() });
+    const record = { receiverKey: targetKey("hooks", "acme"), version: 0, holders: [held!.fence.id], starts: [] };
+    await given.storage.limits!.compareAndSet(record);
+    await fireTo(given, range(8).map(String), 1);
+    clock.advance({ minutes: 1 });
+    assert.deepEqual(await deliverPending(outbox, { limit: 1 }), { succeeded: 1 });
+    assert.deepEqual(seen, ["acme"]);
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 8 });
+  },
+
+  "a relay that cannot claim by target waits at a target's limit": async (given) => {
+    let [claims, delivered] = [0, 0];
+    const storage = given.changed({
+      targets: { ...given.storage.targets!, isIndexed: () => Promise.resolve(false) },
+      claim: (request) => (claims++, given.storage.claim(request)),
+    });
+    const options = { targets: () => ["acme"], perTarget: { rateLimit: { max: 1, per: { hours: 1 } } } };
+    const { outbox, clock } = clocked(given, [onOrder("hooks", () => void delivered++, options)], { storage });
+    await given.fire(outbox, order(1), order(2));
+    await using _relay = await given.relay(outbox);
+    await waitFor(() => delivered === 1, { what: "the first delivery" });
+    await clock.step({ seconds: 1 });
+    assert.ok(claims < 10, `${claims} claims`);
+    await waitFor(() => (clock.advance({ minutes: 10 }), delivered === 2), { what: "the next period" });
+  },
+
+  "a paused target's delivery says so, and holds what is requeued or replayed": async (given) => {
+    const outbox = given.outbox([failing("hooks", { ...both, maxAttempts: 1 })]);
+    const [id] = await given.fire(outbox, order());
+    await deliverPending(outbox);
+    await pause(outbox, ACME);
+    for (const reopen of [() => requeueDead(outbox), () => replayEvents(outbox, [id!])]) {
+      await reopen();
+      assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+      const { deliveries } = (await showEvent(outbox, id!))!;
+      const states = deliveries.map(({ target, status, waiting }) => `${target} ${waiting?.reason ?? status}`);
+      assert.deepEqual(states.sort(), ["acme paused", "other dead"]);
+    }
   },
 
   "a target's pause is reported as such, and not as its receiver's": async (given) => {
