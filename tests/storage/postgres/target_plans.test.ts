@@ -87,6 +87,28 @@ for (const { version, url } of postgresUrls()) {
       assert.deepEqual(faults, []);
     });
 
+    it("can be built before the printed script, and are not used while one is invalid", async () => {
+      await using database = await freshDatabase();
+      await using place = await freshSchema(database.url);
+      const { schema, sql } = place;
+      const storage = postgresStorage(sql, { schema });
+      using session = await sql.reserve().then((one) => Object.assign(one, { [Symbol.dispose]: one.release }));
+      await session.unsafe(`${storage.migrationScript().split("-- Migration 8 ")[0]}commit;`);
+      await insert(sql, schema, 2, "'a'", "0");
+      await assert.rejects(
+        sql.unsafe(`create unique index concurrently deliveries_target on ${schema}.deliveries (target)`),
+        { code: "23505" },
+      );
+      const script = storage.migrationScript(7);
+      const [first, second] = script.match(/create index concurrently.*/g)!;
+      await sql.unsafe(second!);
+      await session.unsafe(`set client_min_messages = warning; ${script}`);
+      assert.deepEqual([await storage.pendingMigrations(), await storage.targets!.isIndexed()], [[], false]);
+      await sql.unsafe(`drop index ${schema}.deliveries_target`);
+      await sql.unsafe(first!);
+      assert.equal(await storage.targets!.isIndexed(), true);
+    });
+
     it("are built on a large table without blocking writes, also after an interrupted build", async () => {
       // A concurrent build waits for every snapshot in its database, including other tests'.
       await using database = await freshDatabase();
@@ -107,11 +129,14 @@ for (const { version, url } of postgresUrls()) {
       await sql.begin(async (tx) => {
         await insert(tx, schema, 1, "'b'", "0");
         runs.push(storage.migrate());
-        const building = `select from pg_stat_progress_create_index
+        runs[0]!.catch(() => {});
+        const building = `select pid from pg_stat_progress_create_index
           where relid = '${schema}.deliveries'::regclass and command = 'CREATE INDEX CONCURRENTLY'`;
         await waitFor(async () => (await sql.unsafe(building)).length > 0, { what: "the build to start" });
         await insert(sql, schema, 1, "'c'", "0");
-        runs.push(storage.migrate());
+        await sql.unsafe(`select pg_cancel_backend(pid) from (${building}) build`);
+        await assert.rejects(runs.pop()!, /an index build was cancelled; run "relay migrate" again/);
+        runs.push(storage.migrate(), storage.migrate());
       });
       assert.deepEqual((await Promise.all(runs)).flat().map(({ name }) => name), ["target_indexes"]);
       assert.equal(await storage.targets!.isIndexed(), true);

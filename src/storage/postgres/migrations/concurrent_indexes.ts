@@ -11,6 +11,8 @@ const log = logger(["storage", "postgres"]);
 const LARGE_TABLE_BYTES = 16 * 1024 * 1024;
 const POLL_MS = 250;
 const DEADLOCK = "40P01";
+/** SQLSTATEs `query_canceled` and `lock_not_available`. */
+const CANCELLED: readonly unknown[] = ["57014", "55P03"];
 
 /** $1 table, $2 index. Other roles' rows in the progress view hide their table, so it is taken from their locks. */
 const STATE = `
@@ -25,35 +27,65 @@ select case
 from (select) one left join pg_index i on i.indexrelid = to_regclass($2::text)`;
 
 /**
- * Builds a pending migration's `if not exists` indexes of a large `deliveries` table without blocking writes. The
- * migration then skips them. Safe to interrupt, and to run in several processes.
+ * $1 table. Returns a row if no other process is about to act, after a wait in which the last one's build has begun.
+ * Two builds that start together deadlock when the first is nearly done. A session lock would not survive a pooler.
+ */
+const TAKE_TURN = `
+select pg_sleep(${POLL_MS / 1000})::text where pg_try_advisory_xact_lock(hashtextextended($1::text, 7302))`;
+
+/** An index of `deliveries` that a migration skips if it exists. */
+export interface ConcurrentIndex {
+  readonly name: string;
+  /** The statement that builds it without blocking writes. */
+  readonly sql: string;
+}
+
+/** The migration's indexes that can be built beforehand. */
+export function concurrentIndexesOf(schema: string, { sql }: Migration): ConcurrentIndex[] {
+  const table = `${quoted(schema)}.deliveries`;
+  const found = sql.replaceAll(table, "deliveries").matchAll(
+    /create index if not exists (\w+) on deliveries\b([^;]+);/g,
+  );
+  return [...found].map(([, name, definition]) => ({
+    name: name!,
+    sql: `create index concurrently if not exists ${name} on ${table}${definition}`,
+  }));
+}
+
+/**
+ * Builds a pending migration's indexes of a large `deliveries` table without blocking writes. Safe to interrupt, and to
+ * run in several processes.
  *
  * @param run runs a statement outside any transaction
  */
 export async function buildIndexesConcurrently(
   run: (text: string, parameters: readonly Parameter[]) => Promise<readonly Row[]>,
   schema: string,
-  { sql }: Migration,
+  migration: Migration,
 ): Promise<void> {
   const table = `${quoted(schema)}.deliveries`;
-  const indexes = sql.replaceAll(table, "deliveries").matchAll(
-    /create index if not exists (\w+) on deliveries\b([^;]+);/g,
-  );
-  for (const [, name, definition] of indexes) {
+  for (const { name, sql } of concurrentIndexesOf(schema, migration)) {
     const index = `${quoted(schema)}.${name}`;
-    for (let isFirst = true;; isFirst = false) {
-      const state = (await run(STATE, [table, index]))[0]![0];
-      if (state === "ready") break;
-      if (isFirst) log.info("building index {name} concurrently; this waits for older transactions to end", { name });
-      try {
-        if (state === "building") await realSleep(POLL_MS * (1 + Math.random()));
-        else if (state === "interrupted") await run(`drop index concurrently if exists ${index}`, []);
-        else await run(`create index concurrently if not exists ${name} on ${table}${definition}`, []);
-      } catch (error) {
-        // Two builds that start together wait for each other.
-        if (codeOf(error) !== DEADLOCK) throw error;
-        await realSleep(POLL_MS * (1 + Math.random()));
-      }
+    const readState = async (): Promise<unknown> => (await run(STATE, [table, index]))[0]![0];
+    let state = await readState();
+    if (state === "ready") continue;
+    log.info("building index {name} concurrently; this waits for older transactions to end", { name });
+    for (; state !== "ready"; state = await readState()) {
+      // Read again, because a build that is about to commit looks interrupted.
+      const isOurTurn = state !== "building" && (await run(TAKE_TURN, [table])).length > 0 &&
+        await readState() === state;
+      if (!isOurTurn) await realSleep(POLL_MS);
+      else await run(state === "missing" ? sql : `drop index concurrently if exists ${index}`, []).catch(onError);
     }
+  }
+
+  function onError(cause: unknown): void {
+    if (codeOf(cause) === DEADLOCK) return;
+    if (!CANCELLED.includes(codeOf(cause))) throw cause;
+    throw new Error(
+      `Cannot migrate schema "${schema}": an index build was cancelled; ` +
+        `run "relay migrate" again, in a session without a statement_timeout or lock_timeout`,
+      { cause },
+    );
   }
 }

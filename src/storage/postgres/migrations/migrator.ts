@@ -10,7 +10,7 @@ import type { Joined, Parameter, Session, Statement } from "../drivers/client.ts
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";
 import { lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
-import { buildIndexesConcurrently } from "./concurrent_indexes.ts";
+import { buildIndexesConcurrently, concurrentIndexesOf } from "./concurrent_indexes.ts";
 import { type Applied, migrationsOf, missingFrom, type Step } from "./migrations.ts";
 import type { Statements } from "../statements/statements.ts";
 
@@ -68,13 +68,21 @@ export class Migrator {
 
   /** SQL that applies and records the migrations after version `after`. Our names and checksums need no escaping. */
   script(after: number): string {
-    const steps = this.steps.filter(({ version }) => version > after).map(({ version, name, sql, checksum }) =>
-      `-- Migration ${version} ${name}\n${sql.trim()}\n` +
-      `insert into ${quoted(this.schema)}.${tableOfMigration(version)} (version, name, checksum) ` +
-      `values (${version}, '${name}', '${checksum}');\n`
+    const steps = this.steps.filter(({ version }) => version > after).map((step) =>
+      `-- Migration ${step.version} ${step.name}\n${after > 0 ? this.#indexAdvice(step) : ""}${step.sql.trim()}\n` +
+      `insert into ${quoted(this.schema)}.${tableOfMigration(step.version)} (version, name, checksum) ` +
+      `values (${step.version}, '${step.name}', '${step.checksum}');\n`
     );
     const schema = after > 0 ? "" : `create schema if not exists ${quoted(this.schema)};\n`;
     return `begin;\n${schema}${this.statements.createMigrations.text.trim()};\n\n${steps.join("\n")}\ncommit;\n`;
+  }
+
+  /** A script is one transaction, in which no index can be built concurrently. */
+  #indexAdvice(step: Step): string {
+    const lines = concurrentIndexesOf(this.schema, step).map(({ sql }) => `--   ${sql.replaceAll(/\s*\n\s*/g, " ")}\n`);
+    if (lines.length === 0) return "";
+    return "-- This blocks every fire while it runs. If the table is large, run each of these before this script, outside a\n" +
+      `-- transaction. If one fails, drop its index and repeat it.\n${lines.join("")}`;
   }
 
   async #buildIndexes(connections: Connections<unknown>): Promise<void> {

@@ -26,15 +26,15 @@ export function targetStatements({ owed, named, once }: Schema): TargetStatement
   const micros = (at: string): string => `(extract(epoch from ${at}) * 1000000)::bigint::text`;
   const queue = `select * from ${owed}.deliveries d where d.receiver_key = r.k and d.completed_at is null`;
   const isOfSwept = isOwedToTarget("$2::text", "= t.g");
+  const indexes = ["deliveries_target", "deliveries_target_ordered"]
+    .map((name) => `to_regclass(${literal(`${owed}.${name}`)})`);
   const pauseEndMs = "(p.state->>'untilMs')::float8";
   const isEndedTargetPause = `p.state->'target' is not null and ${pauseEndMs} <= ${nowMs}`;
 
   return {
     hasTargetIndexes: named(
       "has_target_indexes",
-      `select 1 from pg_index where indexrelid = to_regclass(${
-        literal(`${owed}.deliveries_target_ordered`)
-      }) and indisvalid`,
+      `select 1 from pg_index where indexrelid in (${indexes.join(", ")}) and indisvalid having count(*) = 2`,
     ),
 
     // $1 now, $2 JSON [{k: receiver, o: is ordered, b: blocks on dead, ms: lookback}].
