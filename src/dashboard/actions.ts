@@ -156,11 +156,17 @@ export function noticeOf({ done = "", count = "", skipped = "" }: Fields): strin
   return `${pastTense} ${plural(Number(count), noun)}.${rest}`;
 }
 
-function deliveriesOf(fields: Fields): { deliveryIds?: string[]; receivers: string[] } {
-  return { receivers: [required(fields, "receiver")], ...fields.delivery && { deliveryIds: [fields.delivery] } };
+function deliveriesOf(fields: Fields): { deliveryIds?: string[]; receivers: string[]; target?: string } {
+  const { target, delivery } = fields;
+  return {
+    receivers: [required(fields, "receiver")],
+    ...target && { target },
+    ...delivery && { deliveryIds: [delivery] },
+  };
 }
 
 function targetOf(fields: Fields): PauseTarget {
+  if (fields.target) throw new RequestError(400, "This action applies to a whole receiver or lane, not to a target.");
   return fields.lane === undefined ? { receiver: required(fields, "receiver") } : { lane: fields.lane };
 }
 

@@ -8,7 +8,7 @@ import type { Progress } from "../util/progress.ts";
 import { byId } from "../storage/shared/claimed.ts";
 import type { CancelFilter } from "../storage/operations.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
-import { batchesOf, requireDeliveryIds, requireEventIds, requireKeys, requireLimit } from "./filters.ts";
+import { batchesOf, requireDeliveryIds, requireEventIds, requireKeys, requireLimit, requireTarget } from "./filters.ts";
 import { otherCopyHint } from "../util/copies.ts";
 import { scopeOf } from "./preview.ts";
 
@@ -16,6 +16,8 @@ import { scopeOf } from "./preview.ts";
 export interface CancelDeliveriesOptions {
   /** Only deliveries to these receivers, registered or not. In every filter, an empty list selects none. */
   readonly receivers?: readonly string[];
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string;
   /** Only deliveries of these events. */
   readonly eventIds?: readonly string[];
   /** Only deliveries of events with this declaration or name. */
@@ -44,7 +46,18 @@ export interface Cancelled {
 }
 
 const OPERATION = "cancel deliveries";
-const OPTIONS = ["receivers", "eventIds", "event", "deliveryIds", "reason", "limit", "dryRun", "signal", "onProgress"];
+const OPTIONS = [
+  "receivers",
+  "target",
+  "eventIds",
+  "event",
+  "deliveryIds",
+  "reason",
+  "limit",
+  "dryRun",
+  "signal",
+  "onProgress",
+];
 
 /** Ids per query, which bounds memory use. */
 const PAGE_IDS = 100_000;
@@ -94,12 +107,13 @@ type Filter = Omit<CancelFilter, "limit" | "after">;
 
 function filterOf(options: CancelDeliveriesOptions): Filter {
   rejectUnknownOptions(options, OPTIONS, OPERATION);
-  const { receivers, eventIds, event, deliveryIds } = options;
+  const { receivers, target, eventIds, event, deliveryIds } = options;
   requireReason(options.reason);
   requireLimit(options.limit);
   requireFlag(options.dryRun, OPERATION, "dryRun");
   requireCallable(options.onProgress, OPERATION, "onProgress");
   requireKeys(receivers, OPERATION);
+  requireTarget(target, OPERATION);
   requireEventIds(eventIds, OPERATION);
   requireDeliveryIds(deliveryIds, OPERATION);
   const eventName: unknown = isEvent(event) ? event.name : event;
@@ -108,12 +122,12 @@ function filterOf(options: CancelDeliveriesOptions): Filter {
       `Cannot ${OPERATION}: event must be a declared event or its name, got ${show(event)}${otherCopyHint(event)}`,
     );
   }
-  if ([receivers, eventIds, eventName, deliveryIds].every((one) => one === undefined)) {
+  if ([receivers, target, eventIds, eventName, deliveryIds].every((one) => one === undefined)) {
     throw new TypeError(
-      `Cannot ${OPERATION}: give receivers, eventIds, event or deliveryIds to select them`,
+      `Cannot ${OPERATION}: give receivers, eventIds, event, deliveryIds or target to select them`,
     );
   }
-  return { receiverKeys: receivers, eventIds, eventName, deliveryIds };
+  return { receiverKeys: receivers, target, eventIds, eventName, deliveryIds };
 }
 
 function requireReason(reason: unknown): void {

@@ -10,12 +10,13 @@ const PAGE_ROWS = 500;
 export interface EndedSelection {
   readonly status: EndedStatus;
   readonly receivers?: readonly string[] | undefined;
+  readonly target?: string | undefined;
   readonly deliveryIds?: readonly string[] | undefined;
   readonly fingerprint?: string | undefined;
 }
 
 /**
- * Yields matching rows in pages. Filtering by fingerprint can leave a page empty.
+ * Yields matching rows in pages. Filtering by target or fingerprint can leave a page empty.
  *
  * @throws the signal's reason when it has aborted before a read
  */
@@ -24,7 +25,7 @@ export async function* endedPages(
   selection: EndedSelection,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly EndedRecord[]> {
-  const { status, receivers, deliveryIds, fingerprint } = selection;
+  const { status, receivers, target, deliveryIds, fingerprint } = selection;
   for (const filter of filtersOf(receivers, deliveryIds)) {
     let after: EndedFilter["after"];
     for (;;) {
@@ -34,6 +35,7 @@ export async function* endedPages(
       if (last === undefined) break;
       yield rows.filter((row) =>
         (receivers === undefined || receivers.includes(row.receiverKey)) &&
+        (target === undefined || row.target === target) &&
         (fingerprint === undefined || fingerprintOf(row.lastError) === fingerprint)
       );
       if (rows.length < PAGE_ROWS) break;

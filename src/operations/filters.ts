@@ -24,6 +24,15 @@ export function requireKeys(keys: unknown, operation: string): asserts keys is r
   }
 }
 
+/** Validates the name of a fan-out target. */
+export function requireTarget(target: unknown, operation: string): asserts target is string | undefined {
+  if (target === undefined) return;
+  if (typeof target === "string" && target !== "" && !target.includes("\0") && target.isWellFormed()) return;
+  throw new TypeError(
+    `Cannot ${operation}: target must be a non-empty string, as the receiver's targets function returns it`,
+  );
+}
+
 /** Validates a list of delivery ids. */
 export function requireDeliveryIds(ids: unknown, operation: string): asserts ids is readonly string[] | undefined {
   if (ids === undefined) return;

@@ -8,6 +8,7 @@ import type { PauseRecord, PauseSnapshot } from "../storage/pauses.ts";
 import { type Duration, longDuration } from "../util/duration.ts";
 import { dateOf, type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
+import { requireTarget } from "./filters.ts";
 
 const MAX_REASON_LENGTH = 1_000;
 
@@ -242,13 +243,9 @@ export function subjectOf(selection: PauseTarget, what: string): Subject {
     throw new TypeError(`Cannot ${what}: the target must be either { receiver: "key" } or { lane: "name" }`);
   }
   requireName(name, what, `the ${scope}`);
+  requireTarget(target, what);
   if (target === undefined) return { scope, name };
   if (scope === "lane") throw new TypeError(`Cannot ${what} a target of a lane: name its receiver instead`);
-  if (typeof target !== "string" || target === "" || target.includes("\0") || !target.isWellFormed()) {
-    throw new TypeError(
-      `Cannot ${what}: target must be a non-empty string, as the receiver's targets function returns it`,
-    );
-  }
   return { scope, name, target };
 }
 

@@ -3,7 +3,7 @@ import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger } fr
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { Progress } from "../util/progress.ts";
 import { endedPages } from "./ended.ts";
-import { requireDeliveryIds, requireLimit } from "./filters.ts";
+import { requireDeliveryIds, requireLimit, requireTarget } from "./filters.ts";
 import { requireFingerprint } from "./fingerprint.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { scopeOf } from "./preview.ts";
@@ -12,6 +12,8 @@ import { scopeOf } from "./preview.ts";
 export interface RequeueDeadOptions {
   /** Only deliveries to these durable receivers. Default: all, including unregistered ones. */
   readonly receivers?: readonly string[];
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string;
   /** Only these deliveries, if dead. An empty list selects none. */
   readonly deliveryIds?: readonly string[];
   /** Only deliveries with this error fingerprint, from `deadDeliveries`. */
@@ -36,7 +38,17 @@ export interface Requeued {
   readonly requeued: number;
 }
 
-const OPTIONS = ["receivers", "deliveryIds", "fingerprint", "limit", "rate", "dryRun", "signal", "onProgress"];
+const OPTIONS = [
+  "receivers",
+  "target",
+  "deliveryIds",
+  "fingerprint",
+  "limit",
+  "rate",
+  "dryRun",
+  "signal",
+  "onProgress",
+];
 
 /**
  * Makes dead deliveries due now and resets their attempts, lapses and error. They keep the attempt limit recorded when
@@ -65,6 +77,7 @@ export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = 
   core.registry.requireDurable(receivers, "requeue what is owed to");
   requireDeliveryIds(deliveryIds, "requeue dead deliveries");
   requireFingerprint(fingerprint, "requeue dead deliveries");
+  requireTarget(options.target, "requeue dead deliveries");
   requireLimit(limit);
   if (rate !== undefined) requireInteger(rate, 1, 1_000_000, "the option rate");
   requireFlag(dryRun, "requeue dead deliveries", "dryRun");
@@ -75,12 +88,12 @@ export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = 
 }
 
 async function requeue(core: Core, options: RequeueDeadOptions & { readonly limit: number }): Promise<number> {
-  const { receivers, deliveryIds, fingerprint, limit, rate, dryRun, signal, onProgress } = options;
+  const { receivers, target, deliveryIds, fingerprint, limit, rate, dryRun, signal, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   let done = 0;
   if (limit === 0) return done;
-  for await (const page of endedPages(core, { status: "dead", receivers, deliveryIds, fingerprint }, signal)) {
+  for await (const page of endedPages(core, { status: "dead", receivers, target, deliveryIds, fingerprint }, signal)) {
     const rows = page.filter(({ id, completedAt }) => confirmed?.includes(id, completedAt) ?? true);
     // Without its event there is nothing to deliver.
     const ids = rows.filter(({ eventName }) => eventName !== null).map(({ id }) => id);

@@ -42,6 +42,8 @@ export interface EventHeader extends Pick<EventRecord, "id" | "name" | "version"
 export interface DeliveryMatch {
   /** Only these receivers. */
   readonly receiverKeys?: readonly string[] | undefined;
+  /** Only this fan-out target. */
+  readonly target?: string | undefined;
   /** Only these events. */
   readonly eventIds?: readonly string[] | undefined;
   /** Only events with this name. */

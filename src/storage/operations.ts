@@ -66,6 +66,8 @@ export interface FailedFilter {
 export interface CancelFilter {
   /** Only these receivers. */
   readonly receiverKeys?: readonly string[] | undefined;
+  /** Only this fan-out target. */
+  readonly target?: string | undefined;
   /** Only these events. The list may be of any length. */
   readonly eventIds?: readonly string[] | undefined;
   /** Only events with this name. */

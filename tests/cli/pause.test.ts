@@ -47,6 +47,11 @@ for (const [name, open] of Object.entries({ libSQL: temporaryFile, Postgres: fre
     assert.equal((await json("resume", "--receiver", "plain")).resumed, null);
     assert.equal((await json("resume", "--lane", "slow")).resumed, null);
     await json("resume", "--lane", "default");
+    const acme = ["--receiver", "walk", "--target", "acme"];
+    assert.equal((await json("pause", ...acme)).owed, 0);
+    assert.equal((await json("cancel", ...acme, "--reason", "gone", "--yes")).cancelled, 0);
+    assert.equal((await json("resume", "--receiver", "walk")).remaining[0].target, "acme");
+    assert.equal((await json("resume", ...acme)).resumed.target, "acme");
     await host.relay(["run", shop, "--once"]);
     assert.equal((await json("status")).owed, 0);
   });

@@ -10,6 +10,7 @@ import {
   handle,
   listPauses,
   outboxHealth,
+  pause,
   PermanentFailure,
   receiveMessage,
   receiver,
@@ -129,6 +130,30 @@ for (const backend of ["postgres", "libsql"] as const) {
       assert.match(await shop.read(""), /Lane default was paused by ops now and resumes in 15m : upgrade/);
       await shop.post("resume&lane=default", "count=1");
       assert.deepEqual(await listPauses(shop.outbox), []);
+    });
+
+    it("show the latest paused targets, and act on one target alone", async () => {
+      const names = ["a&b #1", ..."bcdefg"];
+      const clock = new ManualClock();
+      await using shop = await openShop(
+        backend,
+        [receiver(Placed, "hooks", () => {}, { targets: () => names })],
+        clock,
+      );
+      await fireAll(shop.outbox, orders("1"));
+      for (const target of names.toReversed()) {
+        await pause(shop.outbox, { receiver: "hooks", target });
+        clock.advance({ seconds: 1 });
+      }
+      assert.match(
+        await shop.read("receiver&key=hooks"),
+        /Target a\S+b #1 of hooks was paused .* 2 more paused targets/,
+      );
+      const selection = `receiver=hooks&target=${encodeURIComponent(names[0]!)}`;
+      await shop.read(`pause&${selection}`, 400);
+      assert.match(await shop.read(`cancel&${selection}`), /Cancel 1 delivery\?/);
+      await shop.post(`resumeTarget&${selection}`, "count=1");
+      assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 1 });
     });
 
     it("list and unblock the keys of a fan-out", async () => {

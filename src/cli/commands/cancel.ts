@@ -29,6 +29,7 @@ const parser = command(
     receivers: receiverOption(
       message`Only deliveries to this receiver; repeatable. It need not be registered.`,
     ),
+    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
     event: wordOption("--event", message`Only deliveries of events with this name.`),
     eventIds: eventIdOption(
       "--event-id",
@@ -78,7 +79,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     });
     if (answer === "declined") return declined();
     const { receivers: receiverKeys, eventIds, deliveryIds } = filter;
-    const match = { receiverKeys, eventIds, deliveryIds, eventName: args.event };
+    const match = { receiverKeys, target: args.target, eventIds, deliveryIds, eventName: args.event };
     const ineligible = await ineligibleDeliveries(outbox, "cancel", match);
     const confirmed = { ...options, ...preview?.options, dryRun };
     const cancelled = answer === "skipped"
@@ -106,13 +107,13 @@ async function withProgress(
   return (await cancelDeliveries(outbox, { ...options, onProgress })).cancelled;
 }
 
-function requireSelection({ receivers, event, eventIds, deliveryIds }: InferValue<typeof parser>): void {
+function requireSelection({ receivers, target, event, eventIds, deliveryIds }: InferValue<typeof parser>): void {
   if (eventIds.includes("-") && deliveryIds.includes("-")) {
     throw new UsageError("--event-id - and --delivery-id - both read the standard input; give one of them");
   }
-  if (receivers.length + eventIds.length + deliveryIds.length === 0 && event === undefined) {
+  if (receivers.length + eventIds.length + deliveryIds.length === 0 && event === undefined && target === undefined) {
     throw new UsageError(
-      "cancel requires --receiver, --event, --event-id or --delivery-id to select deliveries",
+      "cancel requires --receiver, --event, --event-id, --delivery-id or --target to select deliveries",
     );
   }
 }
@@ -121,10 +122,11 @@ async function filterOf(
   outbox: Outbox,
   args: InferValue<typeof parser>,
 ): Promise<Omit<CancelDeliveriesOptions, "reason">> {
-  const { receivers, event, eventIds, deliveryIds } = args;
+  const { receivers, target, event, eventIds, deliveryIds } = args;
   const [events, deliveries] = [await eventIdsOf(eventIds), await deliveryIdsOf(outbox, deliveryIds)];
   return {
     ...(nonEmpty(receivers) && { receivers }),
+    ...(target !== undefined && { target }),
     ...(event !== undefined && { event }),
     ...(eventIds.length > 0 && { eventIds: events }),
     ...(deliveryIds.length > 0 && { deliveryIds: deliveries }),

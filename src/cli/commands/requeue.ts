@@ -6,7 +6,16 @@ import { command, constant, option } from "@optique/core/primitives";
 import type { Outbox } from "../../core.ts";
 import { requeueDead, type RequeueDeadOptions } from "../../operations/requeue.ts";
 import { ineligibleDeliveries, withRemainder } from "../../operations/skipped.ts";
-import { appArgument, dryRunOption, fingerprint, integerOption, jsonOption, nonEmpty, yesOption } from "../options.ts";
+import {
+  appArgument,
+  dryRunOption,
+  fingerprint,
+  integerOption,
+  jsonOption,
+  nonEmpty,
+  wordOption,
+  yesOption,
+} from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { confirm, declined, reportShortfall } from "../confirm.ts";
@@ -22,6 +31,7 @@ const parser = command(
     command: constant("requeue"),
     app: appArgument(),
     receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
     deliveryIds: deliveryIdOption(
       "--delivery-id",
       message`Only this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
@@ -52,7 +62,7 @@ while waiting for ${optionName("--rate")}.`,
 export const requeue: Command = defineCommand("requeue", parser, execute);
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
-  const { dryRun, json, yes, limit, rate } = args;
+  const { dryRun, json, yes, limit, rate, target } = args;
   const receivers = nonEmpty(args.receivers);
   return await withApp({ app: args.app, fallback: "tables", receivers: args.receivers }, async (app) => {
     const { outbox, label } = app;
@@ -60,12 +70,13 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     await requireKnown(app, args.receivers, "requeue what is owed to");
     const options: RequeueDeadOptions = {
       ...(receivers && { receivers }),
+      ...(target !== undefined && { target }),
       ...(deliveryIds && { deliveryIds }),
       ...(args.fingerprint !== undefined && { fingerprint: args.fingerprint }),
       ...(limit !== undefined && { limit }),
       ...(rate !== undefined && { rate }),
     };
-    const isAll = receivers === undefined && deliveryIds === undefined && args.fingerprint === undefined;
+    const isAll = [receivers, target, deliveryIds, args.fingerprint].every((filter) => filter === undefined);
     const { unknown, code } = await warnUnknownIds(app, { deliveryIds: deliveryIds ?? [] });
     const { answer, preview } = await confirm(outbox, !isAll || yes || dryRun, async (previewing) => {
       const { requeued } = await requeueDead(outbox, { ...options, ...previewing });

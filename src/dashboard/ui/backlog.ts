@@ -3,7 +3,9 @@ import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
 import { type Count, total } from "../../operations/summaries/samples.ts";
 import type { PageContext } from "../request.ts";
 import { actionButton, type Content, type Html, link, muted, tally, time } from "./components.ts";
-import { formatCount, formatDuration } from "./format.ts";
+import { formatCount, formatDuration, plural } from "./format.ts";
+
+const MAX_TARGET_BANNERS = 5;
 
 /** The receivers' totals, led by their oldest waiting delivery. */
 export function backlogStats(context: PageContext, receivers: readonly ReceiverSummary[]): Html {
@@ -33,9 +35,12 @@ export function oldestAge({ nowMs }: PageContext, { oldest, owed }: ReceiverSumm
   return oldest ? formatDuration(nowMs - oldest.sinceMs) + (owed.isPartial ? "+" : "") : muted("–");
 }
 
-/** One banner for each pause that covers any of the receivers. */
+/** One banner for each pause that covers any of the receivers, and for the latest pauses of their targets. */
 export function pauseBanners(context: PageContext, receivers: readonly ReceiverSummary[]): Html[] {
-  return [...new Set(receivers.flatMap(({ pauses }) => pauses))].map((pause) => {
+  const all = [...new Set(receivers.flatMap(({ pauses }) => pauses))];
+  const ofTargets = all.filter(({ target }) => target !== undefined).sort((a, b) => +b.since - +a.since);
+  const shown = [...all.filter(({ target }) => target === undefined), ...ofTargets.splice(0, MAX_TARGET_BANNERS)];
+  const banners = shown.map((pause) => {
     const { scope, name, target, actor, reason, since, until } = pause;
     const subject = scope === "lane" ? `Lane ${name}` : name;
     const text = [
@@ -49,6 +54,16 @@ export function pauseBanners(context: PageContext, receivers: readonly ReceiverS
       : actionButton(context, "Resume", "resumeTarget", { receiver: name, target });
     return html`<div class="banner held"><p>${text}</p>${button}</div>`;
   });
+  if (ofTargets.length === 0) return banners;
+  const more = plural(ofTargets.length, "more paused target");
+  return [
+    ...banners,
+    html`
+      <div class="banner held">
+        <p>${more}; <code>relay status</code> lists them all.</p>
+      </div>
+    `,
+  ];
 }
 
 function stat(label: string, value: Content, detail: Content): Html {

@@ -6,10 +6,11 @@ import { stampOrNull } from "./rows.ts";
 
 /** The parameters of `cancellable`. */
 export function cancellableOf(filter: CancelFilter, now: Instant | undefined): readonly Parameter[] {
-  const { receiverKeys, eventIds, eventName = null, deliveryIds, owedAt, after = null, limit } = filter;
+  const { receiverKeys, target = null, eventIds, eventName = null, deliveryIds, owedAt, after = null, limit } = filter;
   const listed = (list: readonly string[] | undefined) => list === undefined ? null : JSON.stringify(list);
   const ids = deliveryIds === undefined ? null : idsText(deliveryIds);
-  return [stampOrNull(now), after, limit, listed(receiverKeys), listed(eventIds), eventName, ids, stampOrNull(owedAt)];
+  const filters = [listed(receiverKeys), listed(eventIds), eventName, ids, stampOrNull(owedAt), target];
+  return [stampOrNull(now), after, limit, ...filters];
 }
 
 /** The parameters of `cancelOwed`; `mark` is that of the transaction it runs in. */

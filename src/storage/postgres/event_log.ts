@@ -34,9 +34,13 @@ export function postgresEventLog(connections: Connections<unknown>, statements: 
       return Number(row![0]);
     },
 
-    async countByStatus({ receiverKeys, eventIds, eventName = null, deliveryIds }, now) {
+    async countByStatus({ receiverKeys, target = null, eventIds, eventName = null, deliveryIds }, now) {
       const filters = [jsonOrNull(receiverKeys), jsonOrNull(eventIds), eventName, jsonOrNull(deliveryIds)];
-      const rows = await connections.cold("count deliveries", statements.countByStatus, [...filters, stampOrNull(now)]);
+      const rows = await connections.cold("count deliveries", statements.countByStatus, [
+        ...filters,
+        stampOrNull(now),
+        target,
+      ]);
       return rows.map(([status, count]) => [status as Status, Number(count)]);
     },
 

@@ -7,7 +7,7 @@ import { idsText } from "./values.ts";
 
 /** Builds the query for a page of cancellable deliveries. */
 export function cancellableOf(sql: Statements, filter: CancelFilter, now: Instant | null): Statement {
-  const { receiverKeys, eventIds, eventName = null, deliveryIds, owedAt = null, after, limit } = filter;
+  const { receiverKeys, target = null, eventIds, eventName = null, deliveryIds, owedAt = null, after, limit } = filter;
   const listed = (list: readonly string[] | undefined) => list === undefined ? null : JSON.stringify(list);
   const by = {
     receiverKeys: receiverKeys !== undefined,
@@ -17,6 +17,6 @@ export function cancellableOf(sql: Statements, filter: CancelFilter, now: Instan
   };
   const from = after === undefined ? null : idOf(after);
   const ids = deliveryIds === undefined ? null : idsText(deliveryIds);
-  const args = [now, from, BigInt(limit), listed(receiverKeys), listed(eventIds), eventName, ids, owedAt];
+  const args = [now, from, BigInt(limit), listed(receiverKeys), listed(eventIds), eventName, ids, owedAt, target];
   return { sql: sql.cancellable(by), args };
 }

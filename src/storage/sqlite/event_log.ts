@@ -31,10 +31,10 @@ export function sqliteEventLog(database: Database<unknown>): StorageEventLog {
       return Number(row!.row);
     },
 
-    async countByStatus({ receiverKeys, eventIds, eventName = null, deliveryIds }, now) {
+    async countByStatus({ receiverKeys, target = null, eventIds, eventName = null, deliveryIds }, now) {
       const ids = deliveryIds === undefined ? null : idsText(deliveryIds);
       const sql = database.sql.countByStatus({ eventIds: eventIds !== undefined, deliveryIds: ids !== null });
-      const args = [now ?? null, jsonOrNull(receiverKeys), jsonOrNull(eventIds), eventName, ids];
+      const args = [now ?? null, jsonOrNull(receiverKeys), jsonOrNull(eventIds), eventName, ids, target];
       return (await database.read({ sql, args })).map((row) => arrayOf(row) as [Status, number]);
     },
 

@@ -13,7 +13,7 @@ export function cancelStatements({ owed, named }: Schema): CancelStatements {
 
   return {
     // $1 now, $2 last id of the previous page, $3 limit, $4 JSON of receivers, $5 JSON of events, $6 event name, $7
-    // JSON of ids, $8 owed at. Unprepared, so the planner drops null filters and picks an index for the rest.
+    // JSON of ids, $8 owed at, $9 target. Unprepared, so the planner drops null filters and picks an index for the rest.
     // The owed index is ruled out when events or ids are given, to avoid scanning all of it for a few rows.
     cancellable: named(
       "cancellable",
@@ -27,6 +27,7 @@ where d.status in ('pending', 'failed') and ${isFree(clock(1))}
   and ($6::text is null or exists (select from ${owed}.events e where e.id = d.event_id and e.name = $6::text))
   and ($7::text is null or d.id = any(array(select v::bigint from json_array_elements_text($7::text::json) v)))
   and ($8::text is null or d.owed_since <= $8::text::timestamptz)
+  and ($9::text is null or d.target = $9::text)
 order by d.id limit $3::int`,
     ),
 

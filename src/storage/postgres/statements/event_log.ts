@@ -64,8 +64,8 @@ select count(*)::int from (
   order by d.available_at desc limit (select $2::int)) due`,
     ),
 
-    // $1 JSON of receivers, $2 JSON of events, $3 event name, $4 JSON of ids, $5 now. The condition on the status
-    // lets the planner leave out the history table.
+    // $1 JSON of receivers, $2 JSON of events, $3 event name, $4 JSON of ids, $5 now, $6 target. The condition on the
+    // status lets the planner leave out the history table.
     countByStatus: named(
       "count_by_status",
       `
@@ -75,6 +75,7 @@ from ${owed}.every_delivery d
 where ($2::text is not null or $4::text is not null or d.completed_at is null and d.stored_status <> 'succeeded')
   and ${listed("d.receiver_key", 1, "text")} and ${listed("d.event_id", 2, "uuid")} and ${listed("d.id", 4, "bigint")}
   and ($3::text is null or exists (select from ${owed}.events e where e.id = d.event_id and e.name = $3::text))
+  and ($6::text is null or d.target = $6::text)
 group by 1 order by 1`,
     ),
   };

@@ -21,7 +21,8 @@ export function cancelStatements({ events, deliveries, owedIndex, eventIndex }: 
 
   return {
     // ?1 now, ?2 last id of the previous page, ?3 limit, ?4 JSON of receivers, ?5 JSON of event ids, ?6 event name, ?7
-    // JSON of ids, ?8 owed at. Unused filters are omitted and the narrowest index is forced, to skip settled rows.
+    // JSON of ids, ?8 owed at, ?9 target. Unused filters are omitted and the narrowest index is forced, to skip
+    // settled rows.
     cancellable: (by) => `
     select cast(id as text) as row from ${deliveries} d ${
       by.deliveryIds ? "not indexed" : `indexed by ${by.eventIds ? eventIndex : owedIndex}`
@@ -31,7 +32,7 @@ export function cancelStatements({ events, deliveries, owedIndex, eventIndex }: 
       and ${by.eventIds ? listed("event_id", 5) : "?5 is null"}
       and ${by.eventName ? `exists (select 1 from ${events} e where e.id = d.event_id and e.name = ?6)` : "?6 is null"}
       and ${by.deliveryIds ? listed("id", 7) : "?7 is null"}
-      and (?8 is null or owed_since <= ?8)
+      and (?8 is null or owed_since <= ?8) and (?9 is null or target = ?9)
     order by id limit ?3`,
 
     // ?1 JSON of ids, ?2 now, ?3 reason. Clears `claimed_by`, so that a late settlement gets "lost", not "already".

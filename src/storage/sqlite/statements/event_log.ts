@@ -34,12 +34,12 @@ export function eventLogStatements({ events, deliveries, owedIndex }: Tables): E
     select cast(count(*) as text) as row from (
       select 1 from ${deliveries} indexed by ${owedIndex}
       where completed_at is null and receiver_key = ?1 and available_at <= ${nowOr(2)} limit ?3)`,
-    // ?1 now, ?2 JSON of receivers, ?3 JSON of events, ?4 event name, ?5 JSON of ids.
+    // ?1 now, ?2 JSON of receivers, ?3 JSON of events, ?4 event name, ?5 JSON of ids, ?6 target.
     countByStatus: (by) => `
     select json_array(state, count(*)) as row from (
       select iif(completed_at is null and leased_until > ${nowOr(1)}, 'claimed', status) as state from ${deliveries} d
       ${by.eventIds || by.deliveryIds ? "where true" : `indexed by ${owedIndex} where completed_at is null`}
-        and (?2 is null or ${listed("receiver_key", 2)})
+        and (?2 is null or ${listed("receiver_key", 2)}) and (?6 is null or target = ?6)
         and ${by.eventIds ? listed("event_id", 3) : "?3 is null"}
         and (?4 is null or exists (select 1 from ${events} e where e.id = d.event_id and e.name = ?4))
         and ${by.deliveryIds ? listed("id", 5) : "?5 is null"})

@@ -7,6 +7,7 @@ import {
   type Outbox,
   type Progress,
   replayEvents,
+  requeueDead,
   settled,
 } from "../../../../mod.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
@@ -38,6 +39,20 @@ export const cancelCases: Cases = {
     assert.deepEqual([row.status, row.attempts, row.lastError], ["cancelled", 0, reason]);
     const ends = await settled(outbox, id!);
     assert.deepEqual(ends.map(({ status }) => status), ["cancelled", "succeeded"]);
+  },
+
+  "requeues and cancels the deliveries of one target": async (given) => {
+    const outbox = given.outbox([failing("hooks", { targets: () => ["acme", "ACME"], maxAttempts: 1 })]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    assert.deepEqual(await requeueDead(outbox, { target: "acme" }), { requeued: 1 });
+    await given.fire(outbox, order());
+    assert.deepEqual(await cancelDeliveries(outbox, { target: "acme", reason }), { cancelled: 2 });
+    const states = (await given.rows()).map(({ target, status }) => `${target} ${status}`);
+    assert.deepEqual(states.sort(), ["ACME dead", "ACME pending", "acme cancelled", "acme cancelled"]);
+    assert.deepEqual(await given.storage.operations.eventLog!.countByStatus({ target: "acme" }), []);
+    await assert.rejects(would(outbox, { receivers: ["hooks"], target: "" }), /target must be a non-empty string/);
+    await assert.rejects(requeueDead(outbox, { target: "" }), /target must be a non-empty string/);
   },
 
   "replay restores a cancelled delivery": async (given) => {
