@@ -147,16 +147,20 @@ export const outsideCases: Cases = {
   "a handler that loses its claim is signalled and records nothing": async (given) => {
     let reason: unknown;
     const mailing = billing(given, async (_, ctx) => {
-      await lapse(given);
-      const [gap] = await given.storage.inbox.gaps({ limit: 1 });
-      await given.storage.inbox.reconcile([gap!.id]);
-      await new Promise<void>((resolve) => ctx.signal.addEventListener("abort", () => resolve()));
+      // A renewal can restore the lease between these steps.
+      await waitFor(async () => {
+        await lapse(given);
+        const [gap] = await given.storage.inbox.gaps({ limit: 1 });
+        if (gap) await given.storage.inbox.reconcile([gap.id]);
+        return (await states(given))[0] === "parked 0";
+      }, { what: "the claim to be taken" });
+      await waitFor(() => ctx.signal.aborted, { what: "the signal" });
       reason = ctx.signal.reason;
     }, { ...outside, lease: { milliseconds: 300 } });
     assert.equal(await receiveMessage(mailing, message()), "duplicate");
     await waitFor(() => reason, { what: "the handler to hear of it" });
     assert.match((reason as Error).message, /no longer holds the message/);
-    assert.deepEqual(await states(given), ["parked 0"], "It is whoever's comes next");
+    assert.deepEqual(await states(given), ["parked 0"], "The next worker may take it");
   },
 
   "transactional work never leaves a gap": async (given) => {

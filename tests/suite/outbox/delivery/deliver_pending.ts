@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, receiver } from "../../../../mod.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
 
@@ -99,16 +100,16 @@ export const deliverPendingCases: Cases = {
   },
 
   "a deadline behaves like an abort": async (given) => {
-    const outbox = given.outbox([
-      onOrder("stock", async () => {
-        const until = performance.now() + 60;
-        while (performance.now() < until) await given.events();
-      }),
-    ]);
+    let milliseconds = 50;
+    const outbox = given.outbox([onOrder("stock", () => takeTime(milliseconds))]);
     await given.fire(outbox, ...upTo(5).map(order));
-    const counts = await deliverPending(outbox, { deadline: { milliseconds: 100 } });
-    assert.ok(counts.succeeded! >= 1 && counts.succeeded! < 5, JSON.stringify(counts));
-    assert.equal(await claimable(given), 5 - counts.succeeded!);
+    // The first delivery outlasts the deadline. On a busy machine, a short one can pass before anything starts.
+    const counts = await waitFor(async () => {
+      const counts = await deliverPending(outbox, { deadline: { milliseconds: milliseconds *= 2 } });
+      return Object.keys(counts).length > 0 && counts;
+    }, { what: "a delivery to start before the deadline" });
+    assert.deepEqual(counts, { succeeded: 1 });
+    assert.equal(await claimable(given), 4);
   },
 
   "released rows keep their queue position": async (given) => {
