@@ -36,6 +36,16 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
       { key: "b", loads: [{ count: 30, everyMs: 250, takesMs: 300 }] },
     ],
   },
+  "targets of two relays that race for a global slot": {
+    relays: [{ slots: 4 }, { slots: 10 }],
+    receivers: [{
+      key: "a",
+      perTarget: {},
+      globalConcurrency: 1,
+      rate: 2,
+      loads: [{ count: 60, at: 269, takesMs: 300, everyMs: 100, targets: 20 }],
+    }],
+  },
   "a slow delivery after a deferral": oneRelay(
     { key: "a", loads: [{ count: 1, defers: { forMs: 500, pauses: true } }] },
     { key: "b", loads: [{ count: 1, at: 100, takesMs: 10_000 }] },

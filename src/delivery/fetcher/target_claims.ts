@@ -142,7 +142,7 @@ export class TargetClaims {
   async #nextQuotas(finder: TargetFinder, limit: number): Promise<Map<string, number>> {
     const { receiver: { key }, set: { candidates } } = finder;
     const isHeld = (target: string): boolean => this.#waitMs(finder, target) > 0;
-    const unheld = (): string[] => [...candidates.keys()].filter((target) => !isHeld(target));
+    const unheld = (): string[] => finder.set.inTurn().filter((target) => !isHeld(target));
     for (let round = 1;; round++) {
       let targets = unheld();
       const mayStep = finder.stepAt <= this.#core.clock.monotonic();
@@ -224,8 +224,11 @@ export class TargetClaims {
 
   /** Called when a claimed row did not start. */
   onReleased(row: ClaimedDelivery): void {
-    this.#finders.get(row.receiverKey)?.spread.stop(this.#core.clock.monotonic());
+    const finder = this.#finders.get(row.receiverKey);
+    finder?.spread.stop(this.#core.clock.monotonic());
     this.#remember(row);
+    const candidate = finder?.set.candidates.get(row.target);
+    if (candidate) candidate.hasLostTurn = true;
   }
 
   /** Called when an ordered row has been settled. */

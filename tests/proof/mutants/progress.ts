@@ -16,6 +16,9 @@ export const progressMutants: readonly Mutant[] = [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
     ["many new targets leave a slot free", "return crowd !== undefined &&", "return false &&", "twenty hung ones"],
   ]),
+  ...mutantsOf("src/delivery/fetcher/target_claims.ts", TEST, [
+    ["a target whose row is released keeps its turn", "hasLostTurn = true", "hasLostTurn = false", "race for a global"],
+  ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],
     [

@@ -5,7 +5,7 @@ import { POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
 
 /** How long a due delivery may wait without a reason, not counting its receiver's `linger`. */
 const MAX_WAIT_MS = 3 * POLL_MS;
-/** How many turns a delivery may lose after that, plus one for each receiver and target. */
+/** How many turns a delivery may lose after that, plus one for each receiver, target and key that takes turns. */
 const MAX_LOST_TURNS = 15;
 const SAMPLE_MS = 100;
 /** The time of a few statements. */
@@ -90,7 +90,9 @@ function* stalls(history: History, applied: Set<Rule>): Generator<Violation> {
 /** Deliveries that always found their slots or limits taken, because others kept getting them first. */
 function* starvation(history: History): Generator<Violation> {
   const { calls, deliveries } = history;
-  const maxTurns = MAX_LOST_TURNS + new Set(deliveries.map(({ receiver, target }) => receiver.key + target)).size;
+  const queues = new Set(deliveries.map(({ receiver, target }) => receiver.key + target)).size;
+  const keysBeside = ({ receiver }: Delivery): number =>
+    receiver.ordered ? new Set(deliveries.filter((one) => one.receiver === receiver).map(({ key }) => key)).size : 0;
   const losses = new Map<Delivery, { since: number; turns: number }>();
   for (const [index, call] of calls.entries()) {
     const before = new Moment(history, call.start, calls.slice(0, index));
@@ -100,7 +102,9 @@ function* starvation(history: History): Generator<Violation> {
       else if (losesTurn(delivery, call, before, isYounger)) {
         const loss = losses.get(delivery) ?? { since: call.start, turns: 0 };
         losses.set(delivery, loss);
-        if (call.start - loss.since <= maxWaitMs(delivery) || ++loss.turns <= maxTurns) continue;
+        if (call.start - loss.since <= maxWaitMs(delivery)) continue;
+        const maxTurns = MAX_LOST_TURNS + queues + keysBeside(delivery);
+        if (++loss.turns <= maxTurns) continue;
         const detail = `${delivery.name} lost over ${maxTurns} turns from ${loss.since} to ${call.start} ms`;
         return yield { kind: "starvation", detail: `${detail}, the last to ${call.deliveries[0]!.name}` };
       }

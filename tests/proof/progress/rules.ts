@@ -194,7 +194,12 @@ export class Moment {
       other !== delivery.receiver && serves(worker, other) && (!busy.has(other) || other.perTarget)
     );
     const available = free - Math.min(reservedSlots, idle.length);
-    if (available <= 0) return "reserved slots";
+    // A smaller rival with a backlog keeps an equal share, which includes a slot for its own idle targets.
+    const rivals = idle.filter((other) =>
+      busy.has(other) && running.filter(({ receiver }) => receiver === other).length < own.length &&
+      this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one))
+    );
+    if (available <= rivals.length) return "reserved slots";
     if (!delivery.receiver.perTarget) return undefined;
 
     const { concurrency = Infinity, globalConcurrency = Infinity } = delivery.receiver;
