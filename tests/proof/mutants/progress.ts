@@ -1,6 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const TEST = "tests/proof/progress.test.ts";
+const UNIT_TEST = "tests/delivery/admission/admission.test.ts";
 
 /** The admission rules that keep due deliveries moving. */
 export const progressMutants: readonly Mutant[] = [
@@ -15,6 +16,11 @@ export const progressMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
     ["many new targets leave a slot free", "return crowd !== undefined &&", "return false &&", "twenty hung ones"],
+  ]),
+  ...mutantsOf("src/delivery/admission/target_shares.ts", UNIT_TEST, [
+    ["slow targets yield to a fast one", "Math.ceil(part / 2)", "part - reserve", "twenty slow targets"],
+    ["a slow target is tried alone", "this.#trial = slot;", "void 0;", "finds the slow target"],
+    ["a fast target leaves slow batches", "this.#leaveSharedSlots(target);", "void 0;", "finds the slow target"],
   ]),
   ...mutantsOf("src/delivery/fetcher/target_claims.ts", TEST, [
     ["a target whose row is released keeps its turn", "hasLostTurn = true", "hasLostTurn = false", "race for a global"],
