@@ -14,6 +14,7 @@ const harness = {
       "pauses: finishes running deliveries and starts none until the latest requested time",
       "receiver limits: concurrency caps one receiver and leaves the other slots free",
       "customer webhooks: a relay serves a healthy target behind a hung target's backlog",
+      "claims by target: many targets with a backlog each are claimed by target",
       "admission: a healthy target is delivered beside a hung one",
       "admission: an ordered receiver's healthy target is delivered beside a hung one",
       "admission: a hung target does not use up its receiver's limit",

@@ -154,6 +154,7 @@ export class TargetFinder {
     );
     const found = targets.filter(({ target }) => !this.set.candidates.has(target) && !isHeld(target));
     this.#sweepCursor = next;
+    this.spread.onSwept(targets);
     // A step that finds this much work pays for itself.
     this.#nextStepAt = found.length >= SWEEP_WINDOW / PAUSE_RATIO ? -Infinity : this.#pauseEnd(began);
     for (const { target, availableAt, hasMore } of targets.toSorted((a, b) => Number(a.availableAt - b.availableAt))) {

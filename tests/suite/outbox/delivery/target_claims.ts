@@ -90,6 +90,17 @@ export const targetClaimCases: Cases = {
     assert.ok(ordinary > 0);
   },
 
+  "many targets with a backlog each are claimed by target": async (given) => {
+    await fireTo(given, range(150).map(String), 3);
+    const seen: string[] = [];
+    const outbox = given.outbox([onOrder("hooks", (_, { target }) => void seen.push(target), both)]);
+    await fireTo(given, ["quiet"], 1);
+    await fireTo(given, range(100).map(String), 1);
+    await deliverPending(outbox, { concurrency: 10, batchSize: 50 });
+    assert.equal(seen.length, 551);
+    assert.ok(seen.indexOf("quiet") < 300, `position ${seen.indexOf("quiet")}`);
+  },
+
   "no entry point runs a paused target, even after its receiver has lost its targets": async (given) => {
     const outbox = given.outbox([onOrder("hooks", nothing, { ...both, eager: true })]);
     await pause(outbox, ACME);
