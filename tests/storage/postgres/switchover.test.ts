@@ -1,8 +1,11 @@
-import { describe } from "node:test";
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
 import { Pool } from "pg";
+import { adaptPg } from "../../../src/storage/postgres/drivers/pg.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { pg, postgresJs } from "../../suite/storage/open_postgres.ts";
 import { switchoverTests } from "../../suite/storage/postgres_switchover.ts";
+import { postgresUrls } from "../../support/databases.ts";
 
 describe("switchover", () => {
   switchoverTests({
@@ -15,5 +18,17 @@ describe("switchover", () => {
       storage: (schema) => postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
     }),
     "pg, shared": pg,
+  });
+
+  it("pg discards a connection that rejected a write, since a sweep misses busy connections", async () => {
+    await using stack = new AsyncDisposableStack();
+    const pool = stack.adopt(new Pool({ connectionString: postgresUrls().at(-1)!.url }), (pool) => pool.end());
+    const fail = (text: string) => adaptPg(pool).transaction((tx) => tx.run({ name: "write", text }, [], false));
+    await pool.query("set default_transaction_read_only = on");
+
+    await assert.rejects(fail("select 1 / 0"), { code: "22012" });
+    assert.equal(pool.totalCount, 1);
+    await assert.rejects(fail("create table never_created ()"), { code: "25006" });
+    assert.equal(pool.totalCount, 0);
   });
 });

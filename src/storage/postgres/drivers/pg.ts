@@ -1,4 +1,4 @@
-import { Uncommitted } from "./errors.ts";
+import { mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted } from "../identifiers.ts";
 import { settlesWithin } from "../connection/timers.ts";
 import {
@@ -247,8 +247,9 @@ async function begin<Tx, R>(pool: PgPool<Tx>, work: (tx: Begun<Tx>) => Promise<R
     use.end(false);
     return result;
   } catch (error) {
-    // Discard the connection if it cannot roll back.
-    await execute(connection, "rollback").then(() => use.end(false), () => use.end(true));
+    // Discard the connection if it cannot roll back, or is read-only: the pool reuses its latest connection first, so
+    // under load this one could be busy during every sweep.
+    await execute(connection, "rollback").then(() => use.end(mentionsReadOnly(error)), () => use.end(true));
     throw error;
   }
 }
