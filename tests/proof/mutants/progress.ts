@@ -11,7 +11,7 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/admission/admission.ts", TEST, [
     ["a backlogged receiver gets its share", "state.pool.backlogged.add(state);", "", "beside a slow backlog"],
-    ["nothing is claimed ahead of slow handlers", "if (!isSlow) state.prefetch", "state.prefetch", "with one slot"],
+    ["nothing is claimed ahead of slow handlers", "if (!isSlow)", "if (true)", "with one slot"],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],

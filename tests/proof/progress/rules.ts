@@ -64,6 +64,10 @@ export function isSuspect({ deliveries, start }: Call): boolean {
   return deliveries.some(({ suspectedAt }) => suspectedAt <= start);
 }
 
+function capOf({ concurrency = Infinity, globalConcurrency = Infinity }: Limits): number {
+  return Math.min(concurrency, globalConcurrency);
+}
+
 /** The state of a run at one instant. */
 export class Moment {
   readonly #history: History;
@@ -195,15 +199,15 @@ export class Moment {
     );
     const available = free - Math.min(reservedSlots, idle.length);
     // A smaller rival with a backlog keeps an equal share, which includes a slot for its own idle targets.
-    const rivals = idle.filter((other) =>
-      busy.has(other) && running.filter(({ receiver }) => receiver === other).length < own.length &&
-      this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one))
-    );
+    const rivals = idle.filter((other) => {
+      const held = running.filter(({ receiver }) => receiver === other).length;
+      return held > 0 && held < Math.min(own.length, capOf(other) - 1) &&
+        this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
+    });
     if (available <= rivals.length) return "reserved slots";
     if (!delivery.receiver.perTarget) return undefined;
 
-    const { concurrency = Infinity, globalConcurrency = Infinity } = delivery.receiver;
-    const share = Math.min(own.length + available, concurrency, globalConcurrency);
+    const share = Math.min(own.length + available, capOf(delivery.receiver));
     const wasSlow = this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
     if ((targets.has(delivery.target) || wasSlow) && own.length >= Math.floor(share / 2)) return "target's share";
     if (share - own.length === 1 && this.#isInCrowd(delivery, worker)) return "last slot";
