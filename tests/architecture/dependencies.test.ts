@@ -6,11 +6,7 @@ import { importsOf, packageOf, readText, sourceFiles } from "./source_files.ts";
 type Versions = Record<string, string>;
 const manifest = JSON.parse(readText("package.json"));
 const deno = JSON.parse(readText("deno.json"));
-const dependencies: Versions = {
-  ...manifest.dependencies,
-  ...manifest.optionalDependencies,
-  ...manifest.peerDependencies,
-};
+const dependencies: Versions = { ...manifest.dependencies, ...manifest.peerDependencies };
 const all: Versions = { ...dependencies, ...manifest.devDependencies };
 
 describe("dependencies", () => {
@@ -19,12 +15,17 @@ describe("dependencies", () => {
     assert.deepEqual(pinned, [], "Write ^x.y.z; the lockfiles keep the tested version");
   });
 
-  it("required peers and optional packages are also development dependencies, where deno publish reads their range", () => {
-    for (
-      const [name, range] of Object.entries<string>({ ...manifest.peerDependencies, ...manifest.optionalDependencies })
-    ) {
+  it("required peers are also development dependencies, where deno publish reads their range", () => {
+    for (const [name, range] of Object.entries<string>(manifest.peerDependencies)) {
       if (manifest.peerDependenciesMeta?.[name]?.optional) continue;
       assert.ok(range.split(" || ").includes(manifest.devDependencies[name]), name);
+    }
+  });
+
+  it("optional packages are also dependencies, because Deno reads only those", () => {
+    for (const [name, range] of Object.entries<string>(manifest.optionalDependencies)) {
+      assert.equal(manifest.dependencies[name], range, name);
+      assert.equal(manifest.devDependencies[name], undefined, `npm install --omit=dev would leave out ${name}`);
     }
   });
 
