@@ -18,7 +18,7 @@ describe("switchover", () => {
       storage: (schema) => postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
     }),
     "pg, shared": pg,
-  });
+  }, ["postgres.js 3, shared"]);
 
   it("pg discards a connection that rejected a write, since a sweep misses busy connections", async () => {
     await using stack = new AsyncDisposableStack();

@@ -22,7 +22,7 @@ import {
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
-import { startPostgres, startStandby, switchOver } from "../../support/postgres_server.ts";
+import { type PostgresServer, startPostgres, startStandby, switchOver } from "../../support/postgres_server.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Driver } from "./open_postgres.ts";
@@ -33,40 +33,20 @@ const { version, url } = postgresUrls().at(-1)!;
 const Paid = event<{ n: number }>("order.paid");
 const SLOW = { timeout: 180_000 };
 
-/** Tests switchovers with a streaming standby. All setups go through the same switchover, to save time. */
-export function switchoverTests(setups: Readonly<Record<string, Connect>>): void {
-  it("relays, consumers and firing pools leave the demoted server", SLOW, async () => {
-    await using old = await startPostgres(version, "replicated");
-    await using promoted = await startStandby(old);
-    await using address = await tcpProxy(old.url);
-    await using stack = new AsyncDisposableStack();
-    const apps: Awaited<ReturnType<typeof startApp>>[] = [];
-    for (const [name, connect] of Object.entries(setups)) {
-      apps.push(await startApp(stack, name, connect, address.url, `app_${apps.length}`));
-    }
-    const each = (work: (app: typeof apps[number]) => Promise<unknown>) => Promise.all(apps.map(work));
-    await each(async (app) => {
-      await app.pay(1);
-      await app.expectEffects(promoted.url, [1]);
-      await app.expectProbes(/"ready"/);
-    });
-
-    await switchOver(old, promoted);
-    await each(async (app) => {
-      await app.expectProbes(/"unavailable".*read-only/);
-      await app.expectRejectedFires();
-      await app.payDirectly(promoted.url, 2);
-    });
-
-    address.moveTo(promoted.url);
-    await each(async (app) => {
-      await app.expectEffects(promoted.url, [1, 2]);
-      await app.expectProbes(/"ready"/);
-      await app.expectListener(promoted.url);
-      await Promise.all([3, 4, 5].map(app.pay));
-      await app.expectEffects(promoted.url, [1, 2, 3, 4, 5]);
-    });
-  });
+/**
+ * Tests switchovers with a streaming standby. Setups go through the same switchover, to save time.
+ *
+ * @param withoutRestart setups whose pool the driver can break when the server closes its connections. Their old
+ * server is made read-only instead; see "Switchover" in docs/operations/maintenance.md.
+ */
+export function switchoverTests(setups: Readonly<Record<string, Connect>>, withoutRestart: string[] = []): void {
+  const groups = Object.groupBy(
+    Object.entries(setups),
+    ([name]) => withoutRestart.includes(name) ? "live" : "restarted",
+  );
+  const { live, restarted = [] } = groups;
+  it("relays, consumers and firing pools leave the demoted server", SLOW, () => leave(restarted, switchOver));
+  if (live) it("they also leave a server that was made read-only", SLOW, () => leave(live, makeReadOnly));
 
   it("readers keep working on a replica, and writers leave it without a probe", SLOW, async () => {
     await using primary = await startPostgres(version, "replicated");
@@ -169,6 +149,45 @@ export function switchoverTests(setups: Readonly<Record<string, Connect>>): void
       assert.equal(await outbox.storage.failover!.isReadOnly(), false);
     });
   }
+}
+
+async function leave(setups: readonly [string, Connect][], demote: typeof switchOver): Promise<void> {
+  await using old = await startPostgres(version, "replicated");
+  await using promoted = await startStandby(old);
+  await using address = await tcpProxy(old.url);
+  await using stack = new AsyncDisposableStack();
+  const apps: Awaited<ReturnType<typeof startApp>>[] = [];
+  for (const [name, connect] of setups) {
+    apps.push(await startApp(stack, name, connect, address.url, `app_${apps.length}`));
+  }
+  const each = (work: (app: typeof apps[number]) => Promise<unknown>) => Promise.all(apps.map(work));
+  await each(async (app) => {
+    await app.pay(1);
+    await app.expectEffects(promoted.url, [1]);
+    await app.expectProbes(/"ready"/);
+  });
+
+  await demote(old, promoted);
+  await each(async (app) => {
+    await app.expectProbes(/"unavailable".*read-only/);
+    await app.expectRejectedFires();
+    await app.payDirectly(promoted.url, 2);
+  });
+
+  address.moveTo(promoted.url);
+  await each(async (app) => {
+    await app.expectEffects(promoted.url, [1, 2]);
+    await app.expectProbes(/"ready"/);
+    await app.expectListener(promoted.url);
+    await Promise.all([3, 4, 5].map(app.pay));
+    await app.expectEffects(promoted.url, [1, 2, 3, 4, 5]);
+  });
+}
+
+async function makeReadOnly(old: PostgresServer, standby: PostgresServer): Promise<void> {
+  await query(old.url, "alter system set default_transaction_read_only = on");
+  await query(old.url, "select pg_reload_conf()");
+  await standby.promote();
 }
 
 /** Starts a relay, a consumer and a firing outbox, each with its own connections. */
