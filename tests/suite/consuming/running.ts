@@ -310,7 +310,7 @@ export const runningCases: Cases = {
     await comeDue(given);
     const [victim] = await inbox.claim(
       { consumer: "billing", worker: "victim", leaseMs: 1000, limit: 1, outside: false },
-      given.oneWriter ? hour : undefined,
+      given.isSqlite ? hour : undefined,
     );
     assert.ok(victim);
     const past = given.isSqlite ? "1" : "now() - interval '1 hour'";

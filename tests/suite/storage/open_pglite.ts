@@ -2,8 +2,8 @@ import { PGlite, type Transaction } from "@electric-sql/pglite";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { OpenDatabase, Row } from "./harness.ts";
 
-/** An empty data directory, because initialising one takes seconds. */
-let template: Promise<Blob> | undefined;
+/** An empty data directory. Initialising one takes seconds, which must not count against the first test's timeout. */
+const template: Blob = await createTemplate();
 
 async function createTemplate(): Promise<Blob> {
   await using db = await PGlite.create();
@@ -13,7 +13,7 @@ async function createTemplate(): Promise<Blob> {
 
 /** An empty PGlite database in memory. */
 export async function openPglite(): Promise<OpenDatabase> {
-  const db = await PGlite.create({ loadDataDir: await (template ??= createTemplate()) });
+  const db = await PGlite.create({ loadDataDir: template });
   const storage = postgresStorage(db);
   const execute = async (on: unknown, sql: string) => (await (on as Transaction).exec(sql)).at(-1)!.rows as Row[];
   return {
