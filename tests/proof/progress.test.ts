@@ -26,7 +26,7 @@ const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "a target beside twenty hung ones": oneRelay({ key: "a", perTarget: {}, loads: [{ ...hung, targets: 20 }, healthy] }),
   "a receiver beside a busy target with a limit": oneRelay(
     { key: "a", perTarget: {}, concurrency: 2, loads: [{ count: 10, takesMs: 300 }] },
-    { key: "b", loads: [{ count: 10, at: 400, takesMs: 4_000 }] },
+    { key: "b", loads: [{ count: 10, at: 320, takesMs: 4_000 }] },
     { key: "c", loads: [] },
   ),
   "an ordered receiver beside a slow one, with one slot": {

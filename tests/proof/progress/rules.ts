@@ -6,6 +6,8 @@ import { LEASE_MS, type Limits, RATE_PERIOD_MS, type ReceiverSpec } from "./scen
 const SLOW_MS = 1_000;
 /** How long a firing process keeps eager deliveries for which it has no slot. */
 const EAGER_WAIT_MS = 1_000;
+/** How long it takes to record a start against a rate limit. */
+const RECORD_MS = 10;
 
 export const RULES = [
   "pause",
@@ -114,17 +116,20 @@ export class Moment {
 
   /** Rules that apply in every relay. */
   ownHold(delivery: Delivery): Rule | undefined {
-    const { pauses, workers } = this.#history;
+    const { deliveries, pauses, workers } = this.#history;
     if (pauses.some((pause) => contains(pause, this.at) && isPausedBy(pause, delivery))) return "pause";
     if (this.isBehindKey(delivery)) return "ordering key";
     const isFiredWith = (call: Call): boolean => call.isEager && call.deliveries[0]!.dueAt === delivery.dueAt;
     if (this.at < delivery.dueAt + EAGER_WAIT_MS && this.running.some(isFiredWith)) return "claim of a firing process";
-    // A relay keeps its claim on a suspect while its other handlers end.
+    // A relay keeps its claim on a suspect, and the suspect's global slot, while its other handlers end.
     const isDraining = (relay: Worker): boolean => this.relayHold(delivery, relay) === "crash suspect";
-    if (delivery.suspectedAt <= this.at && this.relaysFor(delivery).some(isDraining)) return "crash suspect";
-    // The process may have held this delivery, or a global slot that it needs.
     const { globalConcurrency, perTarget } = delivery.receiver;
-    const since = globalConcurrency || perTarget?.globalConcurrency ? 0 : delivery.dueAt;
+    const needsGlobalSlot = globalConcurrency || perTarget?.globalConcurrency;
+    const blockers = needsGlobalSlot ? deliveries.filter(({ receiver }) => receiver === delivery.receiver) : [delivery];
+    const hasSuspect = blockers.some((one) => one.suspectedAt <= this.at && this.at < one.succeededAt);
+    if (hasSuspect && this.relaysFor(delivery).some(isDraining)) return "crash suspect";
+    // The process may have held this delivery, or a global slot that it needs.
+    const since = needsGlobalSlot ? 0 : delivery.dueAt;
     if (workers.some(({ end }) => since <= end && contains({ start: end, end: end + LEASE_MS }, this.at))) {
       return "lease of a crashed process";
     }
@@ -171,7 +176,10 @@ export class Moment {
       if (local.length >= concurrency + excess) reached.push(`${prefix}concurrency`);
       if (running.length >= globalConcurrency + excess) reached.push(`${prefix}globalConcurrency`);
       if (rate === undefined) return;
-      const recent = this.#started.filter(({ start }) => start > this.at - periodMs).flatMap((call) => call.deliveries);
+      // A process that crashes as a call starts cannot record that the start was late.
+      const isCounted = (call: Call): boolean => excess === 0 || call.worker.end - call.start > RECORD_MS;
+      const recent = this.#started.filter((call) => call.start > this.at - periodMs && isCounted(call))
+        .flatMap((call) => call.deliveries);
       if (recent.filter(counts).length >= rate + excess) reached.push(`${prefix}rateLimit`);
     };
     check("", receiver, (other) => other.receiver === receiver);
