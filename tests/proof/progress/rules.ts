@@ -159,9 +159,10 @@ export class Moment {
     }
     if (running.some(isSuspect)) return "crash suspect";
     if (running.length > 0 && deliveries.some((one) => one.suspectedAt <= this.at && this.isWaiting(one))) {
-      // A relay may stop for a suspect only if that is what it runs next.
+      // A relay may stop for a suspect only if that is what it runs next, or would have but for a deferral.
       const next = calls.find((call) => isHere(call) && call.start > this.at);
-      if (next === undefined || isSuspect(next)) return "crash suspect";
+      const isDeferredFirst = deferrals.some(({ call, pauses }) => pauses && running.includes(call));
+      if (next === undefined || isSuspect(next) || isDeferredFirst) return "crash suspect";
     }
   }
 
@@ -213,12 +214,21 @@ export class Moment {
         this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
     });
     if (available <= rivals.length) return "reserved slots";
+    if (available <= rivals.length + this.#lingering(worker, delivery.receiver)) return "no free slot";
     if (!delivery.receiver.perTarget) return undefined;
 
     const share = Math.min(own.length + available, capOf(delivery.receiver));
     const wasSlow = this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
     if ((targets.has(delivery.target) || wasSlow) && own.length >= Math.floor(share / 2)) return "target's share";
     if (share - own.length === 1 && this.#isInCrowd(delivery, worker)) return "last slot";
+  }
+
+  /** How many of the relay's slots may be held by other receivers' batches that are still filling. */
+  #lingering(worker: Worker, except: ReceiverSpec): number {
+    return this.#history.calls.filter((call) =>
+      call.worker === worker && call.receiver !== except && call.start > this.at &&
+      call.start - (call.receiver.batch?.lingerMs ?? 0) <= this.at && this.isWaiting(call.deliveries[0]!)
+    ).length;
   }
 
   /** Whether the calls are the only ones so far, all for other targets that appeared together and far outnumber them. */
