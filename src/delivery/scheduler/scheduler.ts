@@ -5,7 +5,7 @@ import { isDestinationUnavailable, suspensionMs } from "../../retry/decide_settl
 import { errorClass } from "../../retry/error_text.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
-import { logger } from "../../util/log.ts";
+import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission, AdmissionOptions } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
 import type { Hold } from "../admission/hold.ts";
@@ -52,6 +52,7 @@ export class Scheduler {
   /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
   readonly #suspending = new Map<Attempt, readonly [CircuitBreaker, string]>();
   readonly #waiters: (() => void)[] = [];
+  readonly #logThrottle = new LogThrottle();
   /** The queues that are not empty. */
   #queued: AttemptQueue[] = [];
   #sequence = 0;
@@ -73,15 +74,6 @@ export class Scheduler {
   /** How many attempts have started. */
   get started(): number {
     return this.#admission.started;
-  }
-
-  /** The rule that would keep a delivery from starting now. Without `target`, any target's hold counts. */
-  holdOf(key: string, target?: string): Hold | undefined {
-    const hold = this.#admission.holdOf(this.#admission.stateOf(key), target);
-    if (hold !== undefined) return hold;
-    for (const held of this.heldTargets()) {
-      if (held.receiverKey === key && (target === undefined || held.target === target)) return held.hold;
-    }
   }
 
   /** The targets that are suspended or at a limit. */
@@ -333,13 +325,19 @@ export class Scheduler {
     const requestedMs = suspensionMs(outcome, retryContextOf(this.#core, attempt));
     if (requestedMs !== undefined) return breaker.suspend(circuit, requestedMs, receiverKey);
     const ms = breaker.trip(circuit, undefined, receiverKey);
-    if (ms !== undefined) {
-      log.warn("destination of receiver {receiver} is unavailable ({error}); retrying in {seconds} s", {
-        receiver: receiverKey,
-        error: errorClass(outcome.error),
-        seconds: Math.round(ms / 100) / 10,
-      });
+    if (ms === undefined) return;
+    const properties = { receiver: receiverKey, error: errorClass(outcome.error), seconds: Math.round(ms / 100) / 10 };
+    if (breaker === this.#options.breaker) {
+      return log.warn(
+        "destination of receiver {receiver} is unavailable ({error}); retrying in {seconds} s",
+        properties,
+      );
     }
+    // A target's name may be a URL or personal data, so its delivery identifies it. Thousands can be down at once.
+    log[this.#logThrottle.level(receiverKey, "warn")](
+      "the target of delivery {delivery} of receiver {receiver} is unavailable ({error}); retrying it in {seconds} s",
+      { ...properties, delivery: attempt.delivery.fence.id },
+    );
   }
 
   /** Called last for every attempt, including one that skipped the calls above. */

@@ -116,6 +116,7 @@ export const customerWebhookCases: Cases = {
     await given.fire(outbox, ...upTo(5).map(() => Paid({ to })));
     assert.deepEqual(await deliverPending(outbox), { failed: 2, succeeded: 5 });
     assert.deepEqual(to.map((target) => requestsTo(server, target).length), [1, 1, 5]);
+    assert.match(given.logs.everything, /the target of delivery \S+ of receiver \S+ is unavailable/);
     statuses = {};
     clock.advance({ hours: 1 });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 10 });
