@@ -6,10 +6,13 @@ import { AsyncResource } from "node:async_hooks";
 /** Calls `work` in a fixed async context. Values that it enters reach neither the caller nor later calls. */
 export type Isolate = <R, Arguments extends unknown[]>(work: (...args: Arguments) => R, ...args: Arguments) => R;
 
+/** Node 22 stores entered values on the resource itself. Deno and Bun never do, and a second scope slows a drain. */
+const isResourceReusable = "Deno" in globalThis || "Bun" in globalThis;
+
 /** Captures the current async context for any number of isolated calls. */
 export function captureContext(): Isolate {
   const resource = new AsyncResource("owed");
-  // Node 22 stores entered values on the resource itself, so each call needs its own.
+  if (isResourceReusable) return (work, ...args) => resource.runInAsyncScope(work, undefined, ...args);
   return (work, ...args) => resource.runInAsyncScope(() => isolate(work, ...args));
 }
 
