@@ -117,8 +117,9 @@ async function besideBacklog(
     case when i <= ${blocked} then 'hung' else 'waiting' || i end as target,
     case when i <= ${blocked} then now() else now() + interval '1 day' end as due
     from generate_series(1, ${blocked + waiting}) i`));
-  await run.fill(2 * n);
-  return await rate(run, 2 * n);
+  // Enough for several seconds, so that a worker's start-up does not dominate the rate.
+  await run.fill(8 * n);
+  return await rate(run, 8 * n);
 }
 
 /** Measures handler calls from the first until n have started or the window ends. Zero if none starts within a window. */
