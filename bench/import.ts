@@ -7,7 +7,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { VERSION } from "../src/version.ts";
@@ -27,6 +27,8 @@ const rounds = Number(process.argv[2] ?? 21);
 if (!Number.isInteger(rounds) || rounds < 1) throw new RangeError("Expected a positive number of rounds");
 installTools();
 const runtimes = { Node: [nodePath()], Deno: [Deno.execPath(), "run", "-A"], Bun: [bunPath] };
+// npm chooses versions by their `engines`, so it must run on a supported Node.
+process.env.PATH = `${dirname(nodePath())}${delimiter}${process.env.PATH}`;
 
 const workspace = mkdtempSync(join(tmpdir(), "owed-import-"));
 try {

@@ -48,7 +48,8 @@ export function markdownOf(workloads: readonly Workload[], results: readonly Res
 }
 
 function cellOf(result: Result | undefined, owed: Result | undefined): string {
-  if (result === undefined) return "n/a";
+  // A share of a rate of zero is not a number.
+  if (result === undefined || Number.isNaN(result.median)) return "n/a";
   if (result.median === Infinity) return "blocked";
   const ratio = owed && owed !== result ? ratioOf(owed.values, result.values) : NaN;
   return Number.isFinite(ratio) ? `${shown(result.median)} (${ratio.toFixed(2)}x)` : shown(result.median);
