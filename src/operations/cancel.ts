@@ -94,6 +94,10 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
   try {
     const { core, within } = deliveryTarget(into, OPERATION);
     const filter = filterOf(options);
+    // A storage written before targets could be selected would ignore the filter, and cancel every target.
+    if (filter.target !== undefined && !core.storage.targets) {
+      throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);
+    }
     options.signal?.throwIfAborted();
     if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, options, scope.storageTx));
     rejectSelfDeadlock(core, OPERATION);

@@ -55,6 +55,14 @@ export const cancelCases: Cases = {
     await assert.rejects(requeueDead(outbox, { target: "" }), /target must be a non-empty string/);
   },
 
+  "refuses a target if the storage would ignore it": async (given) => {
+    const storage = given.changed({ targets: null as never });
+    const outbox = given.outbox([onOrder("hooks", () => {}, { targets: () => ["a", "b"] })], { storage });
+    await given.fire(outbox, order());
+    await assert.rejects(cancelDeliveries(outbox, { target: "a", reason }), /this storage does not support it/);
+    assert.deepEqual((await given.rows()).map(({ status }) => status), ["pending", "pending"]);
+  },
+
   "replay restores a cancelled delivery": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const ids = await given.fire(outbox, order());
