@@ -118,8 +118,8 @@ for (const { version, url } of postgresUrls()) {
           [statements.lockDead, [given], ["deliveries_pkey", "events_pkey"]],
           [statements.requeue, [given, null, locked], ["deliveries_pkey"]],
           [statements.cancelOwed, [given, null, "why", null], ["deliveries_pkey"]],
-          [statements.cancellable, [...none, null, null, given, null], ["deliveries_pkey"]],
-          [statements.cancellable, [...none, some, null, null, null], ["deliveries_event"]],
+          [statements.cancellable, [...none, null, null, given, null, null], ["deliveries_pkey"]],
+          [statements.cancellable, [...none, some, null, null, null, null], ["deliveries_event"]],
         ];
         for (const [statement, values, by] of expected) {
           const { indexes, count } = await read(statement, values);

@@ -99,7 +99,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("counting a receiver's running deliveries reads no successes", async () => {
-      const reads = await explained(statements.countByStatus.text, ['["r1"]', null, null, null, null]);
+      const reads = await explained(statements.countByStatus.text, ['["r1"]', null, null, null, null, null]);
       assert.deepEqual([...reads.keys()], ["deliveries_owed"]);
     });
 
