@@ -25,6 +25,22 @@ async function runScript(database: OpenDatabase, script: string): Promise<void> 
   });
 }
 
+async function restoresLostRecords(given: Given, first: number): Promise<void> {
+  for (const { version } of given.storage.migrations.filter(({ version }) => version % 4 === first % 4)) {
+    await using database = await open(given);
+    const { storage } = database;
+    const [script, rest] = storage.migrationScript().split(`-- Migration ${version + 1} `);
+    await runScript(database, rest === undefined ? script! : `${script}\ncommit;\n`);
+    for (const emptied of [["migrations", "migrations_additive"], ["migrations"], ["migrations_additive"]]) {
+      for (const table of emptied) await database.query(`delete from ${database.table(table)}`);
+      const lost = storage.migrations.filter(({ version }) => emptied.includes(tableOfMigration(version)));
+      assert.deepEqual(steps(await storage.migrate()), steps(lost));
+      assert.deepEqual(await storage.pendingMigrations(), []);
+    }
+    assert.deepEqual((await storage.operations.inspect()).missing, []);
+  }
+}
+
 export const migrateCases: Cases = {
   "the migrations are numbered from 1 and named": (given) => {
     const { migrations } = given.storage;
@@ -130,21 +146,11 @@ export const migrateCases: Cases = {
     await assert.rejects(database.storage.migrate(), MigrationsDiffer);
   },
 
-  "migrate restores lost records, at every version of the schema": async (given) => {
-    for (const { version } of given.storage.migrations) {
-      await using database = await open(given);
-      const { storage } = database;
-      const [script, rest] = storage.migrationScript().split(`-- Migration ${version + 1} `);
-      await runScript(database, rest === undefined ? script! : `${script}\ncommit;\n`);
-      for (const emptied of [["migrations", "migrations_additive"], ["migrations"], ["migrations_additive"]]) {
-        for (const table of emptied) await database.query(`delete from ${database.table(table)}`);
-        const lost = storage.migrations.filter(({ version }) => emptied.includes(tableOfMigration(version)));
-        assert.deepEqual(steps(await storage.migrate()), steps(lost));
-        assert.deepEqual(await storage.pendingMigrations(), []);
-      }
-      assert.deepEqual((await storage.operations.inspect()).missing, []);
-    }
-  },
+  // Split, because each version needs a database of its own and a case has a time limit.
+  ...Object.fromEntries([1, 2, 3, 4].map((first) => [
+    `migrate restores lost records, at every fourth version of the schema from ${first}`,
+    (given: Given) => restoresLostRecords(given, first),
+  ])),
 
   "migrate keeps the rows of a database that lost its records": async (given) => {
     await using database = await open(given);
