@@ -44,6 +44,7 @@ const unwokenRelays: Skip = {
     "ordered receivers: a waiting key causes no busy polling",
     "starvation: a suspended lane is probed during another lane's backlog",
     "pausing: a running relay obeys another process's pause within a poll, and its resume at once",
+    "admission: a healthy target is not batched with a hung one",
   ],
 };
 
