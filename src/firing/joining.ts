@@ -95,7 +95,7 @@ function firedIn<Client>(scopes: readonly TxScope<Client>[]): AfterCommit[] {
 interface JoinedState {
   /** Whether a driver reports an open one. */
   isOpen: boolean;
-  /** Whether the caller still has one's connection, and its pool has no other to spare. */
+  /** Whether the caller still holds a joined transaction's connection, and its pool has no free one. */
   holdsFullPool: boolean;
   /** Those whose driver cannot tell. */
   unknown: readonly StorageTransaction[];

@@ -68,7 +68,7 @@ export class SlotPool {
     if (fair <= 1) return unreserved;
     let owedToOthers = 0;
     for (const other of this.backlogged) {
-      // An owner with targets keeps the last slot under its cap for an idle target. That one is in the reserve too.
+      // A receiver with targets keeps its last slot for an idle target. The reserve already counts that slot.
       const cap = other.cap - (other.hasTargets && this.reserved > 0 ? 1 : 0);
       if (other !== share) owedToOthers += Math.max(0, Math.min(fair, cap) - Math.max(1, other.running));
     }

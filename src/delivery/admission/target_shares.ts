@@ -175,7 +175,7 @@ export class TargetShares {
     target.prefetch = this.#prefetch = 0;
   }
 
-  /** With whom the target may share a batch: nobody, or the targets that are or are not slow. */
+  /** Returns the target's batch group: the target itself if it must run alone, otherwise "slow" or "others". */
   batchGroupOf(target: Target): BatchGroup {
     if (target.hasTimedOut || this.#cap < Infinity) return target;
     if (target.speed !== "slow") return "others";

@@ -141,7 +141,7 @@ export class Limiter {
     return rows;
   }
 
-  /** Lapsed holders of targets' slots displace due rows, or other targets' backlogs would keep those slots taken. */
+  /** Claims lapsed rows that hold a target's slot first, so that other targets' backlogs cannot keep it occupied. */
   async #claimDue(key: string, limit: number): Promise<ClaimedDelivery[]> {
     const { claimDue, claimByIds, release } = this.#options;
     this.#lapsedOfTargets.clear();

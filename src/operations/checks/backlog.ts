@@ -32,7 +32,7 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
   ];
 }
 
-/** Every stall, and one long wait per receiver. Pauses and the suspensions of whole receivers are found elsewhere. */
+/** Reports every stall, and one long wait per receiver. Pauses and suspended receivers have their own findings. */
 function waitFindings(relays: readonly LiveRelay[]): Finding[] {
   const stalls: Finding[] = [];
   const held = new Map<string, Finding>();
