@@ -67,8 +67,8 @@ export function startProcess(script: string | URL, options: StartOptions = {}): 
 export function startExecutable(path: string, options: Omit<StartOptions, "runtime" | "permissions">): StartedProcess {
   const child = spawn(path, options.args ?? [], {
     cwd: options.cwd,
-    // Tests run concurrently, so each relay picks a free port.
-    env: { ...env, NO_COLOR: "1", OWED_PORT: "0", ...options.env },
+    // Tests run concurrently, so each relay picks a free port. Deno's update check would connect to a test's proxy.
+    env: { ...env, NO_COLOR: "1", OWED_PORT: "0", DENO_NO_UPDATE_CHECK: "1", ...options.env },
     stdio: ["pipe", "pipe", "pipe"],
   });
   const stdout: string[] = [];
