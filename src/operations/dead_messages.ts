@@ -1,7 +1,7 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { dateOf } from "../util/instant.ts";
 import type { DeadMessageRecord, DeadReason } from "../storage/inbox.ts";
-import { fingerprintOf } from "./fingerprint.ts";
+import { hasFingerprint } from "./fingerprint.ts";
 import { Groups, type RowGroup } from "./groups.ts";
 import { changeAll, filterOf, type MessageSelection, pagesOf, SELECTION } from "./message_selection.ts";
 
@@ -145,7 +145,7 @@ export async function changeDeadMessages(
   const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], what);
   return await changeAll<DeadMessageRecord>(core, filter, options, {
     fetchPage: (next) => inbox.dead(next),
-    matches: ({ error }) => fingerprint === undefined || fingerprintOf(error) === fingerprint,
+    matches: ({ error }) => fingerprint === undefined || hasFingerprint(error, fingerprint),
     change: (ids) => inbox[action](ids, core.clock.now()),
   }, what);
 }

@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import type { EndedFilter, EndedRecord, EndedStatus } from "../storage/operations.ts";
 import { byId } from "../storage/shared/claimed.ts";
 import { batchesOf } from "./filters.ts";
-import { fingerprintOf } from "./fingerprint.ts";
+import { hasFingerprint } from "./fingerprint.ts";
 
 const PAGE_ROWS = 500;
 
@@ -36,7 +36,7 @@ export async function* endedPages(
       yield rows.filter((row) =>
         (receivers === undefined || receivers.includes(row.receiverKey)) &&
         (target === undefined || row.target === target) &&
-        (fingerprint === undefined || fingerprintOf(row.lastError) === fingerprint)
+        (fingerprint === undefined || hasFingerprint(row.lastError, fingerprint))
       );
       if (rows.length < PAGE_ROWS) break;
       after = { receiverKey: last.receiverKey, id: last.id };

@@ -36,3 +36,8 @@ export function requireFingerprint(value: unknown, operation: string): asserts v
   if (value === undefined || (typeof value === "string" && /^[0-9a-f]{8}$/.test(value))) return;
   throw new TypeError(`Cannot ${operation}: a fingerprint has eight hexadecimal digits, as deadDeliveries gives it`);
 }
+
+/** Whether a fingerprint selects the error. */
+export function hasFingerprint(error: string | null, fingerprint: string): boolean {
+  return fingerprintOf(error) === fingerprint;
+}
