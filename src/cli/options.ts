@@ -4,8 +4,8 @@ import type { Parser } from "@optique/core/parser";
 import { argument, option } from "@optique/core/primitives";
 import { integer, string, type ValueParser } from "@optique/core/valueparser";
 import { path } from "@optique/run/valueparser";
-import { type Duration, durationFromText, millisecondsOf } from "../util/duration.ts";
-import { parseTimestamp } from "../util/instant.ts";
+import { type Duration, durationFromText } from "../util/duration.ts";
+import { parsePastTime } from "../util/instant.ts";
 import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { commandNames } from "./command_names.ts";
 
@@ -93,9 +93,7 @@ const time: ValueParser<"sync", Date> = {
   metavar: "TIME",
   placeholder: new Date(0),
   parse(input) {
-    if (/^\s*now\s*$/i.test(input)) return { success: true, value: new Date() };
-    const age = durationFromText(input.replace(/\sago\s*$/i, ""));
-    const value = age === undefined ? parseTimestamp(input) : new Date(Date.now() - millisecondsOf(age, "the age"));
+    const value = parsePastTime(input, Date.now());
     if (value !== undefined) return { success: true, value };
     const error = message`Expected a duration with its unit, such as ${"2h"}, or an ISO date, such as ${"2026-03-01"} \
 or ${"2026-03-01T14:30+01:00"}, but got ${input}.${monthHint(input)}`;

@@ -12,6 +12,7 @@ import { overviewPage } from "./pages/overview.ts";
 import { receiverPage } from "./pages/receiver.ts";
 import { eventsPage, resolveSearch } from "./pages/search.ts";
 import { signInPage } from "./pages/sign_in.ts";
+import { workersPage } from "./pages/workers.ts";
 import { href, type PageContext, readFields, RequestError } from "./request.ts";
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
@@ -27,6 +28,7 @@ const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Page>>> =
   event: eventPage,
   message: messagePage,
   flow: flowPage,
+  workers: workersPage,
 };
 
 type App = Hono<{ Variables: { viewer: Viewer; context: PageContext } }>;
@@ -146,7 +148,8 @@ function addPages(app: App): void {
   for (const [name, render] of Object.entries(PAGES)) {
     app.get(`/${name}`, async (c) => {
       const { context, viewer } = c.var;
-      return c.html(layout(await render(context), viewer, noticeOf(context.fields)));
+      const page = await render(context);
+      return c.html(layout(page, viewer, noticeOf(context.fields)), page.status);
     });
   }
   app.get("/search", async (c) => c.redirect(await resolveSearch(c.var.context)));

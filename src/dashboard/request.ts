@@ -5,6 +5,11 @@ const MAX_FORM_BYTES = 16_384;
 const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
 const TOO_LARGE = "The form is too large. Shorten its text.";
 
+/** Pages whose query is typed by hand, and is therefore trimmed. */
+const FILTERED_PAGES = ["events", "deliveries", "targets"];
+/** Outer whitespace, also inside quotes. */
+const PADDED = /^"*\s|\s"*$/;
+
 /** Query parameters or form fields. Empty ones are omitted. */
 export type Fields = Readonly<Record<string, string | undefined>>;
 
@@ -23,10 +28,13 @@ export interface PageContext {
 export class RequestError extends Error {
   override readonly name = "RequestError";
   readonly status: 400 | 403 | 404 | 413;
+  /** The form field at fault, if known. */
+  readonly field: string | undefined;
 
-  constructor(status: RequestError["status"], message: string) {
+  constructor(status: RequestError["status"], message: string, field?: string) {
     super(message);
     this.status = status;
+    this.field = field;
   }
 }
 
@@ -38,7 +46,10 @@ export async function readFields(request: Request, { allowsPreview = false } = {
   const form = new URLSearchParams(body);
   // If it were omitted like other empty fields, the action would apply to rows outside the preview.
   if (form.get("preview") === "") throw new RequestError(400, "The preview is empty. Preview the action again.");
-  const entries = [...form, ...new URL(request.url).searchParams].filter(([, value]) => value !== "");
+  const query = new URL(request.url).searchParams;
+  const isFiltered = FILTERED_PAGES.includes(query.get("page") ?? "");
+  const entries = [...form, ...query].map(([name, value]) => [name, isFiltered ? readFilter(value) : value] as const)
+    .filter(([, value]) => value !== "");
   if (entries.some(([, value]) => value.includes("\0"))) {
     throw new RequestError(400, "Remove the NUL character from the input.");
   }
@@ -52,10 +63,22 @@ async function readForm(request: Request, maxBytes: number): Promise<string> {
   return body.toString();
 }
 
+/** Quotes a value that really has outer whitespace, so that it survives trimming. */
+export function quoteFilter(value: string): string {
+  return PADDED.test(value) ? `"${value}"` : value;
+}
+
+/** Trims typed text, and reverses {@linkcode quoteFilter}. Other quotes are part of the value. */
+export function readFilter(text: string): string {
+  const trimmed = text.trim();
+  const inner = /^"(.*)"$/s.exec(trimmed)?.[1] ?? "";
+  return PADDED.test(inner) ? inner : trimmed;
+}
+
 /** Returns a field, or rejects the request if it is missing. */
 export function required(fields: Fields, name: string): string {
   const value = fields[name];
-  if (value === undefined) throw new RequestError(400, `The field "${name}" is required.`);
+  if (value === undefined) throw new RequestError(400, `The field "${name}" is required.`, name);
   return value;
 }
 
@@ -74,7 +97,8 @@ export async function withUserInput<T>(operation: () => T | Promise<T>): Promise
 export function href(page: string, fields: Fields = {}): string {
   const query = new URLSearchParams({ page });
   for (const [name, value] of Object.entries(fields)) {
-    if (value !== undefined && name !== "page") query.set(name, value);
+    if (value === undefined || name === "page") continue;
+    query.set(name, FILTERED_PAGES.includes(page) ? quoteFilter(value) : value);
   }
   return `?${query}`;
 }

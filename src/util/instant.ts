@@ -1,3 +1,4 @@
+import { durationFromText, millisecondsOf } from "./duration.ts";
 import { isDate } from "./realm.ts";
 
 /**
@@ -67,4 +68,11 @@ export function parseTimestamp(text: string): Date | undefined {
     `${day}T${time}:${seconds}.${fraction.padEnd(3, "0").slice(0, 3)}${offsetHours}:${offsetMinutes}`,
   );
   return Number.isNaN(date.getTime()) ? undefined : date;
+}
+
+/** Parses a timestamp, `now`, or an age such as `2h` or `3 days ago`. Returns undefined for other text. */
+export function parsePastTime(text: string, nowMs: number): Date | undefined {
+  if (/^\s*now\s*$/i.test(text)) return new Date(nowMs);
+  const age = durationFromText(text.replace(/\sago\s*$/i, ""));
+  return age === undefined ? parseTimestamp(text) : new Date(nowMs - millisecondsOf(age, "the age"));
 }

@@ -18,12 +18,14 @@ export type Tone = "good" | "info" | "warn" | "bad" | "held" | "quiet";
 const STATUSES: Readonly<Record<string, readonly [Tone, string]>> = {
   succeeded: ["good", "Succeeded"],
   processed: ["good", "Processed"],
+  scheduled: ["quiet", "Scheduled"],
   pending: ["info", "Waiting"],
   claimed: ["info", "Running"],
   failed: ["warn", "Retrying"],
   parked: ["warn", "Retrying"],
   dead: ["bad", "Dead"],
   orphaned: ["bad", "Orphaned"],
+  suspended: ["held", "Suspended"],
   ...{
     healthy: ["good", "Healthy"],
     behind: ["warn", "Behind"],
@@ -66,6 +68,11 @@ export function eventLink(id: string): Html {
   return link(code(`…${id.slice(-8)}`), "event", { id });
 }
 
+/** Reaches the delivery and its attempts, however many deliveries its event has. */
+export function deliveryLink(id: string, label: Content = code(`#${id}`)): Html {
+  return link(label, "delivery", { id });
+}
+
 /** A count, coloured unless it is zero. */
 export function tally(count: Count, tone?: Tone): Html {
   return html`<span class="${count.value === 0 ? "quiet" : tone}">${formatCount(count)}</span>`;
@@ -89,6 +96,11 @@ export function empty(title: string, hint?: string): Html {
 
 export function note(content: Content): Html {
   return html`<p class="note">${content}</p>`;
+}
+
+/** Explains why a form was rejected. */
+export function problem(message: string): Html {
+  return html`<p id="problem" class="banner bad" role="alert">${message}</p>`;
 }
 
 /** A table. `columns` maps each heading to its cells' classes; `wide` columns are hidden on phones. */

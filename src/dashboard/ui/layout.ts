@@ -3,7 +3,17 @@ import { href } from "../request.ts";
 import { assetUrl } from "./assets.ts";
 import { button, type Content, type Html, muted } from "./components.ts";
 
-const SECTIONS = { overview: "Overview", failures: "Failures", events: "Events" };
+const SECTIONS = {
+  overview: "Overview",
+  failures: "Failures",
+  deliveries: "Deliveries",
+  targets: "Targets",
+  events: "Events",
+  workers: "Workers",
+};
+
+/** Text between tags. Escaping keeps `<` and `>` out of both text and attribute values. */
+const TEXT_NODE = />[^<]+/g;
 
 /** A page's content, without the surrounding layout. */
 export interface Page {
@@ -14,6 +24,8 @@ export interface Page {
   readonly body: Content;
   /** A live page refreshes itself. A dialog is narrow and centred. */
   readonly kind?: "live" | "dialog";
+  /** Set when the page shows a form again after bad input. */
+  readonly status?: 400;
 }
 
 /** What the navigation bar shows to an authorized user. */
@@ -24,8 +36,17 @@ export interface Viewer {
   readonly canSignOut: boolean;
 }
 
-/** Renders a whole document. */
-export function layout(page: Page, viewer?: Viewer, notice?: string): Html {
+/**
+ * Renders a whole document. Bidirectional control characters are shown as escapes, so that stored text can neither
+ * reorder its surroundings nor pass for other text. Attributes keep them, because forms must submit the exact value.
+ */
+export async function layout(page: Page, viewer?: Viewer, notice?: string): Promise<string> {
+  const escape = (control: string): string => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return String(await documentOf(page, viewer, notice))
+    .replaceAll(TEXT_NODE, (text) => text.replaceAll(/\p{Bidi_Control}/gu, escape));
+}
+
+function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
   const banner = notice && html`
     <div class="banner good" role="status">
       <p>${notice}</p>

@@ -1,0 +1,90 @@
+// The filter form of a list page. `readFields` has already trimmed its values.
+import { html } from "hono/html";
+import { parsePastTime } from "../util/instant.ts";
+import { type PageContext, quoteFilter, RequestError, withUserInput } from "./request.ts";
+import { type Content, type Html, link, problem } from "./ui/components.ts";
+import type { Page } from "./ui/layout.ts";
+
+/** One control of a filter form. */
+export interface FilterField {
+  readonly name: string;
+  readonly label: string;
+  readonly placeholder?: string;
+  /** Completions for free text. */
+  readonly suggestions?: readonly string[];
+  /** Labels by value. Makes the control a menu. */
+  readonly choices?: Readonly<Record<string, string>>;
+}
+
+/** The controls that {@linkcode periodOf} reads. */
+export const PERIOD_FILTERS: readonly FilterField[] = [
+  { name: "since", label: "From (UTC)", placeholder: "2h or 2026-01-31 14:30" },
+  { name: "until", label: "Before (UTC)", placeholder: "2h or 2026-01-31 14:30" },
+];
+
+/** Reads the fields `since` and `until`, each a timestamp or an age such as `2h`. */
+export function periodOf({ fields, nowMs }: PageContext): { since: Date | undefined; until: Date | undefined } {
+  const [since, until] = ["since", "until"].map((name) => {
+    const text = fields[name];
+    const date = text === undefined ? undefined : parsePastTime(text, nowMs);
+    if (text === undefined || date) return date;
+    throw new RequestError(400, `"${text}" is not a time. Write it like 2h, 30 min or 2026-01-31 14:30.`, name);
+  });
+  if (since && until && since > until) {
+    throw new RequestError(400, '"From" is later than "Before". Swap them.', "since");
+  }
+  return { since, until };
+}
+
+/** Renders a filter form above its results. After bad input, the form keeps its values and explains the error. */
+export async function withFilters(
+  context: PageContext,
+  page: string,
+  filters: readonly FilterField[],
+  results: () => Promise<Content>,
+): Promise<Pick<Page, "body" | "status">> {
+  try {
+    return { body: [filterForm(context, page, filters), await withUserInput(results)] };
+  } catch (error) {
+    if (!(error instanceof RequestError) || error.status !== 400) throw error;
+    return { status: 400, body: filterForm(context, page, filters, error) };
+  }
+}
+
+function filterForm(
+  { fields }: PageContext,
+  page: string,
+  filters: readonly FilterField[],
+  error?: RequestError,
+): Html {
+  const controls = filters.map((filter) => control(filter, fields[filter.name], filter.name === error?.field));
+  const isFiltered = filters.some(({ name }) => fields[name] !== undefined);
+  return html`
+    <form class="card padded filters" aria-label="Filters">
+      <input type="hidden" name="page" value="${page}">
+      ${controls}
+      <div class="row"><button class="primary">Filter</button>${isFiltered && link("Clear", page)}</div>
+      ${error && problem(error.message)}
+    </form>
+  `;
+}
+
+function control(filter: FilterField, value: string | undefined, isInvalid: boolean): Html {
+  const { name, label, placeholder, suggestions, choices } = filter;
+  const invalid = isInvalid && html`aria-invalid="true" aria-describedby="problem" autofocus`;
+  if (choices) {
+    const options = Object.entries({ "": "Any", ...choices }).map(([choice, text]) =>
+      html`<option value="${choice}" ${choice === value?.toLowerCase() && "selected"}>${text}</option>`
+    );
+    return html`<label>${label} <select name="${name}" ${invalid}>${options}</select></label>`;
+  }
+  const options = suggestions?.map((text) => html`<option value="${quoteFilter(text)}"></option>`);
+  return html`
+    <label>
+      ${label}
+      <input name="${name}" value="${value && quoteFilter(value)}" placeholder="${placeholder}"
+        ${options && html`list="${name}-list"`} ${invalid}>
+    </label>
+    ${options && html`<datalist id="${name}-list">${options}</datalist>`}
+  `;
+}
