@@ -1,5 +1,6 @@
 import { type FailedAttempt, formatErrorDetail, type ShownMessage } from "../operations/attempt_history.ts";
 import type { EventSummary, ShownDelivery, ShownEvent } from "../operations/show.ts";
+import { foldStack } from "../operations/stack_frames.ts";
 import { formatAge, pluralize } from "./output.ts";
 import { singleLine, wrapLine } from "./table.ts";
 
@@ -41,6 +42,7 @@ export function formatMessageTimeline(message: ShownMessage, width?: number): st
     ),
     ...lastError === null || status === "processed" ? [] : [lastError],
     ...linesOf(failureEntries(singleLine(consumer), failures), width),
+    ...payloadOf(message),
   ].join("\n");
 }
 
@@ -54,7 +56,9 @@ function linesOf(entries: readonly Entry[], width: number | undefined): string[]
 }
 
 function failureEntries(who: string, failures: readonly FailedAttempt[]): Entry[] {
-  const details = failures.map(({ error }) => formatErrorDetail(error));
+  const details = failures.map(({ error }) =>
+    foldStack(formatErrorDetail(error)).flatMap(({ lines, summary }) => summary ?? lines).join("\n")
+  );
   return failures.map(({ sequence, attempt, outcome, at, durationMs, worker }, index) => {
     const dropped = sequence - (failures[index - 1]?.sequence ?? 0) - 1;
     const what = `attempt ${attempt} ${outcome === "deferred" ? "deferred" : "failed"} after ${durationMs} ms`;
@@ -111,7 +115,7 @@ function whenText({ availableAt }: ShownDelivery, now: Date): string {
   return seconds > 0 ? `due in ${formatAge(seconds)}` : `due for ${formatAge(-seconds)}`;
 }
 
-function payloadOf({ payload }: ShownEvent): string[] {
+function payloadOf({ payload }: ShownEvent | ShownMessage): string[] {
   if (payload === undefined) return [];
   if ("withheld" in payload) return ["", `The payload is withheld: ${payload.withheld}.`];
   return ["", JSON.stringify(payload.value, null, 2)];

@@ -132,12 +132,17 @@ export async function discardMessages(outbox: Outbox, options: DiscardMessagesOp
   return await changeDeadMessages(outbox, "discard", options);
 }
 
-/** Replays or discards dead messages, optionally only those whose error has a fingerprint. Returns their number. */
+/**
+ * Replays or discards dead messages, optionally only those whose error has a fingerprint. Returns their number.
+ *
+ * @param onSelected receives each page of rows before it is changed or counted
+ */
 export async function changeDeadMessages(
   outbox: Outbox,
   action: "replay" | "discard",
   options: ReplayMessagesOptions,
   fingerprint?: string,
+  onSelected: (rows: readonly DeadMessageRecord[]) => void = () => {},
 ): Promise<number> {
   const what = `${action} messages`;
   const core = coreOf(outbox, what);
@@ -146,6 +151,7 @@ export async function changeDeadMessages(
   return await changeAll<DeadMessageRecord>(core, filter, options, {
     fetchPage: (next) => inbox.dead(next),
     matches: ({ error }) => fingerprint === undefined || hasFingerprint(error, fingerprint),
+    onSelected,
     change: (ids) => inbox[action](ids, core.clock.now()),
   }, what);
 }

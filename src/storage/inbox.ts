@@ -294,6 +294,8 @@ export interface StorageInbox {
 
   /** A page of dead messages. */
   dead(filter: MessageFilter): Promise<DeadMessageRecord[]>;
+  /** The body and headers of the dead message with this row id; null if it is gone or has no body. */
+  deadContent?(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null>;
   /** Parks dead messages, due now and with attempts reset. Returns the count. */
   replay(ids: readonly string[], now?: Instant): Promise<number>;
   /** Deletes dead messages but keeps their deduplication records. Returns the count. */

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
 import type {
   Burial,
@@ -181,6 +182,12 @@ export class PostgresInbox implements StorageInbox {
   async dead(filter: MessageFilter): Promise<DeadMessageRecord[]> {
     const parameters = [...filterParameters(filter), listOf(filter.reasons)];
     return (await this.#cold("find dead messages", this.#statements.deadMessages, parameters)).map(deadOf);
+  }
+
+  async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
+    const [[body, headers] = []] = await this.#cold("read a dead message", this.#statements.deadContent, [id]);
+    if (body === undefined) return null;
+    return { body: Buffer.from(String(body), "hex"), headers: JSON.parse(String(headers ?? "{}")) };
   }
 
   async replay(ids: readonly string[], now?: Instant): Promise<number> {

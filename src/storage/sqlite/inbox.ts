@@ -1,4 +1,5 @@
 import { WorkFailed } from "../../errors.ts";
+import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
 import type {
   Burial,
@@ -208,6 +209,13 @@ export class SqliteInbox implements StorageInbox {
   async dead(filter: MessageFilter): Promise<DeadMessageRecord[]> {
     const args = [...filterArgs(filter), listOf(filter.reasons)];
     return (await this.#database.read({ sql: this.#database.sql.deadMessages, args })).map(deadOf);
+  }
+
+  async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
+    const [row] = await this.#database.read({ sql: this.#database.sql.deadContent, args: [BigInt(id)] });
+    if (row === undefined) return null;
+    const [body, headers] = arrayOf(row);
+    return { body: Buffer.from(String(body), "hex"), headers: JSON.parse(String(headers ?? "{}")) };
   }
 
   async replay(ids: readonly string[], now: Instant | null = null): Promise<number> {

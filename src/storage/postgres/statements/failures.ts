@@ -5,6 +5,7 @@ import type { Schema } from "./shared.ts";
 /** Statements that read the attempt history. */
 export interface FailureStatements {
   readonly failuresOfEvent: Statement;
+  readonly failuresOfDelivery: Statement;
   readonly messageHistory: Statement;
 }
 
@@ -31,14 +32,19 @@ function stamped(entry: string, sequence: string, now: string): string {
 
 /** Builds a schema's statements for the attempt history. */
 export function failureStatements({ owed, named }: Schema): FailureStatements {
+  const failuresWhere = (condition: string): string => `
+select id::text, failures::text from ${owed}.deliveries where ${condition} and failures is not null
+union all
+select id::text, failures::text from ${owed}.history where ${condition} and failures is not null`;
+
   return {
     // $1 event id.
-    failuresOfEvent: named(
-      "failures_of_event",
-      `
-select id::text, failures::text from ${owed}.deliveries where event_id = $1::text::uuid and failures is not null
-union all
-select id::text, failures::text from ${owed}.history where event_id = $1::text::uuid and failures is not null`,
+    failuresOfEvent: named("failures_of_event", failuresWhere("event_id = $1::text::uuid")),
+
+    // $1 event id, $2 delivery id.
+    failuresOfDelivery: named(
+      "failures_of_delivery",
+      failuresWhere("event_id = $1::text::uuid and id = $2::text::bigint"),
     ),
 
     // $1 message id. The index starts with the consumer, so this probes it once for each.

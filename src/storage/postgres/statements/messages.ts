@@ -5,6 +5,7 @@ import { clock, isAbsent, type Schema } from "./shared.ts";
 /** Statements for inbox administration and maintenance. */
 export interface MessageStatements {
   readonly deadMessages: Statement;
+  readonly deadContent: Statement;
   readonly replayMessages: Statement;
   readonly discardMessages: Statement;
   readonly gapsOfMessages: Statement;
@@ -42,6 +43,13 @@ order by d.id limit $6::int`;
 select d.id::text, d.consumer, d.message_id, d.topic, d.version, d.key, d.reason, d.error, d.attempts,
   ${encodeInstant("d.received_at")}, ${encodeInstant("d.died_at")}
 from ${dead} d where ${within("d.reason", 7)} and ${chosen("d.died_at")}`,
+    ),
+
+    // $1 id.
+    deadContent: named(
+      "dead_content",
+      `
+select encode(d.body, 'hex'), d.headers::text from ${dead} d where d.id = $1::text::bigint and d.body is not null`,
     ),
 
     // $1 JSON of ids, $2 now. A concurrent replay waits for the locks and finds nothing. Dead inbox rows are never

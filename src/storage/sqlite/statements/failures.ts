@@ -4,6 +4,7 @@ import type { Tables } from "./shared.ts";
 /** Statements that read the attempt history. */
 export interface FailureStatements {
   readonly failuresOfEvent: string;
+  readonly failuresOfDelivery: string;
   readonly messageHistory: string;
 }
 
@@ -38,6 +39,9 @@ export function failureStatements({ deliveries, inbox }: Tables): FailureStateme
     from ${deliveries}
     where event_id = ?1 and (receiver_key, target_digest) > (?2, unhex(?3)) and failures is not null
     order by receiver_key, target_digest limit ?4`,
+
+    // ?1 delivery id.
+    failuresOfDelivery: `select failures as row from ${deliveries} where id = ?1 and failures is not null`,
 
     // ?1 message id. The index starts with the consumer, so this probes it once for each.
     messageHistory: `

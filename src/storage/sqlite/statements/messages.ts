@@ -3,6 +3,7 @@ import { nowOr, type Tables } from "./shared.ts";
 /** Statements for inbox administration and maintenance. */
 export interface MessageStatements {
   readonly deadMessages: string;
+  readonly deadContent: string;
   readonly replayMessages: string;
   readonly forgetReplayed: string;
   readonly discardMessages: string;
@@ -36,6 +37,9 @@ export function messageStatements(tables: Tables): MessageStatements {
     select json_array(cast(id as text), ${message}, reason, error, attempts, cast(received_at as text),
       cast(died_at as text)) as row
     from ${dead} where ${within("reason", 7)} and ${chosen("died_at")}`,
+
+    // ?1 id.
+    deadContent: `select json_array(hex(body), headers) as row from ${dead} where id = ?1 and body is not null`,
 
     // ?1 JSON of ids, ?2 now. Shares a transaction with `forgetReplayed`. Dead inbox rows are never pruned, so the
     // insert applies only after a manual delete. Keeps `claimed_at`, which the next claim must exceed.
