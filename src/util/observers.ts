@@ -11,6 +11,7 @@ export type AttemptOutcome =
   | "postponed"
   | "dead"
   | "orphaned"
+  | "cancelled"
   /** Interrupted by shutdown and released. */
   | "released"
   /** Enqueued on the task backend, whose worker records the outcome. */

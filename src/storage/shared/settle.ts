@@ -72,7 +72,7 @@ export function needsFreshTimestamp(openedAt: number): boolean {
 /** The column values that a settlement writes. */
 export interface SettlementColumns {
   /** The new status, or null to leave it. */
-  readonly status: "succeeded" | "pending" | "failed" | "dead" | "orphaned" | null;
+  readonly status: "succeeded" | "pending" | "failed" | "dead" | "orphaned" | "cancelled" | null;
   /** 1 when the attempt counts. */
   readonly attempts: 0 | 1;
   /** When set, `available_at` becomes now plus this. */
@@ -105,7 +105,8 @@ export function columnsOf(settlement: Settlement): SettlementColumns {
         completes: true,
       };
     case "orphaned":
-      return { ...NOTHING, status: "orphaned", error: settlement.error, completes: true };
+    case "cancelled":
+      return { ...NOTHING, status: settlement.kind, error: settlement.error, completes: true };
     case "postponed":
       return { ...NOTHING, delayMs: settlement.delayMs };
     case "released":
