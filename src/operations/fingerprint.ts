@@ -1,9 +1,12 @@
 import { createHash } from "node:crypto";
 
+type Rule = readonly [pattern: RegExp, replacement: string];
+
 /**
  * Replacements for the variable parts of an error. Order matters: later rules would break up what earlier ones match.
+ * With `NUMBER`, they define the fingerprints of releases up to 0.2.0, so they must not change.
  */
-const RULES: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+const RELEASED_RULES: readonly Rule[] = [
   [/\b[a-z][a-z0-9+.-]*:\/\/[^\s"'`<>)\]}]+/gi, "<url>"],
   // A quote within a word is an apostrophe.
   [/(?<!\w)"[^"]*"|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g, "<text>"],
@@ -12,19 +15,76 @@ const RULES: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/\b0x[0-9a-f]+\b/gi, "#"],
   // Requires a digit, to avoid matching ordinary words.
   [/\b(?=[a-f]*\d)[0-9a-f]{8,}\b/gi, "#"],
-  [/\d+(?:[.,:]\d+)*/g, "#"],
   [/\s+/g, " "],
 ];
+const NUMBER = /\d+(?:[.,:]\d+)*|#/g;
 
-/** Returns an error's first line with its variable parts replaced. */
-export function normalised(error: string | null): string {
+/**
+ * Rules that merge more errors. They see only the result of the released rules, where `#` stands for digits. A group
+ * that keeps its released fingerprint therefore selects the same rows under either definition.
+ */
+const MERGING_RULES: readonly Rule[] = [
+  [/(?<![\p{L}#.%+'_-])[\p{L}#.%+'_-]+@[\p{L}#-]+(?:\.[\p{L}#-]+)+/gu, "<email>"],
+  // Prefixed ids, such as cus_N4fTq8. Names such as user_id and ERR_TIMEOUT have no digit and only one letter case.
+  [/(?<![\w#])((?:[a-z]+_)+)(?=[a-zA-Z]*(?:#|[A-Z]{2}|(?:[a-z][A-Z][a-zA-Z]*){3}))[a-zA-Z#]+(?![\w#])/g, "$1#"],
+  // Tokens that alternate between letters and digits, such as ULIDs.
+  [/(?<![\w#])[a-zA-Z]*(?:#[a-zA-Z]+)+#[a-zA-Z]*(?![\w#])/g, "#"],
+  [/\b(ENOTFOUND|EAI_AGAIN) \S+/g, "$1 <host>"],
+];
+
+/** The text before or after a number that may be an HTTP status. */
+const BEFORE_STATUS =
+  /(?:\b(?:https?(?:\/#)?|status(?:[ _]?code)?|code|error|respon(?:se|ded)|returned|answered|got|with)\W{0,3}|^\w+: |\()$/i;
+const AFTER_STATUS = /^ (?:[A-Z][a-z]|status\b|error\b|response\b)/;
+const STATUS = /^(?:30[0-8]|4[0-2]\d|431|45[01]|499|5[0-3]\d)$/;
+
+/** An error's first line with its variable parts replaced, as released, and the numbers that were in it. */
+function templateOf(error: string | null): { template: string; numbers: string[] } {
   const [line] = (error ?? "").trimStart().split(/[\r\n]/, 1);
-  return RULES.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), line!).trim();
+  const text = applyRules(RELEASED_RULES, line!).trim();
+  return { template: text.replace(NUMBER, "#"), numbers: text.match(NUMBER) ?? [] };
 }
 
-/** Hashes the normalised error to eight hexadecimal digits. Stable as long as the rules are unchanged. */
+function applyRules(rules: readonly Rule[], text: string): string {
+  return rules.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), text);
+}
+
+/**
+ * Returns an error's first line with its variable parts replaced. If it has a place for an HTTP status, a second line
+ * lists the statuses, even if there are none, so that the result never equals a released one that selects more.
+ */
+export function normalised(error: string | null): string {
+  const { template, numbers } = templateOf(error);
+  const merged = applyRules(MERGING_RULES, template);
+  const statuses = statusPlacesIn(template).map((n) => numbers[n]!);
+  if (statuses.length === 0 && statusPlacesIn(merged).length === 0) return merged;
+  return `${merged}\n${statuses.filter((number) => STATUS.test(number)).join(" ")}`;
+}
+
+/** The ordinals of a template's numbers that may be HTTP statuses. */
+function statusPlacesIn(template: string): number[] {
+  return [...template.matchAll(/#/g)].flatMap(({ index }, n) => mayBeStatus(template, index) ? [n] : []);
+}
+
+function mayBeStatus(template: string, at: number): boolean {
+  const after = template.slice(at + 1, at + 12);
+  if (/^(?:[\w#@]| m?s\b)/.test(after)) return false;
+  return BEFORE_STATUS.test(template.slice(Math.max(0, at - 60), at)) ||
+    template[at - 1] === " " && AFTER_STATUS.test(after);
+}
+
+function digestOf(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 8);
+}
+
+/** Hashes the normalised error to eight hexadecimal digits. */
 export function fingerprintOf(error: string | null): string {
-  return createHash("sha256").update(normalised(error)).digest("hex").slice(0, 8);
+  return digestOf(normalised(error));
+}
+
+/** Whether a fingerprint selects the error. Accepts those that releases up to 0.2.0 printed. */
+export function hasFingerprint(error: string | null, fingerprint: string): boolean {
+  return fingerprintOf(error) === fingerprint || digestOf(templateOf(error).template) === fingerprint;
 }
 
 /**
@@ -35,9 +95,4 @@ export function fingerprintOf(error: string | null): string {
 export function requireFingerprint(value: unknown, operation: string): asserts value is string | undefined {
   if (value === undefined || (typeof value === "string" && /^[0-9a-f]{8}$/.test(value))) return;
   throw new TypeError(`Cannot ${operation}: a fingerprint has eight hexadecimal digits, as deadDeliveries gives it`);
-}
-
-/** Whether a fingerprint selects the error. */
-export function hasFingerprint(error: string | null, fingerprint: string): boolean {
-  return fingerprintOf(error) === fingerprint;
 }
