@@ -13,8 +13,8 @@ export async function printLine(text: string): Promise<void> {
   });
 }
 
-/** Control characters other than newline, and bidirectional overrides. */
-const CONTROL_CHARACTERS = /(?!\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
+/** Control characters other than newline, including those that change the text's direction. */
+const CONTROL_CHARACTERS = /(?!\n)[\p{Cc}\p{Bidi_Control}]/gu;
 
 /** Removes escape sequences and control characters from untrusted text. */
 export function sanitize(text: string): string {

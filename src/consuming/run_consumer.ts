@@ -1,7 +1,10 @@
 import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
-import { workerName } from "../util/worker_name.ts";
+import { Heartbeat } from "../maintenance/heartbeat.ts";
+import type { ConsumerReport } from "../operations/workers.ts";
+import { hostName, workerName } from "../util/worker_name.ts";
+import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { LogThrottle } from "../util/log.ts";
@@ -113,6 +116,8 @@ class ConsumerRunner {
     onReady: () => void,
   ): Promise<ConsumeCounts> {
     const { name, topics, clock } = this.#consumer;
+    await using heartbeat = new Heartbeat(this.#consumer, this.#worker.name, () => this.#report());
+    void heartbeat.run();
     const ended = new AbortController();
     const stop = AbortSignal.any([signal, ended.signal]);
     const queues = topics.map((topic) => ({ topic, name: queueOf(name, topic) }));
@@ -140,6 +145,20 @@ class ConsumerRunner {
       this.#worker.claims.close();
     }
     return this.#counts;
+  }
+
+  #report(): ConsumerReport {
+    const { name, topics, core } = this.#consumer;
+    return {
+      kind: "consumer",
+      host: hostName(),
+      ...core?.identity ?? { app: "", release: "" },
+      version: VERSION,
+      slots: this.#slots.size,
+      busySlots: this.#slots.busy,
+      consumer: name,
+      topics,
+    };
   }
 
   async #receive(message: IncomingMessage): Promise<void> {

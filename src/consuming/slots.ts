@@ -20,6 +20,11 @@ export class Slots {
     this.#pool = new SlotPool(size, reserved, topics.length);
   }
 
+  /** The number of slots in use. */
+  get busy(): number {
+    return this.#isExclusive ? this.size : this.size - this.#pool.free;
+  }
+
   /** Runs `work` in one slot. */
   shared<R>(topic: string, work: () => Promise<R>): Promise<R> {
     if (!this.#shares.has(topic)) this.#shares.set(topic, new Share());

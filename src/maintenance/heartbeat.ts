@@ -19,12 +19,16 @@ const REMOVE_TIMEOUT_MS = 1_000;
 export class Heartbeat implements AsyncDisposable {
   readonly #source: Pick<Core, "storage" | "clock">;
   readonly #worker: string;
-  readonly #report: () => Promise<WorkerReport>;
+  readonly #report: () => WorkerReport | Promise<WorkerReport>;
   readonly #stop = new AbortController();
   #writing: Promise<void> | undefined;
   #rejectedAt = -Infinity;
 
-  constructor(source: Pick<Core, "storage" | "clock">, worker: string, report: () => Promise<WorkerReport>) {
+  constructor(
+    source: Pick<Core, "storage" | "clock">,
+    worker: string,
+    report: () => WorkerReport | Promise<WorkerReport>,
+  ) {
     this.#source = source;
     this.#worker = worker;
     this.#report = report;
@@ -54,7 +58,7 @@ export class Heartbeat implements AsyncDisposable {
         return log.debug("could not write a heartbeat ({error})", { error: errorType(error) });
       }
       log[this.#rejectedAt === -Infinity ? "warn" : "debug"](
-        "could not write a heartbeat ({error}), so `check` cannot see this process; grant select, insert, update and " +
+        "could not write a heartbeat ({error}), so operators cannot see this process; grant select, insert, update and " +
           "delete on the table heartbeats",
         { error: errorType(error) },
       );

@@ -1,7 +1,8 @@
 /** The reports that workers store with their heartbeats. Other releases read them, so fields may only be added. */
-import type { Core } from "../core.ts";
+import { type Core, coreOf, type Outbox } from "../core.ts";
 import type { Hold } from "../delivery/admission/hold.ts";
 import type { Instant } from "../util/instant.ts";
+import { rejectUnknownOptions } from "../util/validation.ts";
 
 /** A worker is lost after missing four heartbeats. */
 export const LOST_AFTER_MS = 20_000;
@@ -47,6 +48,82 @@ export interface RelayReport extends WorkerReport {
   readonly heldTargets: readonly { readonly receiverKey: string; readonly target: string; readonly hold: Hold }[];
   /** Whether a list was cut to bound the report's size. */
   readonly isPartial: boolean;
+}
+
+/** A consumer's report. */
+export interface ConsumerReport extends WorkerReport {
+  readonly kind: "consumer";
+  readonly consumer: string;
+  readonly topics: readonly string[];
+}
+
+/** A relay or consumer, as of its last heartbeat. */
+export interface ListedWorker {
+  /** The name on its claims: its worker id, plus a suffix that changes on each start. */
+  readonly worker: string;
+  /** Whether it delivers events or consumes messages. */
+  readonly kind: "relay" | "consumer";
+  /** The machine's host name. */
+  readonly host: string;
+  /** The outbox's `app`; empty for a consumer without an outbox. */
+  readonly app: string;
+  /** The outbox's `release`; empty without one. */
+  readonly release: string;
+  /** The library's version. */
+  readonly version: string;
+  /** The lanes that a relay serves. */
+  readonly lanes: readonly string[];
+  /** A consumer's name; null for a relay. */
+  readonly consumer: string | null;
+  /** The topics that a consumer reads. */
+  readonly topics: readonly string[];
+  /** How many handlers it may run at once. */
+  readonly slots: number;
+  /** How many of those slots were in use. */
+  readonly busySlots: number;
+  /** Milliseconds since the heartbeat, by the database's clock. */
+  readonly heartbeatAgeMs: number;
+  /** Whether it has written no heartbeat for 20 seconds without having shut down. */
+  readonly isLost: boolean;
+}
+
+/** Options of {@linkcode listWorkers}. */
+export interface ListWorkersOptions {
+  /** If already aborted, the call rejects with its reason. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Lists the running relays and consumers, lost ones first. A worker appears five seconds after it starts and leaves when
+ * it shuts down. One that was killed, froze or cannot write to the database is listed as lost for at least an hour.
+ * Workers of releases up to 0.2.0, and calls such as `deliverPending`, write no heartbeat.
+ *
+ * @returns null if the heartbeats cannot be read, because a migration or a grant is missing
+ * @throws {TypeError} for an unknown option
+ * @throws the database's error if the query fails
+ *
+ * @example Alert on a lost relay
+ * ```ts
+ * import { listWorkers, type Outbox } from "@owed/outbox";
+ *
+ * export async function reportLostWorkers(outbox: Outbox) {
+ *   for (const { kind, host, isLost } of await listWorkers(outbox) ?? []) {
+ *     if (isLost) console.error(`The ${kind} on ${host} is lost`);
+ *   }
+ * }
+ * ```
+ */
+export async function listWorkers(outbox: Outbox, options: ListWorkersOptions = {}): Promise<ListedWorker[] | null> {
+  const { storage, clock } = coreOf(outbox, "list the workers");
+  rejectUnknownOptions(options, ["signal"], "list the workers");
+  options.signal?.throwIfAborted();
+  const workers = (await storage.heartbeats?.read(clock.now()))?.map(({ worker, ageMs, report }): ListedWorker => {
+    const fields = JSON.parse(report);
+    const { kind, host, app, release, version, lanes = [], consumer = null, topics = [], slots, busySlots } = fields;
+    const heartbeat = { heartbeatAgeMs: Math.max(0, Math.round(ageMs)), isLost: ageMs >= LOST_AFTER_MS };
+    return { worker, kind, host, app, release, version, lanes, consumer, topics, slots, busySlots, ...heartbeat };
+  });
+  return workers?.sort((a, b) => Number(b.isLost) - Number(a.isLost)) ?? null;
 }
 
 /** A relay with a recent heartbeat. */

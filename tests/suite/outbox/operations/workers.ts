@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { listWorkers } from "../../../../mod.ts";
+import { coreOf } from "../../../../src/core.ts";
+import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
+import { clocked } from "../clocked.ts";
+import type { Cases } from "../given.ts";
+
+const report = {
+  kind: "relay",
+  host: "hôst",
+  app: "shop",
+  release: "r7",
+  version: "9",
+  slots: 4,
+  busySlots: 1,
+} as const;
+
+export const workerCases: Cases = {
+  "lists a silent worker first as lost, and drops one that shut down": async (given) => {
+    const { outbox, clock } = clocked(given, []);
+    const [a, b] = ["a", "b"].map((name) => new Heartbeat(coreOf(outbox, "test"), name, () => report));
+    const states = async () => (await listWorkers(outbox))!.map(({ worker, isLost }) => `${worker} ${isLost}`);
+    await b!.beat();
+    clock.advance({ seconds: 19 });
+    await a!.beat();
+    assert.deepEqual(await states(), ["a false", "b false"]);
+    clock.advance({ seconds: 1 });
+    assert.deepEqual(await states(), ["b true", "a false"]);
+    await a![Symbol.asyncDispose]();
+    assert.deepEqual(await listWorkers(outbox), [
+      { ...report, worker: "b", lanes: [], consumer: null, topics: [], heartbeatAgeMs: 20_000, isLost: true },
+    ]);
+  },
+};
