@@ -1,5 +1,6 @@
 import { errorDetail } from "../retry/error_detail.ts";
 import { errorText, storable } from "../retry/error_text.ts";
+import { type Masked, maskOf, privateValuesOf, withMask } from "../retry/private_values.ts";
 import { VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
 import { decideSettlement } from "../retry/decide_settlement.ts";
@@ -9,12 +10,14 @@ import type { BoundConsumer } from "./consumer.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
 
 /** The settlement of a message that could not be processed. */
-export type FailureSettlement = Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>;
+export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>>;
 
 /** The facts about a message that the retry policy needs. */
 export interface SettlementContext {
   readonly topic: string;
   readonly version: number;
+  /** The payload as it arrived, whose private values are masked in errors. */
+  readonly payload: unknown;
   /** Number of the attempt that failed, from 1. */
   readonly attempt: number;
   readonly maxAttempts: number;
@@ -34,19 +37,22 @@ export function decideInboxSettlement(
   error: unknown,
   info: SettlementContext,
 ): FailureSettlement {
-  return withHistoryEntry(applyRetryPolicy(consumer, error, info), error, info);
+  return withHistoryEntry(consumer, applyRetryPolicy(consumer, error, info), error, info);
 }
 
 function withHistoryEntry(
+  { handlers }: BoundConsumer,
   settlement: FailureSettlement,
   error: unknown,
-  { attempt, worker, startedAt }: SettlementContext,
+  { topic, version, payload, attempt, worker, startedAt }: SettlementContext,
 ): FailureSettlement {
   // NotYet is not a failure.
   if (settlement.error === null) return settlement;
   const outcome = settlement.kind === "dead" ? "dead" : settlement.counted ? "failed" : "deferred";
   const durationMs = Math.round(performance.now() - startedAt);
-  return { ...settlement, failure: { attempt, outcome, durationMs, worker, error: errorDetail(error) } };
+  const failure = { attempt, outcome, durationMs, worker, error: errorDetail(error) } as const;
+  const mask = maskOf(privateValuesOf(handlers.get(topic)!.event, payload, version));
+  return withMask({ ...settlement, error: settlement.error, failure }, mask);
 }
 
 function applyRetryPolicy(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
@@ -98,7 +104,7 @@ export function unreadable({ reason, error }: Pick<Unreadable, "reason" | "error
 /** A payload that does not match the handler's declaration is dead immediately, since a retry would fail too. */
 export function mismatched(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
   const text = errorText(error, describeConsumer(consumer));
-  return withHistoryEntry({ kind: "dead", counted: true, reason: "mismatched", error: text }, error, info);
+  return withHistoryEntry(consumer, { kind: "dead", counted: true, reason: "mismatched", error: text }, error, info);
 }
 
 /**

@@ -42,7 +42,7 @@ export interface DeadMessage {
   readonly topic: string;
   /** Why it is dead. */
   readonly reason: DeadReason;
-  /** The error as it is stored: its class, message and causes. */
+  /** The error's class, message and causes. Unlike the stored text, it may quote private values. */
   readonly error: string;
   /** The thrown value, if any, for an error tracker. Not enumerable, like an error's `cause`. */
   readonly cause?: unknown;

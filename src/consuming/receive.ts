@@ -55,6 +55,7 @@ async function processIncoming(
   const info: SettlementContext = {
     topic: read.topic,
     version: read.version,
+    payload: read.payload,
     attempt: 1,
     maxAttempts,
     ageMs: 0,
@@ -165,13 +166,13 @@ async function storeUnprocessed(
     const { wait, error, failure } = decision;
     const isStored = await inbox.park(row, { attempts, maxAttempts, wait, error, failure }, clock.now());
     if (!isStored) return report(consumer, "duplicate", row);
-    return report(consumer, "parked", row, { ...details, ...(decision.counted && { attempt: 1 }) });
+    return report(consumer, "parked", row, { ...details, failure, ...(decision.counted && { attempt: 1 }) });
   }
   const { reason, error, failure } = decision;
   if (!await inbox.bury(row, { attempts, maxAttempts, reason, error, failure }, clock.now())) {
     return report(consumer, "duplicate", row);
   }
-  report(consumer, "dead", row, { reason, error: details.error });
+  report(consumer, "dead", row, { reason, error: details.error, failure });
   await callOnDead(consumer, row, decision, attempts, details.error);
   return "dead";
 }

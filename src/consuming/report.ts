@@ -1,7 +1,7 @@
-import { errorDetail } from "../retry/error_detail.ts";
 import { errorClass, formatErrorDetail, withCause } from "../retry/error_text.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
+import type { NewFailure } from "../storage/failures.ts";
 import type { InboxMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { FailureSettlement } from "./decide_inbox_settlement.ts";
@@ -34,9 +34,14 @@ export function report(
   consumer: BoundConsumer,
   outcome: ConsumeOutcome,
   { messageId, topic }: Pick<InboxMessage, "messageId" | "topic">,
-  details: { readonly reason?: string; readonly error?: unknown; readonly attempt?: number } = {},
+  details: {
+    readonly reason?: string;
+    readonly error?: unknown;
+    readonly failure?: NewFailure | undefined;
+    readonly attempt?: number;
+  } = {},
 ): ConsumeOutcome {
-  const { reason, error, attempt } = details;
+  const { reason, error, failure, attempt } = details;
   const parts = { consumer: consumer.name, outcome, topic, message: messageId };
   const because = reason ?? (error === undefined ? undefined : errorClass(error));
   if (because === undefined) {
@@ -44,7 +49,7 @@ export function report(
   } else {
     const more = { ...parts, because, ...(attempt === undefined ? {} : { attempt }) };
     const message = "consumer {consumer}: message {message} of {topic} is {outcome} ({because})";
-    const detail = error !== undefined && consumer.settings.logErrorDetails && formatErrorDetail(errorDetail(error));
+    const detail = consumer.settings.logErrorDetails && failure && formatErrorDetail(failure.error);
     log[LEVELS[outcome]](detail ? `${message}\n{detail}` : message, { ...more, ...detail && { detail } });
   }
   // Unhandled topics share one label, to bound metric cardinality.
@@ -57,13 +62,13 @@ export function report(
 export async function callOnDead(
   consumer: BoundConsumer,
   { messageId, topic }: Pick<InboxMessage, "messageId" | "topic">,
-  { reason, error }: Extract<FailureSettlement, { readonly kind: "dead" }>,
+  { reason, error, unmaskedError = error }: Extract<FailureSettlement, { readonly kind: "dead" }>,
   attempts: number,
   cause: unknown,
 ): Promise<void> {
   const { onDead, timeoutMs } = consumer.policy;
   if (onDead === undefined) return;
-  const dead = withCause({ consumer: consumer.name, messageId, topic, reason, error, attempts }, cause);
+  const dead = withCause({ consumer: consumer.name, messageId, topic, reason, error: unmaskedError, attempts }, cause);
   const hook = (async () => void await onDead(dead))()
     .catch(
       (error) => {

@@ -44,6 +44,7 @@ async function processParked(
   const info: SettlementContext = {
     topic,
     version: read.version,
+    payload: read.payload,
     attempt,
     maxAttempts,
     ageMs,

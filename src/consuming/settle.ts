@@ -81,6 +81,7 @@ export async function reportSettlement(
   const details = {
     ...(kind === "dead" ? { reason: settlement.reason } : {}),
     ...(failure === undefined ? {} : { error: failure }),
+    ...("failure" in settlement ? { failure: settlement.failure } : {}),
     attempt: message.attempts + 1,
   };
   report(consumer, kind, message, details);

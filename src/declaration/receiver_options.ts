@@ -138,7 +138,7 @@ export interface DeliveryFailure {
   readonly attempt: number;
   /** `failed` while it will be tried again, `dead` once it will not. */
   readonly status: "failed" | "dead";
-  /** The error as it is stored: its class, message and causes. */
+  /** The error's class, message and causes. Unlike the stored text, it may quote private values. */
   readonly error: string;
   /** The thrown value, if any, for an error tracker. Not enumerable, like an error's `cause`. */
   readonly cause?: unknown;

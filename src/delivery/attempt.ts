@@ -6,6 +6,7 @@ import type { Ambient, AmbientTransaction } from "../firing/ambient.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { RetryContext } from "../retry/decide_settlement.ts";
 import type { Outcome } from "../retry/outcome.ts";
+import type { Masked } from "../retry/private_values.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import type { Answer, Settlement } from "../storage/settlement.ts";
 import { waitingSince } from "../storage/shared/claimed.ts";
@@ -70,7 +71,7 @@ export class Attempt {
 
   // Completer
   /** What to record; null records nothing. */
-  settlement: Settlement | null | undefined;
+  settlement: Masked<Settlement> | null | undefined;
   /** The database's result for the settlement. */
   answer: Answer | undefined;
   /** After-commit work for events fired in the receiver's transaction. */

@@ -1,12 +1,17 @@
+import type { Core } from "../../core.ts";
 import { errorDetail } from "../../retry/error_detail.ts";
+import { type Mask, type Masked, maskOf, privateValuesOf, withMask } from "../../retry/private_values.ts";
 import type { NewFailure } from "../../storage/failures.ts";
 import type { Settlement } from "../../storage/settlement.ts";
 import type { Attempt } from "../attempt.ts";
 
 const OUTCOMES = { retryAt: "failed", deferredUntil: "deferred", dead: "dead" } as const;
 
-/** Adds a history entry to the settlement of an attempt that threw. */
-export function withHistoryEntry(attempt: Attempt, settlement: Settlement): Settlement {
+/** One mask per batch, because its error may quote any member's payload. */
+const masks = new WeakMap<readonly Attempt[], Mask>();
+
+/** Adds a history entry to the settlement of an attempt that threw, and masks private values. */
+export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settlement): Masked<Settlement> {
   const { outcome, startedAt } = attempt;
   if (outcome?.kind !== "failed" && outcome?.kind !== "undecodable") return settlement;
   if (settlement.kind !== "retryAt" && settlement.kind !== "deferredUntil" && settlement.kind !== "dead") {
@@ -19,5 +24,18 @@ export function withHistoryEntry(attempt: Attempt, settlement: Settlement): Sett
     worker: attempt.delivery.fence.claimedBy,
     error: errorDetail(outcome.error),
   };
-  return { ...settlement, failure };
+  const attempts = attempt.batch?.running.includes(attempt) ? attempt.batch.running : [attempt];
+  if (!masks.has(attempts)) masks.set(attempts, maskOf(attempts.flatMap((one) => privateValuesIn(core, one))));
+  return withMask({ ...settlement, failure }, masks.get(attempts)!);
+}
+
+function privateValuesIn({ registry }: Core, { delivery: { event } }: Attempt): string[] {
+  const definition = registry.events.get(event.name);
+  if (!definition?.private.length) return [];
+  try {
+    return privateValuesOf(definition, JSON.parse(event.payload), event.version);
+  } catch {
+    // The error for a payload that is not JSON quotes none of it.
+    return [];
+  }
 }

@@ -14,7 +14,7 @@ const COMMIT_TIMEOUT_MS = 40_000;
 /** Applies the retry policy to the attempt's outcome. */
 export function decide(core: Core, attempt: Attempt): void {
   const settlement = decideSettlement(attempt.outcome!, retryContextOf(core, attempt), Math.random());
-  attempt.settlement = settlement && withHistoryEntry(attempt, withDelayStart(settlement, core.clock.now()));
+  attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
 }
 
 /**

@@ -3,7 +3,6 @@ import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import { type Attempt, retryContextOf } from "../attempt.ts";
-import { errorDetail } from "../../retry/error_detail.ts";
 import { errorClass, formatErrorDetail, withCause } from "../../retry/error_text.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Outcome } from "../../retry/outcome.ts";
@@ -74,7 +73,9 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
   const retry = retryContextOf(core, attempt);
   warnOfWait(attempt, retry, core.delivery.warnedOfDeferral);
   const thrown = thrownBy(outcome!);
-  const detail = core.settings.logErrorDetails && formatErrorDetail(errorDetail(thrown));
+  const settlement = attempt.settlement!;
+  const failure = "failure" in settlement && settlement.failure;
+  const detail = core.settings.logErrorDetails && failure && formatErrorDetail(failure.error);
   // The scheduler logs one warning for the whole outage.
   const level = isDestinationUnavailable(outcome!, retry) ? "debug" : "warn";
   const message =
@@ -86,7 +87,7 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
     status,
     ...detail && { detail },
   });
-  await callOnFailure(attempt, status, stored!);
+  await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
 }
 
 function thrownBy(outcome: Outcome): unknown {

@@ -1,0 +1,113 @@
+/** Masks the values of an event's private fields in an error, before it is stored or logged. */
+import { applyUpgrade } from "../declaration/codec.ts";
+import type { AnyEventDefinition } from "../declaration/event.ts";
+import type { Json } from "../declaration/json.ts";
+import { redact, REDACTED } from "../declaration/redact.ts";
+import type { ErrorDetail, NewFailure } from "../storage/failures.ts";
+import { storable } from "./error_text.ts";
+
+/** Shorter values, such as `1` or `no`, would match unrelated text. */
+const MIN_LENGTH = 3;
+/** How much of a truncated value identifies it. */
+const MIN_PREFIX_LENGTH = 8;
+const TRUNCATION = /^(?:$|\n|\.\.\.|…)/;
+
+/** Replaces private values in a text. */
+export type Mask = (text: string) => string;
+
+/** A settlement that keeps its original error for the application's failure hook. */
+export type Masked<S> = S & { readonly unmaskedError?: string };
+
+/** Lists the strings and numbers at the event's private paths, before and after the payload's upgrade. */
+export function privateValuesOf(definition: AnyEventDefinition, payload: unknown, version: number): string[] {
+  if (definition.private.length === 0) return [];
+  const values = hiddenIn(payload, redact(definition, payload));
+  if (version >= definition.version) return values;
+  try {
+    const upgraded = applyUpgrade(definition, structuredClone(payload) as Json, version);
+    return [...values, ...hiddenIn(upgraded, redact(definition, upgraded))];
+  } catch {
+    // The upgrade's failure is the error that is being masked.
+    return values;
+  }
+}
+
+function hiddenIn(value: unknown, redacted: unknown): string[] {
+  if (value === redacted) return [];
+  if (typeof value !== "object" || value === null) return typeof value === "boolean" ? [] : [String(value ?? "")];
+  return Object.entries(value).flatMap(([key, child]) =>
+    hiddenIn(child, redacted === REDACTED ? REDACTED : Object(redacted)[key])
+  );
+}
+
+/** Builds a mask that finds whole values in any letter case, also escaped for JSON or a URL, or truncated. */
+export function maskOf(values: readonly string[]): Mask {
+  const spellings = values.map((value) => value.trim().toWellFormed()).filter(({ length }) => length >= MIN_LENGTH)
+    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1), encodeURIComponent(value)]);
+  const needles = [...new Set(spellings.map(foldCase))];
+  // The members of a batch share one error.
+  const results = new Map<string, string>();
+  return (text) => results.get(text) ?? results.set(text, replaceAll(text, needles)).get(text)!;
+}
+
+function replaceAll(text: string, needles: readonly string[]): string {
+  const folded = foldCase(text);
+  let [result, from] = ["", 0];
+  for (const [start, end] of needles.flatMap((needle) => matchesOf(needle, folded)).sort(([a], [b]) => a - b)) {
+    if (start >= from) result += text.slice(from, start) + REDACTED;
+    from = Math.max(from, end);
+  }
+  return result + text.slice(from);
+}
+
+function matchesOf(needle: string, text: string): [start: number, end: number][] {
+  const prefix = needle.slice(0, MIN_PREFIX_LENGTH);
+  const matches: [number, number][] = [];
+  for (let start = text.indexOf(prefix); start >= 0; start = text.indexOf(prefix, start + 1)) {
+    let end = start + prefix.length;
+    while (end < text.length && text[end] === needle[end - start]) end++;
+    const isWhole = end - start === needle.length;
+    // A truncation mark can continue the match, as in "ann@example..." for "ann@example.com".
+    if (!isWhole && text[end - 1] === "." && text.startsWith("..", end)) end--;
+    // A short value must not match part of a word, as "Ann" would in "cannot".
+    const isInWord = needle.length < MIN_PREFIX_LENGTH && (splitsWord(text, start) || splitsWord(text, end));
+    if (isWhole ? !isInWord : TRUNCATION.test(text.slice(end, end + 3))) matches.push([start, end]);
+  }
+  return matches;
+}
+
+// Scripts without spaces between words have no boundary to respect.
+function splitsWord(text: string, at: number): boolean {
+  return /^[\p{sc=Latin}\p{sc=Greek}\p{sc=Cyrillic}\d]{2}$/u.test(text.slice(Math.max(0, at - 1), at + 1));
+}
+
+/** Converts to lower case without changing any offset. */
+function foldCase(text: string): string {
+  return text.replaceAll(/\p{Lu}/gu, (letter) => letter.toLowerCase().slice(0, letter.length));
+}
+
+/** Applies a mask to a settlement's error and history entry. */
+export function withMask<S extends { readonly error: string; readonly failure?: NewFailure }>(
+  settlement: S,
+  mask: Mask,
+): Masked<S> {
+  const { error, failure } = settlement;
+  return {
+    ...settlement,
+    error: storable(mask(error)),
+    unmaskedError: error,
+    ...failure && { failure: { ...failure, error: maskDetail(failure.error, mask) } },
+  };
+}
+
+function maskDetail(detail: ErrorDetail, mask: Mask): ErrorDetail {
+  const { message, code, stack, cause, errors } = detail;
+  return {
+    ...detail,
+    message: storable(mask(message)),
+    ...code && { code: mask(code) },
+    ...stack && { stack: storable(mask(stack)) },
+    ...cause && { cause: maskDetail(cause, mask) },
+    ...errors && { errors: errors.map((member) => maskDetail(member, mask)) },
+  };
+}
