@@ -78,6 +78,8 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
         context,
         `that declares event "${context.eventName}" version ${context.version}`,
       );
+    case "removedEvent":
+      return { kind: "cancelled", error: outcome.reason };
     case "lapsedTooOften":
       return {
         kind: "dead",

@@ -4,6 +4,7 @@
  * - `lost`: another worker holds the row and will record its own outcome.
  * - `unrecorded`: the connection failed, so it is unknown whether the work committed.
  * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `metForMs`.
+ * - `removedEvent`: the event was erased, or deleted by hand.
  * - `handedOver`: the row was enqueued, and the task worker records the outcome.
  * - `notOpened`: the receiver's transaction could not be opened because the database was unreachable.
  */
@@ -14,6 +15,7 @@ export type Outcome =
   | { readonly kind: "unknownReceiver" }
   | { readonly kind: "undeclaredEvent"; readonly metForMs: number }
   | { readonly kind: "newerVersion"; readonly metForMs: number }
+  | { readonly kind: "removedEvent"; readonly reason: string }
   | { readonly kind: "lapsedTooOften" }
   | { readonly kind: "handedOver" }
   | { readonly kind: "notHandedOver" }

@@ -24,6 +24,7 @@ const OUTCOMES = {
   postponed: "postponed",
   dead: "dead",
   orphaned: "orphaned",
+  cancelled: "cancelled",
   released: "released",
 } as const;
 

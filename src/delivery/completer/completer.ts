@@ -24,6 +24,8 @@ export interface DeliveryCounts {
   dead?: number;
   /** Addressed to a receiver that no process lists. */
   orphaned?: number;
+  /** Not run, because the event was erased or deleted by hand. */
+  cancelled?: number;
 }
 
 /** Options of {@linkcode Completer}; see `DeliveryPipelineOptions`. */

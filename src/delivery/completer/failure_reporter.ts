@@ -17,6 +17,7 @@ const NOT_RUN: Partial<Record<Outcome["kind"], string>> = {
   unknownReceiver: "no process has listed it recently",
   undeclaredEvent: "it does not listen to the event in this release",
   newerVersion: "the event is of a newer release",
+  removedEvent: "the event was erased or deleted",
   lapsedTooOften: "it was claimed too often without an outcome",
 };
 
@@ -63,7 +64,7 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
   }
   const why = NOT_RUN[outcome!.kind];
   if (why !== undefined) {
-    log[status === "dead" ? "warn" : status === "orphaned" ? "info" : "debug"](
+    log[status === "dead" ? "warn" : status === null ? "debug" : "info"](
       "receiver {receiver} was not run for delivery {delivery}: {why}; the row is {status}",
       { ...names, why, status: status ?? "owed" },
     );

@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import { decodePayload } from "../../declaration/codec.ts";
 import { listensTo } from "../../declaration/receiver.ts";
+import { whyRemoved } from "../../storage/shared/erased.ts";
 import type { Attempt } from "../attempt.ts";
 
 /**
@@ -19,7 +20,10 @@ export function decode(core: Core, attempt: Attempt): void | Promise<void> {
   }
   const definition = core.registry.events.get(delivery.event.name);
   if (definition === undefined || !listensTo(receiver, definition)) {
-    return markVersionSkew(core, attempt, "undeclaredEvent");
+    const reason = whyRemoved(delivery.event);
+    if (reason === undefined) return markVersionSkew(core, attempt, "undeclaredEvent");
+    attempt.outcome = { kind: "removedEvent", reason };
+    return;
   }
   const { name, version } = delivery.event;
   const { publishes } = receiver.policy;
