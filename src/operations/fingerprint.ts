@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 
+const CACHE_SIZE = 200;
+
 type Rule = readonly [pattern: RegExp, replacement: string];
 
 /**
@@ -55,11 +57,15 @@ function applyRules(rules: readonly Rule[], text: string): string {
  */
 export function normalised(error: string | null): string {
   const { template, numbers } = templateOf(error);
-  const merged = applyRules(MERGING_RULES, template);
-  const statuses = statusPlacesIn(template).map((n) => numbers[n]!);
-  if (statuses.length === 0 && statusPlacesIn(merged).length === 0) return merged;
-  return `${merged}\n${statuses.filter((number) => STATUS.test(number)).join(" ")}`;
+  const { merged, places, hasPlace } = analyze(template);
+  if (!hasPlace) return merged;
+  return `${merged}\n${places.map((n) => numbers[n]!).filter((number) => STATUS.test(number)).join(" ")}`;
 }
+
+const analyze = memoize((template) => {
+  const [merged, places] = [applyRules(MERGING_RULES, template), statusPlacesIn(template)];
+  return { merged, places, hasPlace: places.length > 0 || statusPlacesIn(merged).length > 0 };
+});
 
 /** The ordinals of a template's numbers that may be HTTP statuses. */
 function statusPlacesIn(template: string): number[] {
@@ -73,8 +79,15 @@ function mayBeStatus(template: string, at: number): boolean {
     template[at - 1] === " " && AFTER_STATUS.test(after);
 }
 
-function digestOf(text: string): string {
-  return createHash("sha256").update(text).digest("hex").slice(0, 8);
+const digestOf = memoize((text) => createHash("sha256").update(text).digest("hex").slice(0, 8));
+
+/** Caches recent results, because an incident's errors mostly share a few templates. */
+function memoize<T>(compute: (text: string) => T): (text: string) => T {
+  const results = new Map<string, T>();
+  return (text) => {
+    if (results.size >= CACHE_SIZE) results.clear();
+    return results.get(text) ?? results.set(text, compute(text)).get(text)!;
+  };
 }
 
 /** Hashes the normalised error to eight hexadecimal digits. */
