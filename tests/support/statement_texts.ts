@@ -2,6 +2,8 @@
 const SAMPLE_ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   appendOne: [{ given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false }],
   windowEnd: ["asc"],
+  listDeliveries: ["all"],
+  listErrors: ["key"],
   eventHeaders: ["asc", true],
 };
 

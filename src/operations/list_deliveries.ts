@@ -1,0 +1,203 @@
+import { coreOf, type Outbox } from "../core.ts";
+import type { DeliveryMatch, ListedDelivery, ListedStatus, StorageDeliveryLog } from "../storage/delivery_log.ts";
+import { byId } from "../storage/shared/claimed.ts";
+import { isDeliveryId } from "../storage/shared/delivery_id.ts";
+import { deliveryLogOf } from "../storage/shared/delivery_log.ts";
+import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
+import { requireEventId } from "../util/uuid.ts";
+import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";
+import { batchesOf, requireDeliveryIds, requireKeys, requireTarget } from "./filters.ts";
+import { hasFingerprint, requireFingerprint } from "./fingerprint.ts";
+
+export type { ListedDelivery, ListedStatus };
+
+/** Options of {@linkcode listDeliveries}. All filters must match, and an empty list matches nothing. */
+export interface ListDeliveriesOptions {
+  /** Only deliveries in one of these statuses. `pending` excludes `scheduled`. */
+  readonly statuses?: readonly ListedStatus[] | undefined;
+  /** Only deliveries to these receivers, registered or not. */
+  readonly receivers?: readonly string[] | undefined;
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string | undefined;
+  /** Only deliveries of events with this key. */
+  readonly key?: string | undefined;
+  /** Only deliveries of this event, even if it was deleted. */
+  readonly eventId?: string | undefined;
+  /** Only these deliveries. */
+  readonly deliveryIds?: readonly string[] | undefined;
+  /** Only deliveries whose last error has this fingerprint. */
+  readonly fingerprint?: string | undefined;
+  /** Only deliveries whose last error contains this text, in any case. It has no wildcards. */
+  readonly error?: string | undefined;
+  /** Only deliveries that were settled at or after this time or, if still owed, became owed then. */
+  readonly since?: InstantLike | undefined;
+  /** Only deliveries that were settled before this time or, if still owed, became owed then. */
+  readonly until?: InstantLike | undefined;
+  /** Continues from the `next` of an earlier page. */
+  readonly after?: string | undefined;
+  /** The page size, from 1 to 1000. Default 20. */
+  readonly limit?: number | undefined;
+  /** Aborts between queries; the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A page of {@linkcode listDeliveries}. */
+export interface DeliveryPage {
+  /** The matches, newest first. */
+  readonly deliveries: readonly ListedDelivery[];
+  /** Pass this as `after` to continue. Null on the last page. */
+  readonly next: string | null;
+}
+
+/** Every status that a listed delivery can have. */
+export const LISTED_STATUSES: readonly ListedStatus[] = [
+  "scheduled",
+  "pending",
+  "claimed",
+  "failed",
+  "succeeded",
+  "dead",
+  "orphaned",
+  "cancelled",
+];
+
+const OPERATION = "list deliveries";
+const FILTERS = ["statuses", "receivers", "target", "key", "eventId", "deliveryIds", "fingerprint", "error"];
+
+/** The longest stored error. SQLite rejects very long patterns. */
+const MAX_PATTERN_LENGTH = 2000;
+
+/** The years 1 to 9999, which both databases can compare. */
+const [EARLIEST, LATEST] = [-62_135_596_800_000_000n, 253_402_300_799_000_000n];
+
+/**
+ * Lists deliveries in any status, newest first, without payloads. The search is exact: every page but the last is full.
+ * Pages follow the deliveries' ids, so none is repeated or skipped when its status changes between calls.
+ *
+ * A search with few matches reads all successful deliveries, unless `statuses` excludes them or ids are given. A search
+ * by `key` reads all events instead.
+ *
+ * @throws {TypeError} for an unknown option, or an invalid filter or cursor
+ * @throws {RangeError} for a limit out of range, or if `since` is later than `until`
+ * @throws the signal's reason when it aborts
+ * @throws the database's error if a query fails
+ *
+ * @example Print one customer's failing deliveries
+ * ```ts
+ * import { listDeliveries, type Outbox } from "@owed/outbox";
+ *
+ * export async function printFailures(outbox: Outbox, target: string) {
+ *   let after: string | undefined;
+ *   do {
+ *     const page = await listDeliveries(outbox, { target, statuses: ["failed", "dead"], after });
+ *     for (const { id, status, lastError } of page.deliveries) console.log(id, status, lastError);
+ *     after = page.next ?? undefined;
+ *   } while (after !== undefined);
+ * }
+ * ```
+ */
+export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOptions = {}): Promise<DeliveryPage> {
+  const { storage, clock } = coreOf(outbox, OPERATION);
+  const log = deliveryLogOf(storage, OPERATION);
+  rejectUnknownOptions(options, [...FILTERS, "since", "until", "after", "limit", "signal"], OPERATION);
+  const { error, fingerprint, limit = 20, signal } = options;
+  requireInteger(limit, 1, 1000, "the option limit");
+  requireFingerprint(fingerprint, OPERATION);
+  const match = matchOf(options);
+  signal?.throwIfAborted();
+  // One more row shows whether another page follows.
+  const rows = fingerprint === undefined && (error === undefined || isExactInSql(error))
+    ? await log.list(match, limit + 1, clock.now())
+    : await searchErrors(log, match, options, limit + 1, clock.now());
+  const deliveries = rows.slice(0, limit);
+  return { deliveries, next: rows.length > limit ? deliveries.at(-1)!.id : null };
+}
+
+function matchOf(options: ListDeliveriesOptions): DeliveryMatch {
+  const { statuses, receivers, target, key, eventId, deliveryIds, error, after } = options;
+  requireChoices(statuses, LISTED_STATUSES, OPERATION, "statuses");
+  requireKeys(receivers, OPERATION);
+  requireTarget(target, OPERATION);
+  requireText(key, "key");
+  requireText(error, "error");
+  if (eventId !== undefined) requireEventId(eventId, OPERATION);
+  requireDeliveryIds(deliveryIds, OPERATION);
+  if (after !== undefined && !(typeof after === "string" && isDeliveryId(after))) {
+    throw new TypeError(`Cannot ${OPERATION}: after must be the cursor of an earlier page, a string of digits`);
+  }
+  const [since, until] = (["since", "until"] as const).map((name) => boundOf(options[name], name));
+  if (since !== undefined && until !== undefined && since > until) {
+    throw new RangeError(`Cannot ${OPERATION}: since is later than until`);
+  }
+  const errorLike = error ? patternOf(error) : undefined;
+  return {
+    statuses,
+    receiverKeys: receivers,
+    target,
+    key,
+    eventId,
+    ids: deliveryIds,
+    below: after,
+    errorLike,
+    since,
+    until,
+  };
+}
+
+/** Validates a list of statuses or conditions. */
+export function requireChoices(list: unknown, choices: readonly string[], operation: string, option: string): void {
+  if (list === undefined) return;
+  const wrong: unknown[] = Array.isArray(list) ? list.filter((one) => !choices.includes(one)) : [list];
+  if (wrong.length === 0) return;
+  const got = typeof wrong[0] === "string" ? JSON.stringify(wrong[0].slice(0, 40)) : show(wrong[0]);
+  throw new TypeError(`Cannot ${operation}: ${option} must be a list of ${choices.join(", ")}; got ${got}`);
+}
+
+function requireText(value: unknown, option: string): void {
+  if (value === undefined || typeof value === "string" && !value.includes("\0") && value.isWellFormed()) return;
+  throw new TypeError(`Cannot ${OPERATION}: ${option} must be a string without NUL or lone surrogates`);
+}
+
+function boundOf(time: InstantLike | undefined, option: string): Instant | undefined {
+  if (time === undefined) return undefined;
+  const instant = instantOf(time, `the option ${option}`);
+  return instant < EARLIEST ? EARLIEST : instant > LATEST ? LATEST : instant;
+}
+
+/** The databases agree only on the case of ASCII letters, so other characters become wildcards. */
+function patternOf(text: string): string {
+  const escaped = text.slice(0, MAX_PATTERN_LENGTH).replaceAll(/[\\%_]/g, "\\$&");
+  return `%${escaped.replaceAll(/\P{ASCII}+/gu, "%").toLowerCase()}%`;
+}
+
+function isExactInSql(text: string): boolean {
+  return text.length <= MAX_PATTERN_LENGTH && !/\P{ASCII}/u.test(text);
+}
+
+/** Applies the error filters that SQL cannot. Returns at least `wanted` rows if that many match. */
+async function searchErrors(
+  log: StorageDeliveryLog,
+  match: DeliveryMatch,
+  { error, fingerprint, signal }: ListDeliveriesOptions,
+  wanted: number,
+  now: Instant | undefined,
+): Promise<ListedDelivery[]> {
+  // Upper case, because the lower case of a Greek sigma depends on its position.
+  const text = error?.toUpperCase() ?? "";
+  const isMatch = (stored: string | null): boolean =>
+    (text === "" || (stored ?? "").toUpperCase().includes(text)) &&
+    (fingerprint === undefined || hasFingerprint(stored, fingerprint));
+  const errorLike = match.errorLike ?? (isMatch(null) ? undefined : "%");
+  const rows: ListedDelivery[] = [];
+  for await (const errors of log.errors({ ...match, errorLike }, now)) {
+    const found = errors.flatMap(([stored, ids]) => isMatch(stored) ? ids : []).sort((a, b) => byId(b, a));
+    for (const ids of batchesOf(found)) {
+      // Filters again, because a row may have changed since its error was read.
+      const batch = await log.list({ ...match, ids }, ids.length, now);
+      rows.push(...batch.filter(({ lastError }) => isMatch(lastError)));
+      if (rows.length >= wanted) return rows;
+    }
+    signal?.throwIfAborted();
+  }
+  return rows;
+}

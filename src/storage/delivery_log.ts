@@ -1,0 +1,100 @@
+import type { Instant } from "../util/instant.ts";
+import type { Status } from "./states.ts";
+
+/** A delivery's status in a list. `scheduled` is a pending delivery whose due time is in the future. */
+export type ListedStatus = Status | "scheduled";
+
+/** A delivery without its event's payload. */
+export interface ListedDelivery {
+  /** The delivery's id, in digits. */
+  readonly id: string;
+  /** Its event's UUID. */
+  readonly eventId: string;
+  /** The event's name; null if the event was deleted. */
+  readonly eventName: string | null;
+  /** The event's key; null if it has none or was deleted. */
+  readonly key: string | null;
+  /** The receiver's key. */
+  readonly receiverKey: string;
+  /** The target of a fan-out; empty without one. */
+  readonly target: string;
+  /** `claimed` while it runs under a live lease, and `failed` while it awaits a retry. */
+  readonly status: ListedStatus;
+  /** Attempts recorded so far. */
+  readonly attempts: number;
+  /** Attempts before it is dead. */
+  readonly maxAttempts: number;
+  /** When it became owed: written, replayed or requeued. */
+  readonly owedSince: Date;
+  /** When it can next be claimed. Meaningless once settled. */
+  readonly availableAt: Date;
+  /** When it was settled; null while it is owed. */
+  readonly completedAt: Date | null;
+  /** `Type: message` of the last failure, or null. A later success keeps it. */
+  readonly lastError: string | null;
+}
+
+/** Filters on deliveries. All must match. */
+export interface DeliveryMatch {
+  /** Only these statuses. */
+  readonly statuses?: readonly ListedStatus[] | undefined;
+  /** Only these receivers. */
+  readonly receiverKeys?: readonly string[] | undefined;
+  /** Only this target. */
+  readonly target?: string | undefined;
+  /** Only deliveries of events with this key. */
+  readonly key?: string | undefined;
+  /** Only deliveries of this event. */
+  readonly eventId?: string | undefined;
+  /** Only these deliveries. */
+  readonly ids?: readonly string[] | undefined;
+  /** Only ids below this one. */
+  readonly below?: string | undefined;
+  /** A LIKE pattern in lowercase ASCII for the last error, whose case is ignored. A backslash escapes. */
+  readonly errorLike?: string | undefined;
+  /** The inclusive lower bound of the time when it was settled or, if it is owed, became owed. */
+  readonly since?: Instant | undefined;
+  /** The exclusive upper bound of that time. */
+  readonly until?: Instant | undefined;
+}
+
+/** An error text and the ids of deliveries that have it. */
+export type DeliveriesOfError = readonly [error: string | null, ids: readonly string[]];
+
+/** The number of one target's deliveries that have not succeeded. */
+export interface TargetCounts {
+  /** The receiver's key. */
+  readonly receiverKey: string;
+  /** The target's name. */
+  readonly target: string;
+  /** Unfinished deliveries, except scheduled ones. */
+  readonly owed: number;
+  /** Unfinished deliveries whose last attempt failed or was deferred, including those being retried. */
+  readonly failing: number;
+  /** Deliveries whose due time is in the future. */
+  readonly scheduled: number;
+  /** Dead deliveries. */
+  readonly dead: number;
+  /** Orphaned deliveries. */
+  readonly orphaned: number;
+  /** Cancelled deliveries. */
+  readonly cancelled: number;
+}
+
+/** A target's counts, and where to find its age and error. */
+export interface TargetRecord extends TargetCounts {
+  /** Since when its oldest owed delivery has been due, in milliseconds since 1970. */
+  readonly oldestMs: number | null;
+  /** The id of its newest failing delivery, or else of its newest dead or orphaned one. */
+  readonly failureId: string | null;
+}
+
+/** Searches deliveries in any status. */
+export interface StorageDeliveryLog {
+  /** Returns the matches with the highest ids, in descending order, from one snapshot. */
+  list(match: DeliveryMatch, limit: number, now?: Instant): Promise<ListedDelivery[]>;
+  /** Yields the errors of all matches in batches, each with lower ids than the one before. */
+  errors(match: DeliveryMatch, now?: Instant): AsyncIterable<readonly DeliveriesOfError[]>;
+  /** Counts by target, in any order. Reads neither successes nor deliveries without a target. */
+  targets(match: Pick<DeliveryMatch, "receiverKeys" | "target">, now?: Instant): Promise<TargetRecord[]>;
+}
