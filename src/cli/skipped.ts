@@ -17,6 +17,7 @@ const REASONS: Readonly<Record<SkipReason, readonly [one: string, many: string, 
   dead: [...DELIVERY, "already dead"],
   orphaned: [...DELIVERY, "orphaned; restore with relay replay"],
   cancelled: [...DELIVERY, "cancelled; restore with relay replay"],
+  notWaiting: [...DELIVERY, "due already, scheduled, outside the filters or limit, or not reached"],
   excluded: [...DELIVERY, "outside the filters or limit, locked, or not reached"],
 };
 

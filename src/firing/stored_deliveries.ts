@@ -10,6 +10,13 @@ import { ownTransaction } from "./own_transaction.ts";
 
 const ROLLED_BACK = new Error("dry run rolled back");
 
+interface StoredDeliveryOptions {
+  readonly firedAt: Instant | undefined;
+  readonly dryRun: boolean | undefined;
+  /** Used instead of calling the receiver's `targets`. */
+  readonly targets?: readonly string[] | undefined;
+}
+
 /**
  * Builds a receiver's deliveries for a stored event. Delays count from `firedAt`; without it, `due` is ignored. The
  * receiver's `targets` and `due` functions run in a transaction of their own, which a dry run rolls back.
@@ -18,20 +25,20 @@ export async function deliveriesOfStored(
   core: Core,
   event: EventRecord,
   receiver: Receiver,
-  { firedAt, dryRun }: { readonly firedAt: Instant | undefined; readonly dryRun: boolean | undefined },
+  { firedAt, dryRun, targets: given }: StoredDeliveryOptions,
 ): Promise<NewDelivery[]> {
   const { policy } = receiver;
   const callsDue = firedAt !== undefined && typeof policy.due === "function";
   let due: Due = typeof policy.due === "number" ? { dueAt: null, dueInMs: policy.due } : DUE_NOW;
-  let targets: Iterable<string> = [""];
+  let targets: Iterable<string> = given ?? [""];
   // For other receivers, decoding errors surface at delivery.
-  if (callsDue || policy.targets !== undefined) {
+  if (callsDue || (given === undefined && policy.targets !== undefined)) {
     const decoded = await isolate(decodePayload, core.registry.events.get(event.name)!, event.payload, event.version);
     const row = { ...event, dedupeKey: null, suppressedReason: null, retentionSeconds: null, deleteWhen: null };
     await ownTransaction(core, async (scope) => {
       const context = new InlineContext(core, row, receiver.key, scope);
       if (callsDue) due = await dueOf(receiver, decoded, context);
-      targets = await targetsOf(core, receiver, decoded, context);
+      targets = given ?? await targetsOf(core, receiver, decoded, context);
       if (dryRun) throw ROLLED_BACK;
     }).catch((error) => {
       if (error !== ROLLED_BACK) throw error;

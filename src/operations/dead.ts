@@ -4,7 +4,7 @@ import { dateOf } from "../util/instant.ts";
 import type { Progress } from "../util/progress.ts";
 import type { EndedRecord, EndedStatus } from "../storage/operations.ts";
 import { endedPages } from "./ended.ts";
-import { requireKeys } from "./filters.ts";
+import { requireKeys, requireTarget } from "./filters.ts";
 import { fingerprintOf, requireFingerprint } from "./fingerprint.ts";
 import { Groups } from "./groups.ts";
 
@@ -14,6 +14,8 @@ export interface DeadDeliveriesOptions {
   readonly status?: "dead" | "orphaned" | "cancelled";
   /** Only deliveries to these receivers, registered or not. Default: all. */
   readonly receivers?: readonly string[];
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string | undefined;
   /** Only this group. */
   readonly fingerprint?: string;
   /** Aborts between pages; the call rejects with the signal's reason. */
@@ -57,8 +59,9 @@ export interface DeliveryExample {
 const OPERATION = "list dead deliveries";
 
 /**
- * Groups dead deliveries by receiver and error, ignoring numbers, ids, quoted strings and paths: "timeout after 31 ms
- * for order 17" and "timeout after 29 ms for order 18" are one group. Reads only rows of the given status, in pages.
+ * Groups dead deliveries by receiver and error, ignoring numbers, ids, quoted strings, addresses and paths: "timeout
+ * after 31 ms for order 17" and "timeout after 29 ms for order 18" are one group. HTTP status codes are kept. Reads only
+ * rows of the given status, in pages.
  *
  * @returns the groups, the largest first
  * @throws {TypeError} for an unknown option or status, or an invalid fingerprint
@@ -78,15 +81,16 @@ const OPERATION = "list dead deliveries";
  */
 export async function deadDeliveries(outbox: Outbox, options: DeadDeliveriesOptions = {}): Promise<DeadGroup[]> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(options, ["status", "receivers", "fingerprint", "signal", "onProgress"], OPERATION);
-  const { status = "dead", receivers, fingerprint, signal, onProgress } = options;
+  rejectUnknownOptions(options, ["status", "receivers", "target", "fingerprint", "signal", "onProgress"], OPERATION);
+  const { status = "dead", receivers, target, fingerprint, signal, onProgress } = options;
   requireStatus(status);
   requireKeys(receivers, OPERATION);
   requireFingerprint(fingerprint, OPERATION);
+  requireTarget(target, OPERATION);
   requireCallable(onProgress, OPERATION, "onProgress");
   const groups = new Groups<EndedRecord>(groupKeyOf, ({ completedAt }) => completedAt);
   let done = 0;
-  for await (const page of endedPages(core, { status, receivers, fingerprint }, signal)) {
+  for await (const page of endedPages(core, { status, receivers, target, fingerprint }, signal)) {
     page.forEach((row) => groups.add(row));
     onProgress?.({ done: done += page.length });
   }

@@ -1,7 +1,6 @@
 import type { Core } from "../core.ts";
 import type { EndedFilter, EndedRecord, EndedStatus } from "../storage/operations.ts";
-import { byId } from "../storage/shared/claimed.ts";
-import { batchesOf } from "./filters.ts";
+import { scansOf } from "./filters.ts";
 import { hasFingerprint } from "./fingerprint.ts";
 
 const PAGE_ROWS = 500;
@@ -26,7 +25,7 @@ export async function* endedPages(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly EndedRecord[]> {
   const { status, receivers, target, deliveryIds, fingerprint } = selection;
-  for (const filter of filtersOf(receivers, deliveryIds)) {
+  for (const filter of scansOf(receivers, deliveryIds)) {
     let after: EndedFilter["after"];
     for (;;) {
       signal?.throwIfAborted();
@@ -42,14 +41,4 @@ export async function* endedPages(
       after = { receiverKey: last.receiverKey, id: last.id };
     }
   }
-}
-
-// Prefers ids, the most selective filter, oldest first. Otherwise scans each receiver's index range.
-function filtersOf(
-  receivers: readonly string[] | undefined,
-  deliveryIds: readonly string[] | undefined,
-): Pick<EndedFilter, "receiverKey" | "deliveryIds">[] {
-  if (deliveryIds !== undefined) return batchesOf(deliveryIds.toSorted(byId)).map((ids) => ({ deliveryIds: ids }));
-  if (receivers !== undefined) return [...new Set(receivers)].sort().map((receiverKey) => ({ receiverKey }));
-  return [{}];
 }

@@ -4,7 +4,7 @@ import type { Progress } from "../util/progress.ts";
 import { rejectUnknownOptions, requireCallable } from "../util/validation.ts";
 import type { FailedRecord } from "../storage/operations.ts";
 import { type DeliveryExample, exampleOf, groupKeyOf } from "./dead.ts";
-import { requireKeys } from "./filters.ts";
+import { requireKeys, requireTarget } from "./filters.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { Groups } from "./groups.ts";
 
@@ -12,6 +12,8 @@ import { Groups } from "./groups.ts";
 export interface FailedDeliveriesOptions {
   /** Only deliveries to these receivers, registered or not. Default: all. */
   readonly receivers?: readonly string[];
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string | undefined;
   /** Aborts between pages; the call rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** Called after each page with the number of rows read so far. */
@@ -58,15 +60,17 @@ const PAGE_ROWS = 500;
  */
 export async function failedDeliveries(outbox: Outbox, options: FailedDeliveriesOptions = {}): Promise<FailedGroup[]> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(options, ["receivers", "signal", "onProgress"], OPERATION);
-  const { receivers, signal, onProgress } = options;
+  rejectUnknownOptions(options, ["receivers", "target", "signal", "onProgress"], OPERATION);
+  const { receivers, target, signal, onProgress } = options;
   requireKeys(receivers, OPERATION);
+  requireTarget(target, OPERATION);
   requireCallable(onProgress, OPERATION, "onProgress");
   const groups = new Groups<FailedRecord>(groupKeyOf, ({ availableAt }) => availableAt);
   const seen = new Set<string>();
   let done = 0;
   for await (const page of pagesOf(core, receivers, signal)) {
     for (const row of page) {
+      if (target !== undefined && row.target !== target) continue;
       // A row that fails again moves later in the scan order and may reappear.
       if (!seen.has(row.id)) groups.add(row);
       seen.add(row.id);

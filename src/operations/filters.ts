@@ -1,4 +1,5 @@
 import { requireInteger, show } from "../util/validation.ts";
+import { byId } from "../storage/shared/claimed.ts";
 import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { requireEventId } from "../util/uuid.ts";
 
@@ -12,6 +13,16 @@ export function batchesOf<T>(list: readonly T[]): T[][] {
     { length: Math.ceil(unique.length / BATCH_ROWS) },
     (_, n) => unique.slice(n * BATCH_ROWS, (n + 1) * BATCH_ROWS),
   );
+}
+
+/** Splits a selection into index scans: by id if possible, oldest first, and otherwise by receiver. */
+export function scansOf(
+  receivers: readonly string[] | undefined,
+  deliveryIds: readonly string[] | undefined,
+): { readonly receiverKey?: string; readonly deliveryIds?: readonly string[] }[] {
+  if (deliveryIds !== undefined) return batchesOf(deliveryIds.toSorted(byId)).map((ids) => ({ deliveryIds: ids }));
+  if (receivers !== undefined) return [...new Set(receivers)].sort().map((receiverKey) => ({ receiverKey }));
+  return [{}];
 }
 
 /** Validates a list of receiver keys. Unregistered keys are allowed, so operators can clean up removed receivers. */

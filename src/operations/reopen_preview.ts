@@ -2,12 +2,19 @@
 import type { Core } from "../core.ts";
 import type { NewDelivery } from "../storage/records.ts";
 import type { Reopened, Reopening } from "../storage/storage.ts";
+import type { Instant } from "../util/instant.ts";
 import { scopeOf } from "./preview.ts";
+
+type DeliveryIdentity = Pick<NewDelivery, "receiverKey" | "target" | "eventId">;
 
 /** In a confirmed run, drops the deliveries that were not previewed. */
 export function onlyPreviewed(deliveries: NewDelivery[], options: object): NewDelivery[] {
-  const { confirmed } = scopeOf(options);
-  return confirmed ? deliveries.filter((delivery) => confirmed.includes(keyOf(delivery))) : deliveries;
+  return deliveries.filter((delivery) => isPreviewed(delivery, options));
+}
+
+/** False in a confirmed run if the delivery was not previewed, or was settled after the preview. */
+export function isPreviewed(delivery: DeliveryIdentity, options: object, settledAt?: Instant): boolean {
+  return scopeOf(options).confirmed?.includes(keyOf(delivery), settledAt) ?? true;
 }
 
 /**
@@ -39,6 +46,6 @@ export async function countChanges(
   return await bisect(batch.flatMap(({ deliveries }) => deliveries).sort((a, b) => keyOf(a) < keyOf(b) ? -1 : 1));
 }
 
-function keyOf({ receiverKey, target, eventId }: NewDelivery): string {
+function keyOf({ receiverKey, target, eventId }: DeliveryIdentity): string {
   return JSON.stringify([receiverKey, target, eventId]);
 }

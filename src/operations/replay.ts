@@ -10,6 +10,7 @@ import type { Reopening } from "../storage/storage.ts";
 import { requireEventId } from "../util/uuid.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
+import { requireTarget } from "./filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 
 const log = logger(["firing"]);
@@ -22,7 +23,9 @@ const EVENTS_PER_QUERY = 200;
 /** Options of {@linkcode replayEvents}. */
 export interface ReplayEventsOptions {
   /** Replays only to these durable receivers. Default: all current ones. */
-  readonly receivers?: readonly string[];
+  readonly receivers?: readonly string[] | undefined;
+  /** Replays only to this fan-out target. Default: all. */
+  readonly target?: string | undefined;
   /**
    * Applies each receiver's `due`, counting delays from when the event was fired. By default deliveries are due
    * immediately, with a warning if that may be early; `false` silences the warning.
@@ -49,6 +52,19 @@ export interface Replayed {
 
 /** The running totals of {@linkcode replayEvents}. */
 export interface ReplayProgress extends Progress, Replayed {}
+
+/** The names of {@linkcode ReplayEventsOptions}. */
+export const REPLAY_OPTIONS: readonly string[] = [
+  "receivers",
+  "target",
+  "dryRun",
+  "signal",
+  "onProgress",
+  "respectDue",
+];
+
+/** The targets to replay an event to, in place of the receiver's own. Without fan-out, the only target is empty. */
+export type ChosenTargets = (eventId: string, receiverKey: string) => readonly string[];
 
 /**
  * Delivers stored events again, to their current receivers. Settled deliveries are reset and missing ones are added,
@@ -87,17 +103,33 @@ export async function replayEvents(
   options: ReplayEventsOptions = {},
 ): Promise<Replayed> {
   const core = coreOf(outbox, "replay events");
-  rejectUnknownOptions(options, ["receivers", "dryRun", "signal", "onProgress", "respectDue"], "replay events");
+  rejectUnknownOptions(options, REPLAY_OPTIONS, "replay events");
   if (!Array.isArray(eventIds)) throw new TypeError("Cannot replay events: expected a list of their ids");
   for (const id of eventIds) requireEventId(id, "replay events");
+  requireReplayOptions(core, options, "replay events");
+  return await replay(core, eventIds, options);
+}
+
+/** Validates the values of {@linkcode ReplayEventsOptions}, and that the replay may start. */
+export function requireReplayOptions(core: Core, options: ReplayEventsOptions, operation: string): void {
   core.registry.requireDurable(options.receivers, "replay to");
-  requireFlag(options.dryRun, "replay events", "dryRun");
-  requireFlag(options.respectDue, "replay events", "respectDue");
-  requireCallable(options.onProgress, "replay events", "onProgress");
+  requireTarget(options.target, operation);
+  requireFlag(options.dryRun, operation, "dryRun");
+  requireFlag(options.respectDue, operation, "respectDue");
+  requireCallable(options.onProgress, operation, "onProgress");
   options.signal?.throwIfAborted();
-  rejectSelfDeadlock(core, "replay events");
-  const reopenings = await reopeningsOf(core, eventIds, options);
-  if (options.respectDue === undefined) await warnIfEarly(core, eventIds, options.receivers);
+  rejectSelfDeadlock(core, operation);
+}
+
+/** Replays events with validated options. */
+export async function replay(
+  core: Core,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions,
+  chosen?: ChosenTargets,
+): Promise<Replayed> {
+  const reopenings = await reopeningsOf(core, eventIds, options, chosen);
+  if (options.respectDue === undefined) await warnIfEarly(core, eventIds, options, chosen);
   let [done, reopened, added] = [0, 0, 0];
   for (const batch of batchesOf(reopenings)) {
     options.signal?.throwIfAborted();
@@ -117,8 +149,9 @@ async function reopeningsOf(
   core: Core,
   eventIds: readonly string[],
   options: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
 ): Promise<Reopening[]> {
-  const { receivers, respectDue, dryRun, signal } = options;
+  const { target, respectDue, dryRun, signal } = options;
   const reopenings: Reopening[] = [];
   const eventLog = respectDue ? eventLogOf(core.storage, "respect due") : core.storage.operations.eventLog;
   const headers = new Map<string, EventHeader>();
@@ -129,10 +162,11 @@ async function reopeningsOf(
       if (eventLog && !headers.has(event.id)) continue; // committed after the replay began
       const firedAt = respectDue ? headers.get(event.id)!.recordedAt : undefined;
       let deliveries: NewDelivery[] = [];
-      for (const receiver of receiversFor(core, event.name, receivers)) {
-        deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun }));
+      for (const receiver of receiversFor(core, event, options, chosen)) {
+        const targets = chosen?.(event.id, receiver.key);
+        deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }));
       }
-      deliveries = onlyPreviewed(deliveries, options);
+      deliveries = onlyPreviewed(deliveries.filter((one) => target === undefined || one.target === target), options);
       if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
     }
   }
@@ -168,14 +202,15 @@ export interface ReplayPreview {
 export async function previewReplay(
   core: Core,
   eventIds: readonly string[],
-  only: readonly string[] | undefined,
+  options: ReplayEventsOptions,
+  chosen?: ChosenTargets,
 ): Promise<ReplayPreview> {
   const preview: ReplayPreview = { undeclared: 0, noReceiver: 0, early: new Set() };
   const now = core.clock.now() ?? BigInt(Date.now()) * 1000n;
   for (const ids of pagesOf(eventIds)) {
     const headers = await core.storage.operations.eventLog?.headers(ALL_EVENTS, { ids }, ids.length);
-    for (const { name, recordedAt } of headers ?? []) {
-      const receivers = receiversFor(core, name, only);
+    for (const { id, name, recordedAt } of headers ?? []) {
+      const receivers = receiversFor(core, { id, name }, options, chosen);
       if (receivers.length === 0) preview[core.registry.events.has(name) ? "noReceiver" : "undeclared"]++;
       const ageMs = Number(now - recordedAt) / 1000;
       for (const { key, policy: { due } } of receivers) {
@@ -189,17 +224,25 @@ export async function previewReplay(
 async function warnIfEarly(
   core: Core,
   eventIds: readonly string[],
-  only: readonly string[] | undefined,
+  options: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
 ): Promise<void> {
   if ([...core.registry.receivers.values()].every(({ policy }) => policy.due === undefined)) return;
-  for (const receiver of (await previewReplay(core, eventIds, only)).early) {
+  for (const receiver of (await previewReplay(core, eventIds, options, chosen)).early) {
     log.warn("replay ignores the due time of receiver {receiver}, which may run early; set respectDue", { receiver });
   }
 }
 
-function receiversFor(core: Core, eventName: string, only: readonly string[] | undefined): Receiver[] {
-  return core.registry.receiversOf(eventName)
-    .filter(({ key, policy }) => policy.mode === "durable" && (only === undefined || only.includes(key)));
+function receiversFor(
+  core: Core,
+  event: Pick<EventHeader, "id" | "name">,
+  { receivers, target }: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
+): Receiver[] {
+  return core.registry.receiversOf(event.name).filter(({ key, policy }) =>
+    policy.mode === "durable" && (receivers === undefined || receivers.includes(key)) &&
+    (chosen ? chosen(event.id, key).length > 0 : target === undefined || policy.targets !== undefined)
+  );
 }
 
 function* pagesOf(eventIds: readonly string[]): Generator<string[]> {

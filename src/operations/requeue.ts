@@ -1,27 +1,24 @@
 import { type Core, coreOf, type Outbox } from "../core.ts";
-import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger } from "../util/validation.ts";
-import { rejectSelfDeadlock } from "../firing/ambient.ts";
+import type { EndedRecord } from "../storage/operations.ts";
 import type { Progress } from "../util/progress.ts";
+import { makeDueInBatches, requireBulkOptions } from "./bulk_change.ts";
 import { endedPages } from "./ended.ts";
-import { requireDeliveryIds, requireLimit, requireTarget } from "./filters.ts";
-import { requireFingerprint } from "./fingerprint.ts";
-import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { scopeOf } from "./preview.ts";
 
 /** Options of {@linkcode requeueDead}. */
 export interface RequeueDeadOptions {
   /** Only deliveries to these durable receivers. Default: all, including unregistered ones. */
-  readonly receivers?: readonly string[];
+  readonly receivers?: readonly string[] | undefined;
   /** Only deliveries to this fan-out target. */
-  readonly target?: string;
+  readonly target?: string | undefined;
   /** Only these deliveries, if dead. An empty list selects none. */
-  readonly deliveryIds?: readonly string[];
+  readonly deliveryIds?: readonly string[] | undefined;
   /** Only deliveries with this error fingerprint, from `deadDeliveries`. */
-  readonly fingerprint?: string;
+  readonly fingerprint?: string | undefined;
   /** At most this many; 0 means none. Default: all. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Maximum deliveries per second (at least 1), to protect a recovering receiver. Default: unlimited. */
-  readonly rate?: number;
+  readonly rate?: number | undefined;
   /** Counts matching rows without changing them. */
   readonly dryRun?: boolean;
   /**
@@ -38,17 +35,7 @@ export interface Requeued {
   readonly requeued: number;
 }
 
-const OPTIONS = [
-  "receivers",
-  "target",
-  "deliveryIds",
-  "fingerprint",
-  "limit",
-  "rate",
-  "dryRun",
-  "signal",
-  "onProgress",
-];
+const OPERATION = "requeue dead deliveries";
 
 /**
  * Makes dead deliveries due now and resets their attempts, lapses and error. They keep the attempt limit recorded when
@@ -71,46 +58,18 @@ const OPTIONS = [
  * ```
  */
 export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = {}): Promise<Requeued> {
-  const core = coreOf(outbox, "requeue dead deliveries");
-  rejectUnknownOptions(options, OPTIONS, "requeue dead deliveries");
-  const { receivers, deliveryIds, fingerprint, limit, rate, dryRun, signal, onProgress } = options;
-  core.registry.requireDurable(receivers, "requeue what is owed to");
-  requireDeliveryIds(deliveryIds, "requeue dead deliveries");
-  requireFingerprint(fingerprint, "requeue dead deliveries");
-  requireTarget(options.target, "requeue dead deliveries");
-  requireLimit(limit);
-  if (rate !== undefined) requireInteger(rate, 1, 1_000_000, "the option rate");
-  requireFlag(dryRun, "requeue dead deliveries", "dryRun");
-  requireCallable(onProgress, "requeue dead deliveries", "onProgress");
-  signal?.throwIfAborted();
-  rejectSelfDeadlock(core, "requeue dead deliveries");
-  return { requeued: await requeue(core, { ...options, limit: limit ?? Infinity }) };
+  const core = coreOf(outbox, OPERATION);
+  requireBulkOptions(options, OPERATION);
+  core.registry.requireDurable(options.receivers, "requeue what is owed to");
+  const requeue = (batch: readonly EndedRecord[]): Promise<number> =>
+    core.storage.operations.requeue(batch.map(({ id }) => id), core.clock.now());
+  return { requeued: await makeDueInBatches(core, OPERATION, selection(core, options), requeue, options) };
 }
 
-async function requeue(core: Core, options: RequeueDeadOptions & { readonly limit: number }): Promise<number> {
-  const { receivers, target, deliveryIds, fingerprint, limit, rate, dryRun, signal, onProgress } = options;
-  const { record, confirmed } = scopeOf(options);
-  const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
-  let done = 0;
-  if (limit === 0) return done;
-  for await (const page of endedPages(core, { status: "dead", receivers, target, deliveryIds, fingerprint }, signal)) {
-    const rows = page.filter(({ id, completedAt }) => confirmed?.includes(id, completedAt) ?? true);
+async function* selection(core: Core, options: RequeueDeadOptions): AsyncGenerator<EndedRecord[]> {
+  const { confirmed } = scopeOf(options);
+  for await (const page of endedPages(core, { ...options, status: "dead" }, options.signal)) {
     // Without its event there is nothing to deliver.
-    const ids = rows.filter(({ eventName }) => eventName !== null).map(({ id }) => id);
-    while (ids.length > 0) {
-      const batch = ids.splice(0, Math.min(limiter.batch, limit - done));
-      if (record) batch.forEach(record);
-      done += await limiter.next(() => dryRun ? Promise.resolve(batch.length) : requeueBatch(core, batch), signal);
-      onProgress?.({ done });
-      if (done >= limit) return done;
-    }
+    yield page.filter((row) => row.eventName !== null && (confirmed?.includes(row.id, row.completedAt) ?? true));
   }
-  return done;
-}
-
-/** Wakes relays after every batch, because a rate-limited call can run for hours. */
-async function requeueBatch(core: Core, ids: readonly string[]): Promise<number> {
-  const requeued = await core.storage.operations.requeue(ids, core.clock.now());
-  if (requeued > 0) core.wake();
-  return requeued;
 }

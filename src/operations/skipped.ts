@@ -12,14 +12,16 @@ export type SkipReason =
   | "notFound"
   | "undeclared"
   | "noReceiver"
+  | "notWaiting"
   | "excluded";
 
 /** Counts by reason. */
 export type Skipped = Partial<Record<SkipReason, number>>;
 
-const ELIGIBLE: Readonly<Record<"cancel" | "requeue" | "replay", readonly Status[]>> = {
+const ELIGIBLE: Readonly<Record<"cancel" | "requeue" | "retry" | "replay", readonly Status[]>> = {
   cancel: ["pending", "failed"],
   requeue: ["dead"],
+  retry: ["pending", "failed"],
   replay: ["succeeded", "dead", "orphaned", "cancelled"],
 };
 

@@ -4,6 +4,8 @@
  */
 import type { Instant } from "../util/instant.ts";
 import type { FailureRecord, MessageHistoryRecord } from "./failures.ts";
+import type { StorageDeliveryLog } from "./delivery_log.ts";
+import type { StorageErasure } from "./erasure.ts";
 import type { StorageEventLog } from "./event_log.ts";
 import type { BlockedKeys } from "./ordered.ts";
 import type { EventRecord, Reopened, Reopening } from "./records.ts";
@@ -60,6 +62,28 @@ export interface FailedFilter {
   readonly after?: Pick<FailedRecord, "receiverKey" | "availableAt" | "id"> | undefined;
   /** Maximum number of rows. */
   readonly limit: number;
+}
+
+/** Selects a page of the unleased owed rows that are not due yet, in claim order. */
+export interface RetryFilter {
+  /** Only this receiver. Default: all. */
+  readonly receiverKey?: string | undefined;
+  /** Only this fan-out target. */
+  readonly target?: string | undefined;
+  /** Only these deliveries. An empty list matches nothing. */
+  readonly deliveryIds?: readonly string[] | undefined;
+  /** Whether rows that `due` or `NotYet` scheduled for later match too. */
+  readonly includeScheduled: boolean;
+  /** Pagination cursor: start after this row. */
+  readonly after?: Pick<RetryableRecord, "receiverKey" | "availableAt" | "id"> | undefined;
+  /** Maximum number of rows. */
+  readonly limit: number;
+}
+
+/** An owed row that is waiting for its time. */
+export interface RetryableRecord extends Pick<FailedRecord, "id" | "receiverKey" | "availableAt" | "lastError"> {
+  /** When it was last claimed or became owed, whichever is later. */
+  readonly changedAt: Instant;
 }
 
 /** Selects owed rows to cancel. Set at least one of the first four fields. An empty list matches nothing. */
@@ -263,6 +287,10 @@ export interface StorageOperations {
   endedTransactions?(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]>;
   /** Required to list and backfill events. */
   readonly eventLog?: StorageEventLog;
+  /** Required to list deliveries and targets. */
+  readonly deliveryLog?: StorageDeliveryLog;
+  /** Required to erase events. */
+  readonly erasure?: StorageErasure;
   /** Returns a page of rows that ended without success, using only the index of ended rows. */
   ended(filter: EndedFilter): Promise<EndedRecord[]>;
   /** Returns a page of owed rows whose last attempt failed, using only the index of owed rows. */
@@ -274,6 +302,15 @@ export interface StorageOperations {
    * @returns how many are owed again
    */
   requeue(deliveryIds: readonly string[], now?: Instant): Promise<number>;
+  /** Returns a page of the rows that `retry` would accept. Required to retry deliveries early. */
+  retryable?(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]>;
+  /**
+   * Makes waiting rows due now, and lowers a later `due_at` to now. Skips rows that are leased, locked, settled or due,
+   * and those whose `availableAt` has changed since it was read.
+   *
+   * @returns how many were changed
+   */
+  retry?(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number>;
   /**
    * Returns, in order, the ids that `cancel` would accept unless they are locked or claimed in the meantime. One read
    * serves many `cancel` batches, which avoids rescanning the remaining rows for each.
@@ -337,8 +374,11 @@ export interface StorageOperations {
    * @returns the number of rows changed
    */
   unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number>;
-  /** Returns the attempt histories of an event's deliveries, by delivery id. Omits those that never failed. */
-  failuresOfEvent?(eventId: string): Promise<Map<string, FailureRecord[]>>;
+  /**
+   * Returns the attempt histories of an event's deliveries, by delivery id. Omits those that never failed. With
+   * `deliveryId`, may omit all others.
+   */
+  failuresOfEvent?(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>>;
   /** Returns a message's attempt history for each consumer that has it, ordered by consumer. */
   messageHistory?(messageId: string): Promise<MessageHistoryRecord[]>;
   /** Returns up to `limit` events caused by this one, in firing order. */

@@ -7,7 +7,7 @@ import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
 import { endedPages, type EndedSelection } from "../../operations/ended.ts";
 import { deadDeliveries, type DeadGroup } from "../../operations/dead.ts";
-import { appArgument, fingerprint, jsonOption, nonEmpty } from "../options.ts";
+import { appArgument, fingerprint, jsonOption, nonEmpty, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { receiverOption } from "../ids.ts";
@@ -23,6 +23,7 @@ const parser = command(
     command: constant("dead"),
     app: appArgument(),
     receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
     fingerprint: optional(option("--fingerprint", fingerprint, { description: message`Only this group.` })),
     status: optional(option("--status", choice(["dead", "orphaned", "cancelled"], { caseInsensitive: true }), {
       description: message`The status to show. Default: dead.`,
@@ -36,8 +37,8 @@ const parser = command(
   }),
   {
     brief: message`Show dead deliveries, by receiver and error.`,
-    description: message`Groups dead deliveries by receiver and last error, ignoring numbers, ids, quoted strings and \
-paths. Shows each group's latest error, and its delivery id for relay show. \
+    description: message`Groups dead deliveries by receiver and last error, ignoring numbers, ids, quoted strings, \
+addresses and paths, but not HTTP status codes. Shows each group's latest error, and its delivery id for relay show. \
 Prints a table on a terminal, JSON otherwise.`,
     footer: exampleFooter(
       ["relay dead ./shop/outbox.ts", "a table"],
@@ -52,17 +53,18 @@ Prints a table on a terminal, JSON otherwise.`,
 export const dead: Command = defineCommand("dead", parser, execute);
 
 async function execute({ app, receivers: keys, json, ...args }: InferValue<typeof parser>): Promise<void> {
-  const { status = "dead", fingerprint } = args;
+  const { status = "dead", target, fingerprint } = args;
   if (json && args.ids) throw new UsageError("--ids prints one per line, so it takes no --json; give one of them");
   await withApp({ app, fallback: "tables" }, async (app) => {
     const { outbox } = app;
     const receivers = nonEmpty(keys);
-    if (args.ids) return await printIds(outbox, { status, receivers, fingerprint });
+    if (args.ids) return await printIds(outbox, { status, receivers, target, fingerprint });
     using progress = new ProgressLine("deliveries scanned");
     const groups = await deadDeliveries(outbox, {
       status,
       ...(receivers && { receivers }),
       ...(fingerprint !== undefined && { fingerprint }),
+      target,
       onProgress: ({ done }) => progress.at(done),
     });
     progress[Symbol.dispose]();

@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import { command, constant } from "@optique/core/primitives";
 import { failedDeliveries, type FailedGroup } from "../../operations/failed.ts";
-import { appArgument, jsonOption, nonEmpty } from "../options.ts";
+import { appArgument, jsonOption, nonEmpty, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
 import { errorLineOf, formatAge } from "../output.ts";
@@ -17,6 +17,7 @@ const parser = command(
     command: constant("failed"),
     app: appArgument(),
     receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
     json: jsonOption(),
   }),
   {
@@ -31,12 +32,13 @@ table on a terminal, JSON otherwise.`,
 );
 
 /** Shows deliveries awaiting a retry. */
-export const failed: Command = defineCommand("failed", parser, async ({ app, receivers: keys, json }) => {
+export const failed: Command = defineCommand("failed", parser, async ({ app, receivers: keys, target, json }) => {
   await withApp({ app, fallback: "tables" }, async (app) => {
     const receivers = nonEmpty(keys);
     using progress = new ProgressLine("deliveries scanned");
     const groups = await failedDeliveries(app.outbox, {
       ...(receivers && { receivers }),
+      target,
       onProgress: ({ done }) => progress.at(done),
     });
     progress[Symbol.dispose]();

@@ -1,28 +1,39 @@
 import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
+import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { command, constant, option } from "@optique/core/primitives";
+import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
 import {
   previewReplay,
   type Replayed,
   replayEvents,
   type ReplayEventsOptions,
+  type ReplayPreview,
   type ReplayProgress,
 } from "../../operations/replay.ts";
-import { ineligibleDeliveries } from "../../operations/skipped.ts";
-import { appArgument, dryRunOption, jsonOption, nonEmpty, yesOption } from "../options.ts";
+import { previewReplayDeliveries, replayDeliveries } from "../../operations/replay_deliveries.ts";
+import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/skipped.ts";
+import { appArgument, dryRunOption, jsonOption, nonEmpty, wordOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { UsageError } from "../exit_codes.ts";
-import { eventIdArguments, eventIdsOf, isEventIdArgument, receiverOption } from "../ids.ts";
+import {
+  deliveryIdOption,
+  deliveryIdsOf,
+  eventIdArguments,
+  eventIdsOf,
+  isEventIdArgument,
+  receiverOption,
+} from "../ids.ts";
 import type { AppRequest } from "../open_app.ts";
 import { ProgressLine } from "../progress.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown, warnUnknownIds } from "../unknown.ts";
 
-/** `relay replay [APP] EVENT_ID...`. */
+/** `relay replay [APP] [EVENT_ID...]`. */
 const parser = command(
   "replay",
   object({
@@ -31,6 +42,16 @@ const parser = command(
     eventIds: eventIdArguments(message`The events; ${text("-")} reads their ids from the standard input.`),
     receivers: receiverOption(
       message`Replay only to this receiver; repeatable. Default: all of the event's receivers.`,
+    ),
+    target: wordOption("--target", message`Replay only to this fan-out target.`),
+    status: optional(
+      option("--status", choice(["cancelled", "orphaned", "dead", "succeeded"], { caseInsensitive: true }), {
+        description: message`Instead of events, replay the deliveries with this status.`,
+      }),
+    ),
+    deliveryIds: deliveryIdOption(
+      "--delivery-id",
+      message`Instead of events, replay this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
     ),
     respectDue: option("--respect-due", {
       description: message`Keep scheduled receivers' due times. By default, everything is due immediately.`,
@@ -42,66 +63,107 @@ const parser = command(
   {
     brief: message`Deliver stored events again to their current receivers.`,
     description: message`Reopens settled deliveries and adds missing ones. Fan-out targets \
-are recomputed. Skips owed deliveries and undeclared events. Reports unknown ids and then exits with 3. Asks for \
-confirmation.`,
+are recomputed, unless deliveries are selected instead of events. Skips owed deliveries, and undeclared or erased \
+events. Reports unknown ids and then exits with 3. Asks for confirmation.`,
     footer: exampleFooter(
       ["relay replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
       ["relay replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
+      ["relay replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
       ["psql -Atc '...' | relay replay ./shop/outbox.ts - --yes", "read ids from stdin"],
     ),
   },
 );
 
-/** Replays events. */
+/** Replays events or selected deliveries. */
 export const replay: Command = defineCommand("replay", parser, execute);
+
+/** What differs between a replay of events and one of deliveries. */
+interface Selection {
+  readonly ids: { readonly eventIds?: readonly string[]; readonly deliveryIds?: readonly string[] };
+  inspect(options: ReplayEventsOptions): Promise<ReplayPreview>;
+  run(options: ReplayEventsOptions): Promise<Replayed>;
+}
 
 async function execute({ app: first, ...args }: InferValue<typeof parser>): Promise<number> {
   // If APP is omitted, the first id is parsed in its position.
   const isId = first !== undefined && isEventIdArgument(first);
   const named = isId ? [first, ...args.eventIds] : args.eventIds;
-  if (named.length === 0) {
+  const byDelivery = args.status !== undefined || args.deliveryIds.length > 0;
+  if (named.length === 0 && !byDelivery) {
     throw new UsageError(
-      "replay requires event ids after the application, or - to read them; see relay replay --help",
+      "replay requires event ids after the application, or - to read them, or else --status or --delivery-id; " +
+        "see relay replay --help",
     );
   }
-  const { dryRun, json, yes, respectDue } = args;
+  if (named.length > 0 && byDelivery) {
+    throw new UsageError("--status and --delivery-id select deliveries instead of events; leave out the event ids");
+  }
+  const { dryRun, json, yes, respectDue, target } = args;
   const eventIds = [...new Set(await eventIdsOf(named))];
   const request: AppRequest = { app: isId ? undefined : first, fallback: "example on its own database" };
   return await withApp(request, async (app) => {
+    const { outbox, label } = app;
     await requireKnown(app, args.receivers, "replay to");
     const receivers = nonEmpty(args.receivers);
-    const { unknown, code } = await warnUnknownIds(app, { eventIds });
-    const { early, ...unmatched } = await previewReplay(coreOf(app.outbox, "replay events"), eventIds, receivers);
+    const selection = byDelivery ? await ofDeliveries(outbox, args) : ofEvents(outbox, eventIds);
+    const options = { receivers, target, dryRun, respectDue };
+    const { unknown, code } = await warnUnknownIds(app, selection.ids);
+    const { early, ...unmatched } = await selection.inspect(options);
     for (const key of respectDue ? [] : early) {
       printNotice(`relay: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
     }
-    const options = { ...(receivers && { receivers }), dryRun, respectDue };
-    const { answer, preview } = await confirm(app.outbox, yes || dryRun, async (previewing) => {
-      const found = await withProgress(app.outbox, eventIds, { ...options, ...previewing });
+    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
+      const found = await withProgress(selection, { ...options, ...previewing });
       if (found.reopened + found.added === 0) return null;
       printNotice(textOf(found, true));
-      const to = receivers === undefined ? "all that listen" : receivers.join(", ");
-      return `Replay ${pluralize(eventIds.length - unknown, "event", "events")} in ${app.label} to ${to}?`;
+      const what = byDelivery
+        ? pluralize(found.reopened, "delivery", "deliveries")
+        : pluralize(eventIds.length - unknown, "event", "events");
+      const to = receivers?.join(", ") ?? (byDelivery ? "their receivers" : "all that listen");
+      return `Replay ${what} in ${label} to ${to}${target === undefined ? "" : `, target "${target}"`}?`;
     });
     if (answer === "declined") return declined();
-    const owed = await ineligibleDeliveries(app.outbox, "replay", { eventIds, receiverKeys: receivers });
+    const owed = await ineligibleDeliveries(outbox, "replay", { ...selection.ids, receiverKeys: receivers, target });
     const confirmed = { ...options, ...preview?.options };
     const replayed = answer === "skipped"
       ? NOTHING
-      : await untilStopped(NOTHING, (signal, report) =>
-        withProgress(app.outbox, eventIds, { ...confirmed, signal }, report));
+      : await untilStopped(NOTHING, (signal, report) => withProgress(selection, { ...confirmed, signal }, report));
     reportShortfall(preview, replayed.reopened + replayed.added);
-    const skipped = { notFound: unknown, ...unmatched, ...owed };
+    const { excluded = 0 } = withRemainder(
+      { notFound: unknown, ...owed },
+      selection.ids.deliveryIds,
+      replayed.reopened,
+    );
+    const skipped: Skipped = { notFound: unknown, ...unmatched, ...owed, excluded };
     await printChange(json, { ...replayed, dryRun }, skipped, () => textOf(replayed, dryRun));
     return code;
   });
 }
 
+function ofEvents(outbox: Outbox, eventIds: readonly string[]): Selection {
+  return {
+    ids: { eventIds },
+    inspect: (options) => previewReplay(coreOf(outbox, "replay events"), eventIds, options),
+    run: (options) => replayEvents(outbox, eventIds, options),
+  };
+}
+
+async function ofDeliveries(
+  outbox: Outbox,
+  { status, deliveryIds: named }: Pick<InferValue<typeof parser>, "status" | "deliveryIds">,
+): Promise<Selection> {
+  const deliveryIds = named.length === 0 ? undefined : await deliveryIdsOf(outbox, named);
+  return {
+    ids: { deliveryIds: deliveryIds ?? [] },
+    inspect: (options) => previewReplayDeliveries(outbox, { ...options, status, deliveryIds }),
+    run: async (options) => ({ ...await replayDeliveries(outbox, { ...options, status, deliveryIds }), added: 0 }),
+  };
+}
+
 const NOTHING: Replayed = { reopened: 0, added: 0 };
 
 async function withProgress(
-  outbox: Outbox,
-  eventIds: readonly string[],
+  selection: Selection,
   options: ReplayEventsOptions,
   report?: (replayed: Replayed) => void,
 ): Promise<Replayed> {
@@ -110,7 +172,7 @@ async function withProgress(
     report?.(replayed);
     progress.at(done, total);
   };
-  return await replayEvents(outbox, eventIds, { ...options, onProgress });
+  return await selection.run({ ...options, onProgress });
 }
 
 function textOf({ reopened, added }: Replayed, dryRun: boolean): string {

@@ -63,6 +63,12 @@ export class CircuitBreaker {
     suspension.until = Math.max(suspension.until, this.#now() + ms);
   }
 
+  /** Lets a probe through now. The circuit resumes only if the destination has recovered. */
+  endEarly(circuit: string): void {
+    const suspension = this.#suspensions.get(circuit);
+    if (suspension) suspension.until = Math.min(suspension.until, this.#now());
+  }
+
   /**
    * Suspends a circuit whose destination is unavailable, for longer after each consecutive outage.
    *

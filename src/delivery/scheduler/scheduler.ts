@@ -13,6 +13,7 @@ import { type Attempt, retryContextOf } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Capacity, Fetcher } from "../fetcher/fetcher.ts";
+import { DeferralWatcher } from "./deferral_watcher.ts";
 import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 import { completesWithin } from "../../util/timeout.ts";
 
@@ -27,7 +28,7 @@ export interface SchedulerOutput {
   start(attempt: Attempt): void;
   /** Gives up the claim; the row is claimable again after `delayMs`. */
   release(attempt: Attempt, delayMs: number): Promise<void>;
-  /** Called when a target that was left out of claims may have a slot. */
+  /** Called when a target that was left out of claims may have a slot, or a suspension has ended early. */
   wake(): void;
 }
 
@@ -42,6 +43,7 @@ export interface WaitLimits {
 
 /** Queues claimed attempts, starts each when `Admission` allows it, and tells `Admission` how they end. */
 export class Scheduler {
+  readonly deferrals: DeferralWatcher;
   readonly #core: Core;
   readonly #options: AdmissionOptions;
   readonly #admission: Admission;
@@ -64,6 +66,7 @@ export class Scheduler {
     this.#admission = admission;
     this.#fetcher = fetcher;
     this.#output = output;
+    this.deferrals = new DeferralWatcher(core, () => output.wake());
   }
 
   /** Shared slots that are not in use. */
@@ -323,7 +326,11 @@ export class Scheduler {
     const { outcome, delivery: { receiverKey } } = attempt;
     if (outcome?.kind !== "failed") return;
     const requestedMs = suspensionMs(outcome, retryContextOf(this.#core, attempt));
-    if (requestedMs !== undefined) return breaker.suspend(circuit, requestedMs, receiverKey);
+    if (requestedMs !== undefined) {
+      const isWaiting = attempt.settlement?.kind === "deferredUntil";
+      if (isWaiting) this.deferrals.add(attempt.delivery.fence.id, breaker, circuit, requestedMs);
+      return breaker.suspend(circuit, requestedMs, receiverKey);
+    }
     const ms = breaker.trip(circuit, undefined, receiverKey);
     if (ms === undefined) return;
     const properties = { receiver: receiverKey, error: errorClass(outcome.error), seconds: Math.round(ms / 100) / 10 };

@@ -14,18 +14,25 @@ import type {
   PruneCandidate,
   PruneRequest,
   RelayNeeds,
+  RetryableRecord,
+  RetryFilter,
   StorageOperations,
   Workload,
 } from "../operations.ts";
+import type { StorageDeliveryLog } from "../delivery_log.ts";
+import type { StorageErasure } from "../erasure.ts";
 import type { StorageEventLog } from "../event_log.ts";
 import type { BlockedKeys } from "../ordered.ts";
 import type { EventRecord } from "../records.ts";
 import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
 import { deliveriesToReopen } from "../shared/reopen.ts";
+import { retryableParameters, retryableRecordOf } from "../shared/retry.ts";
 import { deliveriesJson } from "./append.ts";
 import { cancellableOf, cancelledOf, cancelOwedOf } from "./cancel.ts";
 import type { Connections } from "./connection/connections.ts";
 import { endedOf, endedRecordOf, failedOf, failedRecordOf, idsText, requeue } from "./requeue.ts";
+import { postgresDeliveryLog } from "./delivery_log.ts";
+import { postgresErasure } from "./erasure.ts";
 import { postgresEventLog } from "./event_log.ts";
 import { candidatesOf, countPrunable, prune } from "./prune.ts";
 import { channelOf } from "./identifiers.ts";
@@ -35,7 +42,7 @@ import { blockedOf } from "./ordering.ts";
 import { missingRights } from "./privileges.ts";
 import { rowSecurity } from "./row_security.ts";
 import { laggingSequences } from "./sequences.ts";
-import { instant, stampOrNull } from "./rows.ts";
+import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { lastSuccesses, rememberSuccesses } from "./successes.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
@@ -47,6 +54,8 @@ import type { FailureRecord, MessageHistoryRecord } from "../failures.ts";
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations implements StorageOperations {
   readonly eventLog: StorageEventLog;
+  readonly deliveryLog: StorageDeliveryLog;
+  readonly erasure: StorageErasure;
   readonly #connections: Connections<unknown>;
   readonly #statements: Statements;
 
@@ -56,6 +65,8 @@ export class PostgresOperations implements StorageOperations {
     this.#connections = connections;
     this.#statements = statements;
     this.#schema = schema;
+    this.deliveryLog = postgresDeliveryLog(connections, statements);
+    this.erasure = postgresErasure(connections, statements);
     this.eventLog = postgresEventLog(connections, statements);
   }
 
@@ -80,6 +91,18 @@ export class PostgresOperations implements StorageOperations {
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
     const what = "requeue deliveries";
     return await runWrite(this.#connections, what, (on) => requeue(on, this.#statements, deliveryIds, now));
+  }
+
+  async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
+    const parameters = retryableParameters(filter, now, stamp);
+    const rows = await this.#connections.cold("find deliveries to retry", this.#statements.retryable, parameters);
+    return rows.map(([json]) => retryableRecordOf(json));
+  }
+
+  async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
+    const json = JSON.stringify(rows.map(({ id, availableAt }) => ({ i: id, at: stamp(availableAt) })));
+    const [what, parameters] = ["retry deliveries", [json, stampOrNull(now)]];
+    return (await runWrite(this.#connections, what, (on) => on.run(this.#statements.retry, parameters, false))).length;
   }
 
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
@@ -167,8 +190,11 @@ export class PostgresOperations implements StorageOperations {
     return (await this.#connections.cold("unblock a key", this.#statements.unblock, parameters)).length;
   }
 
-  async failuresOfEvent(eventId: string): Promise<Map<string, FailureRecord[]>> {
-    const rows = await this.#connections.cold("read failed attempts", this.#statements.failuresOfEvent, [eventId]);
+  async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
+    const { failuresOfEvent, failuresOfDelivery } = this.#statements;
+    const rows = deliveryId === undefined
+      ? await this.#connections.cold("read failed attempts", failuresOfEvent, [eventId])
+      : await this.#connections.cold("read failed attempts", failuresOfDelivery, [eventId, deliveryId]);
     return new Map(rows.map(([id, failures]) => [String(id), JSON.parse(String(failures))]));
   }
 

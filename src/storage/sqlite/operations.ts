@@ -13,19 +13,26 @@ import type {
   PruneCandidate,
   PruneRequest,
   RelayNeeds,
+  RetryableRecord,
+  RetryFilter,
   StorageOperations,
 } from "../operations.ts";
+import type { StorageDeliveryLog } from "../delivery_log.ts";
+import type { StorageErasure } from "../erasure.ts";
 import type { StorageEventLog } from "../event_log.ts";
 import type { BlockedKeys } from "../ordered.ts";
 import type { EventRecord } from "../records.ts";
 import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
 import { deliveriesToReopen } from "../shared/reopen.ts";
+import { retryableParameters, retryableRecordOf } from "../shared/retry.ts";
 import { cancellableOf } from "./cancel.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
+import { sqliteDeliveryLog } from "./delivery_log.ts";
+import { sqliteErasure } from "./erasure.ts";
 import { sqliteEventLog } from "./event_log.ts";
 import { candidatesOf, countPrunable, prune } from "./prune.ts";
-import { endedOf, endedRecordOf } from "./requeue.ts";
+import { endedOf, endedRecordOf, idOf } from "./requeue.ts";
 import { arrayOf, jsonOf } from "./rows.ts";
 import { blockedOf } from "./ordering.ts";
 import { SqliteTransaction } from "./transaction.ts";
@@ -41,10 +48,14 @@ const HISTORIES_PER_PAGE = 20;
 /** Administrative queries and commands on SQLite. */
 export class SqliteOperations implements StorageOperations {
   readonly eventLog: StorageEventLog;
+  readonly deliveryLog: StorageDeliveryLog;
+  readonly erasure: StorageErasure;
   readonly #database: Database<unknown>;
 
   constructor(database: Database<unknown>) {
     this.#database = database;
+    this.deliveryLog = sqliteDeliveryLog(database);
+    this.erasure = sqliteErasure(database);
     this.eventLog = sqliteEventLog(database);
   }
 
@@ -69,6 +80,18 @@ export class SqliteOperations implements StorageOperations {
     const args = [idsText(deliveryIds), now ?? null];
     const [rows] = await this.#database.write([{ sql: this.#database.sql.requeue, args }]);
     return rows!.length;
+  }
+
+  async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
+    const sql = this.#database.sql.retryable(filter.deliveryIds !== undefined);
+    const rows = await this.#database.read({ sql, args: retryableParameters(filter, now, (instant) => instant) });
+    return rows.map(({ row }) => retryableRecordOf(row));
+  }
+
+  async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
+    const args = [`[${rows.map(({ id, availableAt }) => `[${idOf(id)},${availableAt}]`).join()}]`, now ?? null];
+    const [changed] = await this.#database.write([{ sql: this.#database.sql.retry, args }]);
+    return changed!.length;
   }
 
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
@@ -147,7 +170,11 @@ export class SqliteOperations implements StorageOperations {
     return rows!.length;
   }
 
-  async failuresOfEvent(eventId: string): Promise<Map<string, FailureRecord[]>> {
+  async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
+    if (deliveryId !== undefined) {
+      const rows = await this.#database.read({ sql: this.#database.sql.failuresOfDelivery, args: [idOf(deliveryId)] });
+      return new Map(rows.map((row) => [deliveryId, arrayOf(row) as unknown as FailureRecord[]]));
+    }
     const histories = new Map<string, FailureRecord[]>();
     for (let cursor = ["", ""];;) {
       const args = [eventId, ...cursor, BigInt(HISTORIES_PER_PAGE)];

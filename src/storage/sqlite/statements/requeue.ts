@@ -1,15 +1,17 @@
 import { HAS_ENDED, isIntact, nowOr, resetToPending, type Tables } from "./shared.ts";
 
-/** Statements that list unsuccessful deliveries and requeue dead ones. */
+/** Statements that list unsuccessful deliveries and run them again. */
 export interface RequeueStatements {
   readonly ended: string;
   readonly endedOf: string;
   readonly endedNamed: string;
   readonly requeue: string;
+  readonly retryable: (byIds: boolean) => string;
+  readonly retry: string;
 }
 
-/** The statements of `ended` and `requeue`. */
-export function requeueStatements({ events, deliveries, endedIndex }: Tables): RequeueStatements {
+/** The statements of `ended`, `requeue` and `retry`. */
+export function requeueStatements({ events, deliveries, endedIndex, owedIndex }: Tables): RequeueStatements {
   const records = (ids: string) => `
     select json_object('id', cast(d.id as text), 'eventId', d.event_id,
       'eventName', (select e.name from ${events} e where e.id = d.event_id), 'receiverKey', d.receiver_key,
@@ -26,6 +28,16 @@ export function requeueStatements({ events, deliveries, endedIndex }: Tables): R
     page(`receiver_key = ${receiver} and status = ?1 and id > ${from}`);
   // BETWEEN instead of `=`: the planner drops a constant from ORDER BY, which then no longer matches the index.
   const pageAfter = (receiver: string) => page(`receiver_key > ${receiver} and status between ?1 and ?1`);
+  // The lease excludes rows that were claimed early, and rows parked with a task backend.
+  const isWaiting = (now: string) =>
+    `completed_at is null and available_at > ${now} and coalesce(leased_until <= ${now}, true)`;
+  const retryable = (byIds: boolean, position: string) => `
+      select id, receiver_key, available_at, claimed_at, owed_since, last_error
+      from ${deliveries} ${byIds ? "not indexed" : `indexed by ${owedIndex}`}
+      where ${byIds ? "id in (select value from json_each(?8))" : "?8 is null"} and ${position}
+        and ${isWaiting(nowOr(1))} and (?9 = 'true' or coalesce(due_at <= ${nowOr(1)}, true))
+        and (?6 is null or receiver_key = ?6) and (?7 is null or target = ?7)
+      order by receiver_key, available_at, id limit ?5`;
 
   return {
     // ?1 status, ?2 receiver and ?3 id of the previous page's last row (initially an empty key), ?4 limit. Reads the
@@ -47,6 +59,22 @@ export function requeueStatements({ events, deliveries, endedIndex }: Tables): R
     update ${deliveries} as d not indexed set ${resetToPending(nowOr(2))}
     where id in (select value from json_each(?1)) and status = 'dead'
       and exists (select 1 from ${events} e where e.id = d.event_id and ${isIntact("e")})
+    returning 1 as row`,
+
+    // ?1 now, ?2 receiver, ?3 due time and ?4 id of the previous page's last row, ?5 limit, ?6 receiver, ?7 target,
+    // ?8 JSON of ids, ?9 includes scheduled rows. Reads the rest of that receiver, then later ones, like `ended`.
+    retryable: (byIds) => `
+    select json_array(cast(id as text), receiver_key, cast(available_at as text),
+      cast(max(coalesce(claimed_at, 0), owed_since) as text), last_error) as row
+    from (
+      select * from (${retryable(byIds, "receiver_key = ?2 and (available_at, id) > (?3, cast(?4 as integer))")})
+      union all select * from (${retryable(byIds, "?6 is null and receiver_key > ?2")}) limit ?5)
+    order by receiver_key, available_at, id`,
+
+    // ?1 JSON of [id, available at], ?2 now.
+    retry: `
+    update ${deliveries} as d not indexed set available_at = ${nowOr(2)}, due_at = min(due_at, ${nowOr(2)})
+    where (id, available_at) in (select value ->> 0, value ->> 1 from json_each(?1)) and ${isWaiting(nowOr(2))}
     returning 1 as row`,
   };
 }

@@ -1,0 +1,75 @@
+import type { Core } from "../../core.ts";
+import { trackInBackground } from "../../util/background.ts";
+import { errorType, logger } from "../../util/log.ts";
+import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
+import { MAX_TARGETS } from "../admission/target_shares.ts";
+
+const log = logger(["delivery"]);
+
+const CHECK_INTERVAL_MS = 1_000;
+/** A deferral that ends this soon is no longer watched, because its row may have become due by itself. */
+const MARGIN_MS = 1_000;
+const IDS_PER_QUERY = 1_000;
+
+interface Deferral {
+  readonly breaker: CircuitBreaker;
+  readonly circuit: string;
+  /** Monotonic time at which the requested wait ends. */
+  readonly until: number;
+}
+
+/**
+ * Ends a suspension early once a deferred delivery that caused it has stopped waiting, which `retryNow` brings about.
+ * Suspensions are in memory, so that row is the only signal that reaches every relay. Idle without suspensions.
+ */
+export class DeferralWatcher {
+  readonly #core: Core;
+  readonly #onEnded: () => void;
+  /** By delivery id, oldest first. */
+  readonly #deferrals = new Map<string, Deferral>();
+  #nextCheckAt = -Infinity;
+
+  /** `onEnded` is called when a probe may start. */
+  constructor(core: Core, onEnded: () => void) {
+    this.#core = core;
+    this.#onEnded = onEnded;
+  }
+
+  /** Called when a recorded deferral has suspended the circuit for `ms`. */
+  add(deliveryId: string, breaker: CircuitBreaker, circuit: string, ms: number): void {
+    this.#deferrals.delete(deliveryId);
+    this.#deferrals.set(deliveryId, { breaker, circuit, until: this.#core.clock.monotonic() + ms });
+    if (this.#deferrals.size > MAX_TARGETS) this.#deferrals.delete(this.#deferrals.keys().next().value!);
+  }
+
+  /** Starts a check in the background if one is due. */
+  checkIfDue(): void {
+    const { clock, storage, background } = this.#core;
+    if (this.#deferrals.size === 0 || !storage.operations.retryable || clock.monotonic() < this.#nextCheckAt) return;
+    const next = clock.monotonic() + CHECK_INTERVAL_MS;
+    this.#nextCheckAt = Infinity;
+    const checking = this.#check()
+      // The claim loop reports outages.
+      .catch((error) => log.debug("could not check deferred deliveries ({error})", { error: errorType(error) }))
+      .finally(() => this.#nextCheckAt = next);
+    trackInBackground(background, checking);
+  }
+
+  async #check(): Promise<void> {
+    const { clock, storage } = this.#core;
+    const isOver = ({ until }: Deferral): boolean => until - MARGIN_MS <= clock.monotonic();
+    for (const [id, deferral] of this.#deferrals) if (isOver(deferral)) this.#deferrals.delete(id);
+    for (const unchecked = [...this.#deferrals]; unchecked.length > 0;) {
+      const batch = unchecked.splice(0, IDS_PER_QUERY);
+      const filter = { deliveryIds: batch.map(([id]) => id), includeScheduled: true, limit: batch.length };
+      const waiting = new Set((await storage.operations.retryable!(filter, clock.now())).map(({ id }) => id));
+      for (const [id, deferral] of batch) {
+        // The delivery may have been deferred again during the query.
+        if (waiting.has(id) || isOver(deferral) || this.#deferrals.get(id) !== deferral) continue;
+        this.#deferrals.delete(id);
+        deferral.breaker.endEarly(deferral.circuit);
+        this.#onEnded();
+      }
+    }
+  }
+}
