@@ -1,5 +1,5 @@
-// Events are indexed neither by name nor by key nor by time, because every index slows `fire`. Searches walk the primary
-// key in bounded windows instead. Ids begin with the firing time, so a time range is a key range.
+// Events are indexed neither by name nor by key nor by time, because every index slows `fire`. Searches read a range
+// of the primary key instead, bulk operations in bounded windows. Ids begin with the firing time, so a time range is a key range.
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
 import { ALL_EVENTS } from "../storage/shared/event_log.ts";
 import { type InstantLike, instantOf } from "../util/instant.ts";
@@ -50,15 +50,15 @@ export interface HeaderPage {
   readonly next: string | null;
 }
 
-/** Returns up to `limit` matches among the range's first `window` events, and a cursor unless the range is exhausted. */
+/** Returns up to `limit` matches in the range, or among its first `window` events, and a cursor if more may match. */
 export async function scanEvents(
   eventLog: StorageEventLog,
   range: EventRange,
   match: EventMatch,
-  { limit, window }: { readonly limit: number; readonly window: number },
+  { limit, window }: { readonly limit: number; readonly window: number | undefined },
 ): Promise<HeaderPage> {
   // The window is fixed by id first, so that a concurrent prune cannot shift it past unread events.
-  const [last, beyond] = match.ids === undefined ? await eventLog.windowEnd(range, window) : [];
+  const [last, beyond] = match.ids === undefined && window !== undefined ? await eventLog.windowEnd(range, window) : [];
   const bounded = beyond === undefined ? range : { ...range, [range.order === "asc" ? "below" : "above"]: beyond };
   const events = await eventLog.headers(bounded, match, limit + 1);
   if (events.length > limit) return { events: events.slice(0, limit), next: events[limit - 1]!.id };

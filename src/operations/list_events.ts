@@ -16,7 +16,10 @@ export interface ListEventsOptions extends EventPeriod {
   readonly correlationId?: string | undefined;
   /** The page size, from 1 to 1000. Default 20. */
   readonly limit?: number | undefined;
-  /** The most events to examine for this page, up to 1,000,000. Default 10,000. */
+  /**
+   * The most events to examine for this page, up to 1,000,000. By default there is no limit. With one, a page can be
+   * short or empty although older events match.
+   */
   readonly scanLimit?: number | undefined;
   /** If already aborted, the call rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -40,16 +43,17 @@ export interface ListedEvent {
 export interface EventPage {
   /** The matches, newest first. */
   readonly events: readonly ListedEvent[];
-  /** Pass this as `after` to continue. Null when no events are left to examine. */
+  /** Pass this as `after` to continue. Null on the last page. */
   readonly next: string | null;
 }
 
 const OPERATION = "list events";
+const MAX_CHAIN_IDS = 10_000;
 const OPTIONS = ["name", "key", "correlationId", ...PERIOD_OPTIONS, "limit", "scanLimit", "signal"];
 
 /**
- * Lists stored events, newest first. Each call examines at most `scanLimit` events, so a page can be short or empty
- * although older events match. The search is complete only when `next` is null.
+ * Lists stored events, newest first. Finds every match, however old: a page is full or the last. Names and keys are not
+ * indexed, so a search for a rare one reads all events of the period; narrow it with `since` in a very large outbox.
  *
  * @throws {TypeError} for an unknown option, or an invalid filter or cursor
  * @throws {RangeError} for a limit out of range, or if `since` is later than `until`
@@ -72,13 +76,15 @@ const OPTIONS = ["name", "key", "correlationId", ...PERIOD_OPTIONS, "limit", "sc
 export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}): Promise<EventPage> {
   const eventLog = eventLogOf(coreOf(outbox, OPERATION).storage, OPERATION);
   rejectUnknownOptions(options, OPTIONS, OPERATION);
-  const { name, key, correlationId, limit = 20, scanLimit: window = 10_000 } = options;
+  const { name, key, correlationId, limit = 20, scanLimit: window } = options;
   for (const [option, value] of Object.entries({ name, key, correlationId })) requireText(value, option);
   requireInteger(limit, 1, 1000, "the option limit");
-  requireInteger(window, 1, 1_000_000, "the option scanLimit");
+  if (window !== undefined) requireInteger(window, 1, 1_000_000, "the option scanLimit");
   const { range, match } = resolvePeriod(options, "desc", OPERATION);
   options.signal?.throwIfAborted();
-  const ids = correlationId === undefined ? undefined : await chainIds(eventLog, correlationId, window);
+  const ids = correlationId === undefined
+    ? undefined
+    : await chainIds(eventLog, correlationId, window ?? MAX_CHAIN_IDS);
   const filters = { ...match, ids, names: name === undefined ? undefined : [name], key, correlationId };
   const { events, next } = await scanEvents(eventLog, range, filters, { limit, window });
   return {

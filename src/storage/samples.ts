@@ -1,7 +1,7 @@
 import type { Instant } from "../util/instant.ts";
 import type { Status } from "./states.ts";
 
-/** Counts over a sample of one receiver's deliveries. */
+/** Exact counts of one receiver's deliveries. */
 export interface QueueSample {
   /** The receiver's key. */
   readonly receiverKey: string;
@@ -13,14 +13,14 @@ export interface QueueSample {
   readonly failing: number;
   /** Scheduled for later. */
   readonly scheduled: number;
-  /** How many of the sampled owed rows are not available yet. */
+  /** How many owed and scheduled rows are not available yet. */
   readonly future: number;
   /** Out of attempts. */
   readonly dead: number;
   /** Given up because no process registers the receiver. */
   readonly orphaned: number;
-  /** The sampled delivery that has been owed longest. */
-  readonly oldest: { readonly sinceMs: number; readonly eventId: string } | null;
+  /** The delivery that has been owed longest. */
+  readonly oldest: { readonly sinceMs: number; readonly eventId: string; readonly deliveryId?: string } | null;
 }
 
 /** A delivery in a list. */
@@ -72,27 +72,68 @@ export interface ChainEvent {
   readonly deliveries: readonly (readonly [receiverKey: string, status: Status, count: number])[];
 }
 
-/**
- * Read-only queries whose cost does not grow with the tables. Times are in milliseconds since 1970.
- *
- * A receiver's sample has up to `size` available rows, half from each end of its queue (retries join at the back), the
- * next `size` rows to become available, and the newest `size` dead and orphaned rows each.
- */
+/** Rows with the same target and error text. Times are those of `atMs`; the example is a delivery or message id. */
+export type ErrorCount = readonly [
+  error: string | null,
+  target: string,
+  count: number,
+  firstMs: number,
+  lastMs: number,
+  exampleId: string,
+];
+
+/** The errors of one receiver's deliveries, or one consumer's messages, that have the same status. */
+export interface ErrorCounts {
+  /** The receiver's key or the consumer's name. */
+  readonly owner: string;
+  /** `failed` if they will be retried. */
+  readonly status: "failed" | "dead" | "orphaned";
+  /** Covers every row once, in any order. One text may have several entries. */
+  readonly errors: readonly ErrorCount[];
+}
+
+/** Consecutive intervals of equal length. Each includes its start and excludes its end. */
+export interface TimeBuckets {
+  /** When the first one starts. */
+  readonly sinceMs: number;
+  /** The length of each, in milliseconds. */
+  readonly widthMs: number;
+  /** How many there are. */
+  readonly count: number;
+}
+
+/** A receiver's deliveries with one stored status in one interval. Latencies run from due time to success, else are 0. */
+export type OutcomeCount = readonly [
+  receiverKey: string,
+  bucket: number,
+  status: Status,
+  count: number,
+  totalLatencyMs: number,
+  maxLatencyMs: number,
+];
+
+/** The read-only queries behind the dashboard. Times are in milliseconds since 1970. */
 export interface StorageSamples {
   /** Reads the database's clock. */
   clock(now?: Instant): Promise<number>;
-  /** Counts the sample of each receiver that has unsuccessful or owed rows. */
-  queues(size: number, now?: Instant): Promise<QueueSample[]>;
-  /** Returns the sampled failed, dead and orphaned rows of one receiver, or of all. */
-  failures(receiverKey: string | null, size: number, now?: Instant): Promise<DeliverySample[]>;
+  /** Counts the deliveries of each receiver, or of one, if it has unsuccessful or owed rows. Ignores `size`. */
+  queues(size: number, now?: Instant, receiverKey?: string): Promise<QueueSample[]>;
+  /** Counts the failed, dead and orphaned rows of one receiver, or of all, by error. */
+  deliveryErrors?(receiverKey: string | null): Promise<ErrorCounts[]>;
+  /** Counts the failed and dead messages of all consumers by error. */
+  messageErrors?(): Promise<ErrorCounts[]>;
+  /** Counts the deliveries of one receiver, or of all, by when they ended, and failed ones by their last attempt. */
+  outcomes?(receiverKey: string | null, buckets: TimeBuckets): Promise<OutcomeCount[]>;
   /** Returns a receiver's first owed rows in claim order. */
   head(receiverKey: string, size: number, now?: Instant): Promise<DeliverySample[]>;
-  /** Returns the ordering keys of a receiver's first `size` dead rows that have not been unblocked. */
-  blockedKeys(receiverKey: string, size: number): Promise<{ key: string; eventId: string }[]>;
-  /** Returns the most recently created deliveries. The status `pending` includes scheduled ones. */
-  activity(size: number): Promise<ActivitySample[]>;
-  /** Returns the newest `size` dead messages, and the failed ones among `size` unfinished messages. */
-  messages(size: number): Promise<MessageSample[]>;
+  /** Returns a receiver's first `size` ordering keys that have a dead row and have not been unblocked. */
+  blockedKeys(receiverKey: string, size: number): Promise<{ key: string; eventId: string; deliveryId?: string }[]>;
   /** Returns up to `size` events with this correlation id and the event with that id, in any order. */
   chain(correlationId: string, size: number): Promise<ChainEvent[]>;
+  /** Returns the newest `size` failed, dead and orphaned rows each, per receiver. For counts, use `deliveryErrors`. */
+  failures(receiverKey: string | null, size: number, now?: Instant): Promise<DeliverySample[]>;
+  /** Returns the newest deliveries; `pending` includes scheduled ones. For counts, use `outcomes`. */
+  activity(size: number): Promise<ActivitySample[]>;
+  /** Returns the newest `size` dead and failed messages each. For counts, use `messageErrors`. */
+  messages(size: number): Promise<MessageSample[]>;
 }

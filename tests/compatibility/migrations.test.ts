@@ -29,6 +29,7 @@ const PINNED = {
     "6 inbox_prune 9fb3d5020465401cf6fbf471c773858b67fde543173d019563a8b16f443c6a55",
     "7 targets 44d967b89797ff32e0ff25bf61e373c83462fec8d8304f1743d590659ebd1f69",
     "8 heartbeats b7cc9ce1cca242fca671b3fa2a149ac097e6070799c8f5c396ff0a4e88d24d06",
+    "9 latency_index e80d8fa832c19df9162571c954dbce32dab2fc8a5d13c101cdb413e172c84f2c",
   ],
 };
 

@@ -1,18 +1,13 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import { command, constant } from "@optique/core/primitives";
-import type { Outbox } from "../../core.ts";
-import { type EventPage, type ListedEvent, listEvents, type ListEventsOptions } from "../../operations/list_events.ts";
+import { type ListedEvent, listEvents } from "../../operations/list_events.ts";
 import { appArgument, integerOption, jsonOption, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { formatAge } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
-import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownNames } from "../unknown.ts";
-
-const DEFAULT_LIMIT = 20;
-const SCAN_LIMIT = 10_000;
 
 /** `relay events [APP]`. */
 const parser = command(
@@ -42,10 +37,10 @@ is shown. A table on a terminal, JSON elsewhere.`,
 
 /** Lists the latest events. */
 export const events: Command = defineCommand("events", parser, async (args) => {
-  const { name, key, correlationId, period, limit = DEFAULT_LIMIT } = args;
+  const { name, key, correlationId, period, limit } = args;
   requireChronological(period);
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
-    const { events, next } = await fullPage(app.outbox, { name, key, correlationId, ...period }, limit);
+    const { events, next } = await listEvents(app.outbox, { name, key, correlationId, ...period, limit });
     if (events.length === 0) await warnUnknownNames(app, { event: name });
     const more = next === null ? "" : `\nFor older events, add --after ${next}`;
     await printResult(
@@ -55,20 +50,6 @@ export const events: Command = defineCommand("events", parser, async (args) => {
     );
   });
 });
-
-/** Keeps searching until it has `limit` events or none are left. */
-async function fullPage(outbox: Outbox, options: ListEventsOptions, limit: number): Promise<EventPage> {
-  using progress = new ProgressLine("events scanned");
-  const events: ListedEvent[] = [];
-  let { after } = options;
-  for (let pages = 1;; pages++) {
-    const page = await listEvents(outbox, { ...options, after, limit: limit - events.length, scanLimit: SCAN_LIMIT });
-    events.push(...page.events);
-    if (page.next === null || events.length === limit) return { events, next: page.next };
-    after = page.next;
-    progress.at(pages * SCAN_LIMIT);
-  }
-}
 
 /** The events as a table. */
 export function textOf(events: readonly ListedEvent[], now: number, width?: number): string {

@@ -1,6 +1,5 @@
 import { html } from "hono/html";
-import { deliveryErrors, type ErrorGroup, messageErrors } from "../../operations/summaries/errors.ts";
-import type { DeliverySample, MessageSample } from "../../storage/samples.ts";
+import { deliveryErrors, type ErrorGroup, type ErrorGroups, messageErrors } from "../../operations/summaries/errors.ts";
 import type { PageContext } from "../request.ts";
 import {
   actionButton,
@@ -8,91 +7,100 @@ import {
   card,
   code,
   type Content,
+  deliveryLink,
   empty,
-  eventLink,
   type Html,
   link,
   muted,
   note,
   time,
 } from "../ui/components.ts";
-import { plural } from "../ui/format.ts";
+import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
-const MAX_GROUPS = 50;
-const MAX_EXAMPLES = 20;
+const MAX_TARGETS = 5;
 
 /** Failing and dead deliveries and messages, grouped by error. */
 export async function failuresPage(context: PageContext): Promise<Page> {
+  const [deliveries, messages] = await Promise.all([deliveryErrors(context.core), messageErrors(context.core)]);
   return {
     title: "Failures",
     section: "failures",
     kind: "live",
     subtitle: "Retries and dead letters, grouped by error.",
-    body: [
-      card("Receivers", deliveryGroups(context, await deliveryErrors(context.core, context.nowMs))),
-      card("Consumers", messageGroups(context, await messageErrors(context.core))),
-    ],
+    body: [card("Receivers", deliveryGroups(context, deliveries)), card("Consumers", messageGroups(context, messages))],
   };
 }
 
-/** Lists groups of deliveries with their actions. */
-export function deliveryGroups(context: PageContext, groups: readonly ErrorGroup<DeliverySample>[]): Content {
+/** Lists groups of deliveries with their targets and actions. */
+export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
   if (groups.length === 0) return empty("No failures", "No retrying or dead deliveries were found.");
-  return largest(groups, (group) => {
-    const { fingerprint, rows } = group;
-    const { receiverKey: receiver, status, eventId } = rows[0]!;
-    const canRequeue = status === "dead" && context.core.registry.durableKeys.includes(receiver);
+  const items = groups.map((group) => {
+    const { owner: receiver, status, fingerprint, examples } = group;
     return groupItem(context, group, {
-      owner: receiver,
-      heading: [link(receiver, "receiver", { key: receiver }), muted(plural(group.count, "delivery"))],
-      actions: [
-        link("Inspect", "event", { id: eventId }),
-        canRequeue && actionButton(context, "Requeue", "requeue", { receiver, fingerprint }),
+      id: receiver,
+      heading: [
+        link(receiver, "receiver", { key: receiver }),
+        link(plural(group.count, "delivery"), "deliveries", { receiver, status, fingerprint }),
       ],
-      example: (row) => eventLink(row.eventId),
+      actions: [
+        deliveryLink(examples[0]!, "Inspect"),
+        context.core.registry.durableKeys.includes(receiver) && [
+          status === "failed" && actionButton(context, "Retry now", "retry", { receiver, fingerprint }),
+          status === "dead" && actionButton(context, "Requeue", "requeue", { receiver, fingerprint }),
+        ],
+      ],
+      examples: examples.map((id) => deliveryLink(id)),
     });
   });
+  return [items, omittedNote(omitted, "delivery")];
 }
 
-function messageGroups(context: PageContext, groups: readonly ErrorGroup<MessageSample>[]): Content {
+function messageGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
   if (groups.length === 0) return empty("No failures", "No retrying or dead messages were found in this database.");
-  return largest(groups, (group) => {
-    const { fingerprint, rows } = group;
-    const { consumer, status, messageId } = rows[0]!;
+  const items = groups.map((group) => {
+    const { owner: consumer, status, fingerprint, examples } = group;
     return groupItem(context, group, {
-      owner: `consumer ${consumer}`,
+      id: `consumer ${consumer}`,
       heading: [consumer, muted(plural(group.count, "message"))],
       actions: [
-        link("Inspect", "message", { id: messageId }),
+        link("Inspect", "message", { id: examples[0] }),
         status === "dead" && [
           actionButton(context, "Discard", "discard", { consumer, fingerprint }),
           actionButton(context, "Requeue", "replay", { consumer, fingerprint }),
         ],
       ],
-      example: (row) => link(code(row.messageId), "message", { id: row.messageId }),
+      examples: examples.map((id) => link(code(id), "message", { id })),
     });
   });
+  return [items, omittedNote(omitted, "message")];
 }
 
-function largest<Group>(groups: readonly Group[], render: (group: Group) => Html): Content {
-  const omitted = groups.length - MAX_GROUPS;
-  return [
-    groups.slice(0, MAX_GROUPS).map(render),
-    omitted > 0 && note(`${plural(omitted, "smaller group")} not shown.`),
-  ];
+function omittedNote({ groups, rows }: ErrorGroups["omitted"], noun: string): Content {
+  return groups > 0 && note(`Not shown: ${plural(groups, "more group")} with ${plural(rows, noun)} in all.`);
 }
 
-function groupItem<Row extends DeliverySample | MessageSample>(
+function targetsOf({ owner: receiver, status, fingerprint, targets }: ErrorGroup): Content {
+  const named = targets.slice(0, MAX_TARGETS).map(({ target, count }) =>
+    html`<span>${link(target, "deliveries", { receiver, target, status, fingerprint })} (${formatCount(count)})</span>`
+  );
+  const more = targets.length - named.length;
+  return targets.length > 0 && html`
+    <p class="row note">
+      <span>${plural(targets.length, "target")}:</span>${named}${more > 0 && muted(`and ${formatCount(more)} more`)}
+    </p>
+  `;
+}
+
+function groupItem(
   context: PageContext,
-  { rows, fingerprint }: ErrorGroup<Row>,
-  parts: { owner: string; heading: Content; actions: Content; example: (row: Row) => Content },
+  group: ErrorGroup,
+  parts: { id: string; heading: Content; actions: Content; examples: Content },
 ): Html {
-  const { status, error, atMs } = rows[0]!;
-  const earliest = time(context, rows.at(-1)!.atMs);
+  const { status, fingerprint, error, firstMs, lastMs } = group;
   const period = status === "failed"
-    ? ["next attempt due ", earliest]
-    : ["first ", earliest, ", last ", time(context, atMs)];
+    ? ["next attempt due ", time(context, firstMs)]
+    : ["first ", time(context, firstMs), ", last ", time(context, lastMs)];
   return html`
     <article class="item">
       <div class="row spread">
@@ -100,9 +108,10 @@ function groupItem<Row extends DeliverySample | MessageSample>(
         <div class="row">${parts.actions}</div>
       </div>
       <pre>${error ?? "No error was recorded."}</pre>
-      <details class="note" id="${status}-${fingerprint}-${encodeURIComponent(parts.owner)}">
+      ${targetsOf(group)}
+      <details class="note" id="${status}-${fingerprint}-${encodeURIComponent(parts.id)}">
         <summary>Examples · ${period} · fingerprint ${code(fingerprint)}</summary>
-        <div class="row">${rows.slice(0, MAX_EXAMPLES).map(parts.example)}</div>
+        <div class="row">${parts.examples}</div>
       </details>
     </article>
   `;

@@ -11,16 +11,19 @@ const MAX_INDENT = 8;
 /** The events of a correlation id, nested by cause. */
 export async function flowPage(context: PageContext): Promise<Page> {
   const id = required(context.fields, "id");
-  const { roots, count } = await causationTree(context.core, id);
+  const { roots, count, isPartial } = await causationTree(context.core, id);
   if (!roots[0]) throw new RequestError(404, "No event has this correlation id.");
   return {
     title: "Causation tree",
     section: "events",
     kind: "live",
-    subtitle: [code(id), muted([plural(count, "event"), ", started ", time(context, roots[0].atMs)])],
+    subtitle: [
+      code(id),
+      muted([isPartial && "more than ", plural(count, "event"), ", started ", time(context, roots[0].atMs)]),
+    ],
     actions: button("Show as a list", "events", { correlation: id }),
     body: [
-      count.isPartial && note("This chain is too long to draw in full. The list has every event."),
+      isPartial && note("This chain is too long to draw in full. The list has every event."),
       tree(roots, roots[0].atMs, 0),
     ],
   };

@@ -1,11 +1,12 @@
+import { html } from "hono/html";
 import { recentActivity } from "../../operations/summaries/activity.ts";
-import { messageErrors } from "../../operations/summaries/errors.ts";
+import { countFailedMessages } from "../../operations/summaries/errors.ts";
 import { summarizeReceivers } from "../../operations/summaries/receivers.ts";
-import { total } from "../../operations/summaries/samples.ts";
+import { listWorkers } from "../../operations/workers.ts";
 import type { PageContext } from "../request.ts";
-import { backlogStats, oldestAge, pauseBanners } from "../ui/backlog.ts";
-import { activityCharts, sparkline } from "../ui/charts.ts";
-import { badge, card, empty, link, table, tally } from "../ui/components.ts";
+import { backlogStats, countLink, oldestAge, pauseBanners } from "../ui/backlog.ts";
+import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";
+import { badge, card, empty, link, table } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
@@ -22,24 +23,32 @@ const COLUMNS = {
 
 /** The backlog, recent activity and all receivers, unhealthy ones first. */
 export async function overviewPage(context: PageContext): Promise<Page> {
-  const { core, nowMs } = context;
-  const receivers = await summarizeReceivers(core, nowMs);
-  const activity = await recentActivity(core, nowMs);
-  const failedMessages = total((await messageErrors(core)).map(({ count }) => count));
+  const { outbox, core, nowMs, fields } = context;
+  const period = chartPeriodOf(context);
+  const [activity, receivers, failedMessages, workers] = await Promise.all([
+    recentActivity(core, nowMs, period),
+    summarizeReceivers(core, nowMs),
+    countFailedMessages(core),
+    listWorkers(outbox),
+  ]);
+  const lost = workers?.filter(({ isLost }) => isLost).length ?? 0;
   const { healthy = [], unhealthy = [] } = Object.groupBy(
     receivers,
     ({ condition }) => condition === "healthy" ? "healthy" : "unhealthy",
   );
-  const rows = [...unhealthy, ...healthy].map((receiver) => [
-    link(receiver.key, "receiver", { key: receiver.key }),
-    badge(receiver.condition),
-    oldestAge(context, receiver),
-    tally(receiver.owed),
-    tally(receiver.failing, "warn"),
-    tally(receiver.dead, "bad"),
-    tally(receiver.scheduled),
-    sparkline(activity, receiver.key),
-  ]);
+  const rows = [...unhealthy, ...healthy].map((receiver) => {
+    const key = receiver.receiverKey;
+    return [
+      link(key, "receiver", { key, period: fields.period }),
+      badge(receiver.condition),
+      oldestAge(context, receiver),
+      countLink(receiver.owed, "owed", key),
+      countLink(receiver.failing, "failed", key, "warn"),
+      countLink(receiver.dead, "dead", key, "bad"),
+      countLink(receiver.scheduled, "scheduled", key),
+      sparkline(activity, key),
+    ];
+  });
   return {
     title: "Overview",
     section: "overview",
@@ -48,12 +57,18 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       unhealthy.length === 0
         ? "No receiver needs attention."
         : `${plural(unhealthy.length, "receiver")} ${unhealthy.length === 1 ? "needs" : "need"} attention.`,
-      failedMessages.value > 0 && link(plural(failedMessages, "failed consumer message"), "failures"),
+      failedMessages > 0 && link(plural(failedMessages, "failed consumer message"), "failures"),
     ],
     body: [
+      lost > 0 && html`
+        <div class="banner bad">
+          <p>${plural(lost, "worker")} ${lost === 1 ? "is" : "are"} lost.</p>
+          ${link("See workers", "workers")}
+        </div>
+      `,
       backlogStats(context, receivers),
       pauseBanners(context, receivers),
-      activityCharts(activity),
+      activityCharts(activity, "overview"),
       card(
         "Receivers",
         rows.length > 0 ? table(COLUMNS, rows) : empty("No durable receivers", "List them in createOutbox."),

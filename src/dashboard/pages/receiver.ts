@@ -1,23 +1,26 @@
 import { html } from "hono/html";
 import type { ReceiverPolicy } from "../../declaration/receiver_policy.ts";
-import { outboxHealth } from "../../operations/health.ts";
+import { listTargets, type TargetCondition } from "../../operations/list_targets.ts";
 import { recentActivity } from "../../operations/summaries/activity.ts";
 import { deliveryErrors } from "../../operations/summaries/errors.ts";
 import {
   firstBlockedKeys,
+  lastSuccessOf,
   nextDeliveries,
   type ReceiverSummary,
   summarizeReceivers,
 } from "../../operations/summaries/receivers.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { backlogStats, pauseBanners } from "../ui/backlog.ts";
-import { activityCharts } from "../ui/charts.ts";
+import { activityCharts, chartPeriodOf } from "../ui/charts.ts";
 import {
   actionButton,
   badge,
+  button,
   card,
   code,
   type Content,
+  deliveryLink,
   empty,
   eventLink,
   facts,
@@ -25,27 +28,38 @@ import {
   muted,
   note,
   table,
+  tally,
   time,
 } from "../ui/components.ts";
-import { formatCount, formatDuration } from "../ui/format.ts";
+import { formatCount, formatDuration, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { deliveryGroups } from "./failures.ts";
+
+const MAX_TARGETS = 10;
+const NEEDS_ATTENTION: readonly TargetCondition[] = ["paused", "suspended", "failing", "behind", "undelivered"];
 
 /** One receiver's backlog, errors, policy and controls. */
 export async function receiverPage(context: PageContext): Promise<Page> {
   const { core, nowMs, fields } = context;
   const key = required(fields, "key");
-  const summary = (await summarizeReceivers(core, nowMs)).find((receiver) => receiver.key === key);
+  const period = chartPeriodOf(context);
+  const [activity, errors, lastSuccess, [summary], targets] = await Promise.all([
+    recentActivity(core, nowMs, period, key),
+    deliveryErrors(core, key),
+    lastSuccessOf(core, key),
+    summarizeReceivers(core, nowMs, key),
+    targetsCard(context, key),
+  ]);
   if (!summary) throw new RequestError(404, `"${key}" is not a durable receiver here, and nothing is owed to it.`);
   const policy = core.registry.durableKeys.includes(key) ? core.registry.receivers.get(key)!.policy : undefined;
-  const { owed, scheduled, dead, pauses } = summary;
+  const { owed, failing, scheduled, dead, pauses } = summary;
   const isPaused = (scope: string): boolean =>
     pauses.some((pause) => pause.scope === scope && pause.target === undefined);
-  const errors = await deliveryErrors(core, nowMs, key);
   const main = [
+    targets,
     card("Errors", deliveryGroups(context, errors)),
     await blockedKeysCard(context, key),
-    await queueCard(context, key),
+    await queueCard(context, summary),
   ];
   const side = policy
     ? card(
@@ -57,19 +71,23 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   return {
     title: key,
     section: "overview",
-    // Exact counts read the whole backlog, so they must not repeat by themselves.
-    ...!fields.exact && { kind: "live" },
-    subtitle: ["Receiver", badge(summary.condition)],
+    kind: "live",
+    subtitle: [
+      "Receiver",
+      badge(summary.condition),
+      muted(lastSuccess ? ["last success ", time(context, lastSuccess)] : "no success recorded"),
+    ],
     actions: [
+      button("Deliveries", "deliveries", { receiver: key }),
+      policy && failing > 0 && actionButton(context, "Retry now", "retry", { receiver: key }),
       policy && !isPaused("receiver") && actionButton(context, "Pause", "pause", { receiver: key }),
-      policy && dead.value > 0 && actionButton(context, "Requeue all dead", "requeue", { receiver: key }),
-      owed.value + scheduled.value > 0 && actionButton(context, "Cancel backlog", "cancel", { receiver: key }),
+      policy && dead > 0 && actionButton(context, "Requeue all dead", "requeue", { receiver: key }),
+      owed + scheduled > 0 && actionButton(context, "Cancel backlog", "cancel", { receiver: key }),
     ],
     body: [
-      backlogStats(context, [summary]),
-      await exactCounts(context, summary),
+      backlogStats(context, [summary], key),
       pauseBanners(context, [summary]),
-      activityCharts(await recentActivity(core, nowMs), key),
+      activityCharts(activity, "receiver", { key }),
       html`
         <div class="columns">
           <div class="stack">${main}</div>
@@ -80,29 +98,45 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   };
 }
 
-async function exactCounts({ outbox, fields }: PageContext, summary: ReceiverSummary): Promise<Content> {
-  const names = ["owed", "scheduled", "dead", "orphaned"] as const;
-  const { key } = summary;
-  if (!names.some((name) => summary[name].isPartial)) return null;
-  if (!fields.exact) return note(["A + marks a lower bound. ", link("Count exactly", "receiver", { key, exact: "1" })]);
-  const health = (await outboxHealth(outbox)).receivers.find(({ receiverKey }) => receiverKey === key);
-  return note(`Exactly ${names.map((name) => `${formatCount(health?.[name] ?? 0)} ${name}`).join(", ")}.`);
+async function targetsCard({ outbox, core }: PageContext, receiver: string): Promise<Content> {
+  const { targets, total, areSuspensionsPartial } = await listTargets(outbox, {
+    receivers: [receiver],
+    conditions: NEEDS_ATTENTION,
+    limit: MAX_TARGETS,
+  });
+  if (total === 0 && !core.registry.receivers.get(receiver)?.policy.targets) return null;
+  const rows = targets.map(({ target, condition, owed, failing, dead }) => [
+    link(target, "targets", { receiver, target }),
+    badge(condition),
+    tally(owed),
+    tally(failing, "warn"),
+    tally(dead, "bad"),
+  ]);
+  const columns = { Target: "", State: "", Owed: "number", Retrying: "number wide", Dead: "number wide" };
+  return card("Targets", [
+    total > 0 ? table(columns, rows) : empty("No target needs attention"),
+    total > rows.length && note(`The worst ${rows.length} of ${plural(total, "target")} that need attention.`),
+    areSuspensionsPartial && note("Suspensions may be missing: no running relay reports them all."),
+  ], link("All targets", "targets", { receiver }));
 }
 
 async function blockedKeysCard(context: PageContext, receiver: string): Promise<Content> {
-  const rows = [...await firstBlockedKeys(context.core, receiver)]
-    .map((
-      [key, eventId],
-    ) => [code(key), eventLink(eventId), actionButton(context, "Unblock", "unblock", { receiver, key })]);
-  return rows.length > 0 &&
-    card("Blocked keys", table({ Key: "", "Blocked by": "", Action: "number" }, rows), muted("up to ten"));
+  const { keys, isPartial } = await firstBlockedKeys(context.core, receiver);
+  const rows = keys.map(({ key, deliveryId }) => [
+    code(key),
+    deliveryLink(deliveryId!),
+    actionButton(context, "Unblock", "unblock", { receiver, key }),
+  ]);
+  const aside = isPartial && muted(`the first ${rows.length}; more are blocked`);
+  return rows.length > 0 && card("Blocked keys", table({ Key: "", "Blocked by": "", Action: "number" }, rows), aside);
 }
 
-async function queueCard(context: PageContext, key: string): Promise<Content> {
-  const rows = (await nextDeliveries(context.core, key))
-    .map(({ id, eventId, status, atMs }) => [eventLink(eventId), code(id), badge(status), time(context, atMs)]);
-  const columns = { Event: "", Delivery: "wide", Status: "", Due: "number" };
-  return card("Next in line", rows.length > 0 ? table(columns, rows) : empty("Nothing is owed"));
+async function queueCard(context: PageContext, { receiverKey, owed, scheduled }: ReceiverSummary): Promise<Content> {
+  const rows = (await nextDeliveries(context.core, receiverKey))
+    .map(({ id, eventId, status, atMs }) => [deliveryLink(id), eventLink(eventId), badge(status), time(context, atMs)]);
+  const columns = { Delivery: "", Event: "wide", Status: "", Due: "number" };
+  const aside = owed + scheduled > rows.length && muted(`the first ${rows.length} of ${formatCount(owed + scheduled)}`);
+  return card("Next in line", rows.length > 0 ? table(columns, rows) : empty("Nothing is owed"), aside);
 }
 
 function policyFacts({ core: { registry, settings } }: PageContext, key: string, policy: ReceiverPolicy): Content {

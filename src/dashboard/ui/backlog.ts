@@ -1,38 +1,53 @@
 import { html } from "hono/html";
 import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
-import { type Count, total } from "../../operations/summaries/samples.ts";
 import type { PageContext } from "../request.ts";
-import { actionButton, type Content, type Html, link, muted, tally, time } from "./components.ts";
+import {
+  actionButton,
+  type Content,
+  deliveryLink,
+  type Html,
+  link,
+  muted,
+  tally,
+  time,
+  type Tone,
+} from "./components.ts";
 import { formatCount, formatDuration, plural } from "./format.ts";
 
 const MAX_TARGET_BANNERS = 5;
 
-/** The receivers' totals, led by their oldest waiting delivery. */
-export function backlogStats(context: PageContext, receivers: readonly ReceiverSummary[]): Html {
-  const sum = (name: "owed" | "running" | "failing" | "scheduled" | "dead" | "orphaned"): Count =>
-    total(receivers.map((receiver) => receiver[name]));
+/** A count that links to its deliveries, unless it is zero. */
+export function countLink(count: number, status: string, receiver: string | undefined, tone?: Tone): Html {
+  return count === 0 ? tally(count) : link(tally(count, tone), "deliveries", { receiver, status });
+}
+
+/** The totals of all receivers, or of the one named, led by the oldest waiting delivery. */
+export function backlogStats(context: PageContext, receivers: readonly ReceiverSummary[], receiver?: string): Html {
+  const sum = (name: "owed" | "running" | "failing" | "scheduled" | "dead" | "orphaned"): number =>
+    receivers.reduce((total, summary) => total + summary[name], 0);
   const [first] = receivers.filter(({ oldest }) => oldest).sort((a, b) => a.oldest!.sinceMs - b.oldest!.sinceMs);
+  const orphaned = sum("orphaned");
   const stats = [
     stat(
       "Oldest waiting delivery",
       first ? oldestAge(context, first) : "None",
-      first ? [first.key, " · ", link("See why", "event", { id: first.oldest!.eventId })] : "No delivery is due",
+      first ? [first.receiverKey, " · ", deliveryLink(first.oldest!.deliveryId!, "See why")] : "No delivery is due",
     ),
-    stat("Owed", tally(sum("owed")), `${formatCount(sum("running"))} running`),
-    stat("Retrying", tally(sum("failing"), "warn"), "after a failure"),
+    stat("Owed", countLink(sum("owed"), "owed", receiver), `${formatCount(sum("running"))} running`),
+    stat("Retrying", countLink(sum("failing"), "failed", receiver, "warn"), "after a failure"),
     stat(
       "Dead",
-      tally(sum("dead"), "bad"),
-      sum("orphaned").value ? `and ${formatCount(sum("orphaned"))} orphaned` : "until requeued",
+      countLink(sum("dead"), "dead", receiver, "bad"),
+      orphaned > 0 ? ["and ", countLink(orphaned, "orphaned", receiver), " orphaned"] : "until requeued",
     ),
-    stat("Scheduled", tally(sum("scheduled")), "not due yet"),
+    stat("Scheduled", countLink(sum("scheduled"), "scheduled", receiver), "not due yet"),
   ];
   return html`<div class="card stats">${stats}</div>`;
 }
 
-/** How long a receiver's oldest delivery has waited; a lower bound if its backlog exceeds the sample. */
-export function oldestAge({ nowMs }: PageContext, { oldest, owed }: ReceiverSummary): Content {
-  return oldest ? formatDuration(nowMs - oldest.sinceMs) + (owed.isPartial ? "+" : "") : muted("–");
+/** How long a receiver's oldest delivery has waited. */
+export function oldestAge({ nowMs }: PageContext, { oldest }: ReceiverSummary): Content {
+  return oldest ? formatDuration(nowMs - oldest.sinceMs) : muted("–");
 }
 
 /** One banner for each pause that covers any of the receivers, and for the latest pauses of their targets. */
@@ -55,15 +70,9 @@ export function pauseBanners(context: PageContext, receivers: readonly ReceiverS
     return html`<div class="banner held"><p>${text}</p>${button}</div>`;
   });
   if (ofTargets.length === 0) return banners;
-  const more = plural(ofTargets.length, "more paused target");
-  return [
-    ...banners,
-    html`
-      <div class="banner held">
-        <p>${more}; <code>relay status</code> lists them all.</p>
-      </div>
-    `,
-  ];
+  const receiver = receivers.length === 1 ? receivers[0]!.receiverKey : undefined;
+  const more = link(plural(ofTargets.length, "more paused target"), "targets", { receiver, condition: "paused" });
+  return [...banners, html`<div class="banner held">${more}</div>`];
 }
 
 function stat(label: string, value: Content, detail: Content): Html {

@@ -1,14 +1,15 @@
 // Sizes are SVG attributes, because the content security policy forbids inline styles.
 import { html } from "hono/html";
-import type { Activity, Bucket } from "../../operations/summaries/activity.ts";
-import { card, empty, type Html, muted, type Tone } from "./components.ts";
-import { formatDuration, plural } from "./format.ts";
+import { type Activity, type Bucket, CHART_PERIODS, type ChartPeriod } from "../../operations/summaries/activity.ts";
+import { type Fields, type PageContext, RequestError } from "../request.ts";
+import { card, type Content, empty, type Html, link, muted, note, type Tone } from "./components.ts";
+import { formatCount, formatDuration, plural } from "./format.ts";
 
 const SERIES = [
   ["succeeded", "good", "succeeded"],
-  ["pending", "info", "waiting"],
   ["failed", "warn", "retrying"],
   ["dead", "bad", "dead"],
+  ["cancelled", "quiet", "cancelled"],
 ] as const;
 
 interface Segment {
@@ -17,38 +18,64 @@ interface Segment {
   readonly label: string;
 }
 
-/** Charts the volume and latency of one receiver's deliveries, or of all. */
-export function activityCharts(activity: Activity, receiverKey?: string): Html {
-  const buckets = activity.buckets(receiverKey);
-  const volumes = buckets.map(volumeOf);
-  const count = sum(volumes.flat());
-  const lags = buckets.map(({ lagMs }): Segment[] =>
-    lagMs === null ? [] : [{ tone: "info", value: lagMs, label: formatDuration(lagMs) }]
-  );
-  const peakMs = Math.max(...lags.flat().map(({ value }) => value));
-  const figure = (columns: Segment[][], summary: string): Html =>
-    html`<figure>${bars(columns, summary)}<figcaption><span>${
-      formatDuration(activity.spanMs)
-    } ago</span><span>${summary}</span><span>now</span></figcaption></figure>`;
-  const legend = SERIES.map(([, tone, label]) => html`<span class="key ${tone}">${muted(label)}</span>`);
-  const volume = count > 0 ? figure(volumes, plural(count, "delivery")) : empty("No recent deliveries");
-  const latency = peakMs >= 0 ? figure(lags, `peak ${formatDuration(peakMs)}`) : empty("No recent successes");
-  const cards = [
-    card("Deliveries", volume, html`<div class="row">${legend}</div>`),
-    card("Latency", latency, muted("time until success, 95th percentile")),
-  ];
-  return html`<div class="columns">${cards}</div>`;
+/** The period that the request asks to chart. */
+export function chartPeriodOf({ fields: { period = "hour" } }: PageContext): ChartPeriod {
+  if (Object.hasOwn(CHART_PERIODS, period)) return period as ChartPeriod;
+  throw new RequestError(400, `"${period}" is not a period. Choose ${Object.keys(CHART_PERIODS).join(" or ")}.`);
 }
 
-/** A receiver's volume, sized for a table cell. */
+/** Charts outcomes and latency, with links that show `page` for another period. */
+export function activityCharts(activity: Activity, page: string, fields: Fields = {}): Content {
+  const { period, total } = activity;
+  const buckets = activity.buckets();
+  const count = sum(volumeOf(total));
+  const figure = (columns: Segment[][], summary: string): Html =>
+    html`<figure>${
+      bars(columns, summary)
+    }<figcaption><span>1 ${period} ago</span><span>${summary}</span><span>now</span></figcaption></figure>`;
+  const legend = volumeOf(total).map(({ tone, label }) => html`<span class="key ${tone}">${muted(label)}</span>`);
+  const volume = count > 0
+    ? figure(buckets.map(volumeOf), plural(count, "delivery"))
+    : empty(`No stored outcomes in the last ${period}`);
+  const latency = total.latency
+    ? figure(buckets.map(latencyOf), describeLatency(total.latency))
+    : empty(`No stored successes in the last ${period}`);
+  const choices = Object.keys(CHART_PERIODS).map((name) =>
+    name === period ? html`<strong>Last ${name}</strong>` : link(`Last ${name}`, page, { ...fields, period: name })
+  );
+  const cards = [
+    card("Deliveries", volume, html`<div class="row">${legend}</div>`),
+    card("Latency", latency, muted("mean time from due to success")),
+  ];
+  const coverage = "Each delivery counts once, at its latest outcome. " +
+    "Pruned deliveries, and successes with keepSettled: false, are not included.";
+  return html`
+    <div class="row spread"><div class="row">${choices}</div>${note(coverage)}</div>
+    <div class="columns">${cards}</div>
+  `;
+}
+
+/** A receiver's outcomes, sized for a table cell. */
 export function sparkline(activity: Activity, receiverKey: string): Html {
   const volumes = activity.buckets(receiverKey).map(volumeOf);
-  return bars(volumes, plural(sum(volumes.flat()), "recent delivery"));
+  return bars(volumes, `${plural(sum(volumes.flat()), "delivery")} in the last ${activity.period}`);
 }
 
 function volumeOf(bucket: Bucket): Segment[] {
   return SERIES.filter(([status]) => bucket[status] > 0)
-    .map(([status, tone, label]) => ({ tone, value: bucket[status], label: `${bucket[status]} ${label}` }));
+    .map(([status, tone, label]) => ({
+      tone,
+      value: bucket[status],
+      label: `${formatCount(bucket[status])} ${label}`,
+    }));
+}
+
+function latencyOf({ latency }: Bucket): Segment[] {
+  return latency ? [{ tone: "info", value: latency.meanMs, label: describeLatency(latency) }] : [];
+}
+
+function describeLatency({ meanMs, maxMs }: NonNullable<Bucket["latency"]>): string {
+  return `mean ${formatDuration(meanMs)}, peak ${formatDuration(maxMs)}`;
 }
 
 function sum(segments: readonly Segment[]): number {

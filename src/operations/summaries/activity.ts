@@ -1,58 +1,61 @@
 import type { Core } from "../../core.ts";
-import type { ActivitySample } from "../../storage/samples.ts";
-import { requireSamples } from "./samples.ts";
+import type { OutcomeCount } from "../../storage/samples.ts";
+import { requireQuery } from "./samples.ts";
 
-const DELIVERIES = 5000;
-const BUCKETS = 40;
-const MIN_SPAN_MS = 60_000;
-const MAX_SPAN_MS = 3_600_000;
+/** The periods that charts cover, each ending now. */
+export const CHART_PERIODS = {
+  hour: { widthMs: 60_000, count: 60 },
+  day: { widthMs: 1_800_000, count: 48 },
+} as const;
 
-/** The deliveries queued in one interval, by their current status. */
-export interface Bucket {
-  readonly succeeded: number;
-  readonly pending: number;
-  readonly failed: number;
-  readonly dead: number;
-  /** The 95th percentile of the time from due to success; null without successes. */
-  readonly lagMs: number | null;
+/** The name of a period. */
+export type ChartPeriod = keyof typeof CHART_PERIODS;
+
+/** The deliveries whose latest outcome falls in one interval. `failed` ones will be retried; `dead` includes orphans. */
+export interface Bucket extends Readonly<Record<"succeeded" | "failed" | "dead" | "cancelled", number>> {
+  /** The time from due to success, in milliseconds; null without successes. */
+  readonly latency: { readonly meanMs: number; readonly maxMs: number } | null;
 }
 
-/** The latest deliveries over a span that ends now. */
+/** The outcomes of stored deliveries over a period. */
 export interface Activity {
-  readonly spanMs: number;
+  readonly period: ChartPeriod;
+  /** The whole period. */
+  readonly total: Bucket;
   /** Equal intervals, oldest first, for one receiver or all. */
   buckets(receiverKey?: string): Bucket[];
 }
 
-/** Reads the last hour's deliveries. A busy outbox gets a shorter span. */
-export async function recentActivity(core: Core, nowMs: number): Promise<Activity> {
-  const rows = await requireSamples(core).activity(DELIVERIES);
-  const coveredMs = nowMs - Math.min(...rows.map(([, , sinceMs]) => sinceMs));
-  // A span longer than a full sample covers would show an idle period that did not happen.
-  const spanMs = Math.min(MAX_SPAN_MS, Math.max(coveredMs + 1, rows.length < DELIVERIES ? MIN_SPAN_MS : 1));
-  const byReceiver = Map.groupBy(rows, ([receiverKey]) => receiverKey);
-  const indexOf = ([, , sinceMs]: ActivitySample): number =>
-    BUCKETS - 1 - Math.floor(Math.max(0, nowMs - sinceMs) / spanMs * BUCKETS);
+/** Counts the outcomes of one receiver, or of all. */
+export async function recentActivity(
+  core: Core,
+  nowMs: number,
+  period: ChartPeriod,
+  receiverKey?: string,
+): Promise<Activity> {
+  const { widthMs, count } = CHART_PERIODS[period];
+  // The last interval includes the current millisecond.
+  const sinceMs = nowMs + 1 - widthMs * count;
+  const rows = await requireQuery(core, "outcomes")(receiverKey ?? null, { sinceMs, widthMs, count });
+  const byReceiver = Map.groupBy(rows, ([key]) => key);
   return {
-    spanMs,
-    buckets(receiverKey) {
-      const byIndex = Map.groupBy(receiverKey === undefined ? rows : byReceiver.get(receiverKey) ?? [], indexOf);
-      return Array.from({ length: BUCKETS }, (_, index) => bucketOf(byIndex.get(index) ?? []));
+    period,
+    total: bucketOf(rows),
+    buckets(key) {
+      const byIndex = Map.groupBy(key === undefined ? rows : byReceiver.get(key) ?? [], ([, index]) => index);
+      return Array.from({ length: count }, (_, index) => bucketOf(byIndex.get(index) ?? []));
     },
   };
 }
 
-function bucketOf(rows: readonly ActivitySample[]): Bucket {
-  const { succeeded = [], pending = [], failed = [], dead = [], orphaned = [] } = Object.groupBy(
-    rows,
-    ([, status]) => status,
-  );
-  const lags = succeeded.map(([, , , lagMs]) => Math.max(0, lagMs ?? 0)).sort((a, b) => a - b);
-  return {
-    succeeded: succeeded.length,
-    pending: pending.length,
-    failed: failed.length,
-    dead: dead.length + orphaned.length,
-    lagMs: lags[Math.ceil(lags.length * 0.95) - 1] ?? null,
-  };
+function bucketOf(rows: readonly OutcomeCount[]): Bucket {
+  const counts = { succeeded: 0, failed: 0, dead: 0, cancelled: 0 };
+  let [totalMs, maxMs] = [0, 0];
+  for (const [, , status, count, totalLatencyMs, maxLatencyMs] of rows) {
+    counts[status === "orphaned" ? "dead" : status as keyof typeof counts] += count;
+    totalMs += totalLatencyMs;
+    maxMs = Math.max(maxMs, maxLatencyMs);
+  }
+  const latency = counts.succeeded > 0 ? { meanMs: Math.max(0, totalMs / counts.succeeded), maxMs } : null;
+  return { ...counts, latency };
 }

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { ChainEvent } from "../../storage/samples.ts";
-import { type Count, requireSamples } from "./samples.ts";
+import { requireSamples } from "./samples.ts";
 
 const MAX_EVENTS = 200;
 
@@ -13,12 +13,13 @@ export interface CausationNode extends ChainEvent {
 export async function causationTree(
   core: Core,
   correlationId: string,
-): Promise<{ roots: CausationNode[]; count: Count }> {
-  const events = await requireSamples(core).chain(correlationId, MAX_EVENTS);
+): Promise<{ roots: CausationNode[]; count: number; isPartial: boolean }> {
+  const events = await requireSamples(core).chain(correlationId, MAX_EVENTS + 1);
   events.sort((a, b) => a.atMs - b.atMs || (a.id < b.id ? -1 : 1));
+  const isPartial = events.splice(MAX_EVENTS).length > 0;
   const ids = new Set<string | null>(events.map(({ id }) => id));
   const byCause = Map.groupBy(events, ({ causationId }) => ids.has(causationId) ? causationId : null);
   const effectsOf = (id: string | null): CausationNode[] =>
     (byCause.get(id) ?? []).map((event) => ({ ...event, effects: effectsOf(event.id) }));
-  return { roots: effectsOf(null), count: { value: events.length, isPartial: events.length >= MAX_EVENTS } };
+  return { roots: effectsOf(null), count: events.length, isPartial };
 }

@@ -1,48 +1,93 @@
 import type { Core } from "../../core.ts";
-import type { DeliverySample, MessageSample } from "../../storage/samples.ts";
+import type { ErrorCount, ErrorCounts } from "../../storage/samples.ts";
 import { fingerprintOf } from "../fingerprint.ts";
-import { summarizeReceivers } from "./receivers.ts";
-import { type Count, requireSamples, SAMPLE_SIZE } from "./samples.ts";
+import { requireQuery } from "./samples.ts";
 
-/** Deliveries or messages with the same owner, status and error fingerprint. */
-export interface ErrorGroup<Row> {
+const MAX_GROUPS = 50;
+const MAX_EXAMPLES = 20;
+
+/** All deliveries or messages with the same owner, status and error fingerprint. */
+export interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
   readonly fingerprint: string;
-  readonly count: Count;
-  /** The sampled rows, latest first. Never empty. */
-  readonly rows: readonly Row[];
+  readonly count: number;
+  /** The text of the row at `lastMs`. */
+  readonly error: string | null;
+  /** When its first row ended or, if it is `failed`, is retried. */
+  readonly firstMs: number;
+  /** The same for its last row. */
+  readonly lastMs: number;
+  /** Its fan-out targets, the most affected first. */
+  readonly targets: readonly { readonly target: string; readonly count: number }[];
+  /** Some delivery or message ids. Never empty. */
+  readonly examples: readonly string[];
 }
 
-/** Groups the failing, dead and orphaned deliveries of one receiver or all, largest group first. */
-export async function deliveryErrors(
-  core: Core,
-  nowMs: number,
-  receiverKey?: string,
-): Promise<ErrorGroup<DeliverySample>[]> {
-  const rows = await requireSamples(core).failures(receiverKey ?? null, SAMPLE_SIZE, core.clock.now());
-  if (rows.length === 0) return [];
-  const receivers = new Map((await summarizeReceivers(core, nowMs)).map((one) => [one.key, one]));
-  const isPartial = ({ receiverKey, status }: DeliverySample): boolean =>
-    receivers.get(receiverKey)?.[status === "dead" || status === "orphaned" ? status : "failing"].isPartial ?? false;
-  return groupByError(rows, (row) => row.receiverKey, isPartial);
+/** The largest groups in descending order, and the size of the rest. */
+export interface ErrorGroups {
+  readonly groups: readonly ErrorGroup[];
+  readonly omitted: { readonly groups: number; readonly rows: number };
 }
 
-/** Groups consumers' failing and dead messages, largest group first. */
-export async function messageErrors(core: Core): Promise<ErrorGroup<MessageSample>[]> {
-  const rows = await requireSamples(core).messages(SAMPLE_SIZE);
-  const byStatus = Map.groupBy(rows, ({ status }) => status);
-  return groupByError(rows, (row) => row.consumer, ({ status }) => byStatus.get(status)!.length >= SAMPLE_SIZE);
+/** Groups the failing, dead and orphaned deliveries of one receiver or all. */
+export async function deliveryErrors(core: Core, receiverKey?: string): Promise<ErrorGroups> {
+  return groupByFingerprint(await requireQuery(core, "deliveryErrors")(receiverKey ?? null));
 }
 
-function groupByError<Row extends DeliverySample | MessageSample>(
-  sample: readonly Row[],
-  ownerOf: (row: Row) => string,
-  isPartial: (row: Row) => boolean,
-): ErrorGroup<Row>[] {
-  const latestFirst = sample.toSorted((a, b) => b.atMs - a.atMs);
-  const groups = Map.groupBy(latestFirst, (row) => `${row.status} ${fingerprintOf(row.error)} ${ownerOf(row)}`);
-  return [...groups.values()].sort((a, b) => b.length - a.length).map((rows) => ({
-    fingerprint: fingerprintOf(rows[0]!.error),
-    count: { value: rows.length, isPartial: isPartial(rows[0]!) },
-    rows,
-  }));
+/** Groups consumers' failing and dead messages. */
+export async function messageErrors(core: Core): Promise<ErrorGroups> {
+  return groupByFingerprint(await requireQuery(core, "messageErrors")());
+}
+
+/** Counts consumers' failing and dead messages. */
+export async function countFailedMessages(core: Core): Promise<number> {
+  return countOf((await requireQuery(core, "messageErrors")()).flatMap(({ errors }) => errors));
+}
+
+function groupByFingerprint(counts: readonly ErrorCounts[]): ErrorGroups {
+  // One text recurs for every target, and fingerprinting takes most of the time.
+  const known = new Map<string | null, string>();
+  function fingerprintOnce([error]: ErrorCount): string {
+    let fingerprint = known.get(error);
+    if (fingerprint === undefined) known.set(error, fingerprint = fingerprintOf(error));
+    return fingerprint;
+  }
+  const all = counts.flatMap(({ owner, status, errors }) =>
+    Array.from(
+      Map.groupBy(errors, fingerprintOnce),
+      ([fingerprint, entries]) => ({ owner, status, fingerprint, count: countOf(entries), entries }),
+    )
+  );
+  // Ties have a fixed order, so that a refresh does not move buttons under the pointer.
+  all.sort((a, b) =>
+    b.count - a.count || compare(a.owner, b.owner) || compare(a.status, b.status) ||
+    compare(a.fingerprint, b.fingerprint)
+  );
+  const rest = all.splice(MAX_GROUPS);
+  return {
+    groups: all.map(({ entries, ...group }) => ({ ...group, ...detailsOf(entries) })),
+    omitted: { groups: rest.length, rows: rest.reduce((sum, { count }) => sum + count, 0) },
+  };
+}
+
+function detailsOf(entries: readonly ErrorCount[]): Omit<ErrorGroup, "owner" | "status" | "fingerprint" | "count"> {
+  const latestFirst = entries.toSorted(([, , , , a], [, , , , b]) => b - a);
+  const [error, , , , lastMs] = latestFirst[0]!;
+  const byTarget = Map.groupBy(entries, ([, target]) => target);
+  byTarget.delete("");
+  return {
+    error,
+    firstMs: entries.reduce((min, [, , , firstMs]) => Math.min(min, firstMs), lastMs),
+    lastMs,
+    targets: Array.from(byTarget, ([target, own]) => ({ target, count: countOf(own) }))
+      .sort((a, b) => b.count - a.count || compare(a.target, b.target)),
+    examples: latestFirst.slice(0, MAX_EXAMPLES).map(([, , , , , id]) => id),
+  };
+}
+
+function countOf(entries: readonly ErrorCount[]): number {
+  return entries.reduce((sum, [, , count]) => sum + count, 0);
+}
+
+function compare(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
 }

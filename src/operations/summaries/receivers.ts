@@ -1,48 +1,35 @@
 import type { Core } from "../../core.ts";
 import type { DeliverySample, QueueSample } from "../../storage/samples.ts";
+import { dateOf } from "../../util/instant.ts";
+import { BEHIND_AFTER_MS } from "../list_targets.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
-import { type Count, requireSamples, SAMPLE_SIZE } from "./samples.ts";
+import { requireSamples } from "./samples.ts";
 
-const BEHIND_AFTER_MS = 60_000;
+const ALL_ROWS = 2 ** 31 - 1;
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
 
 /** A receiver's most pressing condition. */
 export type Condition = "paused" | "failing" | "behind" | "undelivered" | "healthy";
 
-/** A receiver's backlog; see `QueueSample` for the counts. */
-export interface ReceiverSummary
-  extends Readonly<Record<"owed" | "running" | "failing" | "scheduled" | "dead" | "orphaned", Count>> {
-  readonly key: string;
+/** A receiver's backlog. */
+export interface ReceiverSummary extends QueueSample {
   readonly condition: Condition;
-  readonly oldest: QueueSample["oldest"];
   readonly pauses: readonly Pause[];
 }
 
-/** Summarizes the durable receivers and any others with unfinished deliveries, ordered by key. */
-export async function summarizeReceivers(core: Core, nowMs: number): Promise<ReceiverSummary[]> {
-  const queues = await requireSamples(core).queues(SAMPLE_SIZE, core.clock.now());
+/** Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them. */
+export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
+  const queues = await requireSamples(core).queues(ALL_ROWS, core.clock.now(), only);
   const allPauses = await activePauses(core);
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
   const keys = new Set([...core.registry.durableKeys, ...byKey.keys(), ...allPauses.flatMap(affectedBy)]);
-  return [...keys].sort().map((key) => {
+  return [...keys].filter((key) => key === (only ?? key)).sort().map((key) => {
     const queue = byKey.get(key) ?? { ...EMPTY, receiverKey: key };
     const pauses = allPauses.filter((pause) => affects(pause, key));
-    const moreAvailable = queue.owed + queue.scheduled - queue.future >= SAMPLE_SIZE;
-    const moreFuture = queue.future >= SAMPLE_SIZE;
-    return {
-      key,
-      pauses,
-      condition: pauses.some(({ target }) => target === undefined) ? "paused" : conditionOf(queue, nowMs),
-      oldest: queue.oldest,
-      owed: { value: queue.owed, isPartial: moreAvailable || moreFuture },
-      running: { value: queue.running, isPartial: moreAvailable },
-      failing: { value: queue.failing, isPartial: moreAvailable || moreFuture },
-      scheduled: { value: queue.scheduled, isPartial: moreFuture },
-      dead: { value: queue.dead, isPartial: queue.dead >= SAMPLE_SIZE },
-      orphaned: { value: queue.orphaned, isPartial: queue.orphaned >= SAMPLE_SIZE },
-    };
+    const isPaused = pauses.some(({ target }) => target === undefined);
+    return { ...queue, pauses, condition: isPaused ? "paused" : conditionOf(queue, nowMs) };
   });
 }
 
@@ -57,10 +44,19 @@ export function nextDeliveries(core: Core, receiverKey: string): Promise<Deliver
   return requireSamples(core).head(receiverKey, LISTED_ROWS, core.clock.now());
 }
 
-/** A receiver's first blocked ordering keys, each with the id of an event that blocks it. */
-export async function firstBlockedKeys(core: Core, receiverKey: string): Promise<Map<string, string>> {
+/** When a receiver last succeeded, even if that delivery was pruned. */
+export async function lastSuccessOf({ storage, clock }: Core, receiverKey: string): Promise<Date | undefined> {
+  const { successes: [last] } = await storage.operations.lastSuccesses([receiverKey], clock.now());
+  return last && dateOf(last.succeededAt);
+}
+
+/** A receiver's first blocked ordering keys, each with a delivery that blocks it, and whether there are more. */
+export async function firstBlockedKeys(
+  core: Core,
+  receiverKey: string,
+): Promise<{ keys: { key: string; eventId: string; deliveryId?: string }[]; isPartial: boolean }> {
   const policy = core.registry.receivers.get(receiverKey)?.policy;
-  if (!policy?.ordered || policy.onDead !== "block") return new Map();
-  const rows = await requireSamples(core).blockedKeys(receiverKey, LISTED_ROWS);
-  return new Map(rows.map(({ key, eventId }) => [key, eventId]));
+  const canBlock = policy?.ordered && policy.onDead === "block";
+  const keys = canBlock ? await requireSamples(core).blockedKeys(receiverKey, LISTED_ROWS + 1) : [];
+  return { keys: keys.slice(0, LISTED_ROWS), isPartial: keys.length > LISTED_ROWS };
 }

@@ -5,6 +5,9 @@ import type { StorageSamples } from "../samples.ts";
 /** One statement per method of `StorageSamples`. Each row of a result is one JSON text. */
 export type SampleStatements<Sql> = Readonly<Record<`sample${Capitalize<keyof StorageSamples>}`, Sql>>;
 
+/** Messages with one error are split by id into this many counts, because the examples are the only links to them. */
+export const MESSAGE_EXAMPLES = 20;
+
 type Argument = string | number | Instant | null;
 
 /** Implements `StorageSamples` over a backend's statements. */
@@ -17,12 +20,16 @@ export function samplesOf<Sql>(
   }
   return {
     clock: async (now) => (await read<number>(sql.sampleClock, now))[0]!,
-    queues: (size, now) => read(sql.sampleQueues, size, now),
-    failures: (receiverKey, size, now) => read(sql.sampleFailures, size, now, receiverKey),
-    head: (receiverKey, size, now) => read(sql.sampleHead, size, now, receiverKey),
-    blockedKeys: (receiverKey, size) => read(sql.sampleBlockedKeys, size, receiverKey),
+    queues: (_size, now, receiverKey) => read(sql.sampleQueues, receiverKey, now),
+    deliveryErrors: (receiverKey) => read(sql.sampleDeliveryErrors, receiverKey),
+    messageErrors: () => read(sql.sampleMessageErrors),
+    outcomes: (receiverKey, { sinceMs, widthMs, count }) =>
+      read(sql.sampleOutcomes, receiverKey, sinceMs, widthMs, count),
+    head: (receiverKey, size, now) => read(sql.sampleHead, receiverKey, size, now),
+    blockedKeys: (receiverKey, size) => read(sql.sampleBlockedKeys, receiverKey, size),
+    chain: (id, size) => read(sql.sampleChain, size, id, isEventId(id) ? id : null),
+    failures: (receiverKey, size) => read(sql.sampleFailures, receiverKey, size),
     activity: (size) => read(sql.sampleActivity, size),
     messages: (size) => read(sql.sampleMessages, size),
-    chain: (id, size) => read(sql.sampleChain, size, id, isEventId(id) ? id : null),
   };
 }

@@ -17,6 +17,7 @@ import { pauses } from "./005_pauses.ts";
 import { inboxPrune } from "./006_inbox_prune.ts";
 import { targets } from "./007_targets.ts";
 import { heartbeats } from "./008_heartbeats.ts";
+import { latencyIndex } from "./009_latency_index.ts";
 import type { OpenTransaction, Row } from "../drivers/client.ts";
 import type { Statements } from "../statements/statements.ts";
 import { jsonOf } from "../rows.ts";
@@ -44,6 +45,7 @@ export function migrationsFor(names: Names): readonly Migration[] {
     { version: 6, name: "inbox_prune", sql: inboxPrune(names) },
     { version: 7, name: "targets", sql: targets(names) },
     { version: 8, name: "heartbeats", sql: heartbeats(names) },
+    { version: 9, name: "latency_index", sql: latencyIndex(names) },
   ];
 }
 
