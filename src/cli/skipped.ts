@@ -8,7 +8,7 @@ const DELIVERY = ["delivery", "deliveries"] as const;
 
 const REASONS: Readonly<Record<SkipReason, readonly [one: string, many: string, why: string]>> = {
   notFound: [...ID, "not found"],
-  undeclared: [...EVENT, "not declared by the application"],
+  undeclared: [...EVENT, "erased, or not declared by the application"],
   noReceiver: [...EVENT, "no selected durable receiver listens"],
   running: [...DELIVERY, "running now"],
   pending: [...DELIVERY, "still owed"],

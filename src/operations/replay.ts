@@ -72,7 +72,7 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
  * returned, are unchanged. All fan-out targets are resolved first; the writes then run in transactions of about 500
  * deliveries. To give past events to a new receiver, use `backfill`.
  *
- * @param eventIds any number of event ids. Deleted, partly pruned and undeclared events are skipped.
+ * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped.
  * @returns how many deliveries were reopened and how many were added
  * @throws {TypeError} for a malformed event id
  * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed

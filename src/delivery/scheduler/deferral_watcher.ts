@@ -6,7 +6,10 @@ import { MAX_TARGETS } from "../admission/target_shares.ts";
 
 const log = logger(["delivery"]);
 
-const CHECK_INTERVAL_MS = 1_000;
+/** A check is followed by a rest of this many times its duration, within bounds, because claims may be frequent. */
+const REST_RATIO = 20;
+const MIN_REST_MS = 100;
+const MAX_REST_MS = 3_000;
 /** A deferral that ends this soon is no longer watched, because its row may have become due by itself. */
 const MARGIN_MS = 1_000;
 const IDS_PER_QUERY = 1_000;
@@ -46,12 +49,15 @@ export class DeferralWatcher {
   checkIfDue(): void {
     const { clock, storage, background } = this.#core;
     if (this.#deferrals.size === 0 || !storage.operations.retryable || clock.monotonic() < this.#nextCheckAt) return;
-    const next = clock.monotonic() + CHECK_INTERVAL_MS;
+    const began = clock.monotonic();
     this.#nextCheckAt = Infinity;
     const checking = this.#check()
       // The claim loop reports outages.
       .catch((error) => log.debug("could not check deferred deliveries ({error})", { error: errorType(error) }))
-      .finally(() => this.#nextCheckAt = next);
+      .finally(() => {
+        const now = clock.monotonic();
+        this.#nextCheckAt = now + Math.min(Math.max((now - began) * REST_RATIO, MIN_REST_MS), MAX_REST_MS);
+      });
     trackInBackground(background, checking);
   }
 

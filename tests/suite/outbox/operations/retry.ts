@@ -3,9 +3,12 @@ import {
   cancelDeliveries,
   deadDeliveries,
   deliverPending,
+  erase,
+  event,
   failedDeliveries,
   type Outbox,
   pause,
+  receiver,
   type ReceiverOptions,
   replayDeliveries,
   replayEvents,
@@ -19,7 +22,9 @@ import { Preview } from "../../../../src/operations/preview.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
-import { failing, onOrder, order, OrderPlaced } from "../samples.ts";
+import { failing, onOrder, order } from "../samples.ts";
+
+const Keyed = event<{ n: number }>("accounts.changed", { key: () => "account-1" });
 
 const CUSTOMERS: ReceiverOptions = { targets: () => ["acme", "bolt"] };
 const QUICK_POLL = { settings: { poll: { milliseconds: 50 } } };
@@ -137,13 +142,30 @@ export const retryNowCases: Cases = {
     assert.deepEqual(await given.rows(), before);
   },
 
+  "does not wait for a locked row": async (given) => {
+    if (given.oneWriter) return;
+    const outbox = given.outbox([failing("mail")]);
+    await fireAndDeliver(given, outbox, 2);
+    const deliveryIds = (await idsOf(given)).slice(0, 1);
+    const [locked, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const cancelling = outbox.transaction(async (tx) => {
+      await cancelDeliveries(tx, { deliveryIds, reason: "not needed" });
+      locked.resolve();
+      await done.promise;
+    });
+    await Promise.race([locked.promise, cancelling]);
+    const result = await retryNow(outbox).finally(done.resolve);
+    await cancelling;
+    assert.deepEqual(result, { retried: 1 });
+  },
+
   "keeps to its rate, and does not repeat a delivery that fails again meanwhile": async (given) => {
     const { outbox, clock } = clocked(given, [failing("mail")]);
     await fireAndDeliver(given, outbox, 5);
     const totals: number[] = [];
     const retrying = retryNow(outbox, { rate: 2, onProgress: ({ done }) => totals.push(done) });
     for (const batch of [1, 2]) {
-      await waitFor(() => clock.sleeps >= batch, { what: "the wait for the next batch" });
+      await waitFor(() => totals.length === batch, { what: `batch ${batch}` });
       assert.deepEqual(await deliverPending(outbox), { failed: 2 });
       clock.advance({ seconds: 1 });
     }
@@ -175,35 +197,27 @@ export const retryNowCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { failed: 1 });
   },
 
-  "a running relay delivers plain, ordered and fan-out retries, in order": async (given) => {
+  "a running relay delivers plain, batched, ordered and fan-out retries, in order": async (given) => {
     let isBroken = true;
     const seen: Record<string, number[]> = {};
-    const kinds: Record<string, ReceiverOptions> = {
-      plain: {},
-      hooks: CUSTOMERS,
-      ordered: { ordered: true },
-      orderedHooks: { ordered: true, ...CUSTOMERS },
+    const handle = (name: string, numbers: number[]): void => {
+      if (isBroken) throw new Error("no luck");
+      (seen[name] ??= []).push(...numbers);
     };
-    const outbox = given.outbox(
-      Object.entries(kinds).map(([key, options]) =>
-        onOrder(key, ({ orderId }, { target }) => {
-          if (isBroken) throw new Error("no luck");
-          (seen[`${key} ${target}`] ??= []).push(orderId);
-        }, options)
+    const kinds = { plain: {}, hooks: CUSTOMERS, ordered: { ordered: true }, both: { ordered: true, ...CUSTOMERS } };
+    const outbox = given.outbox([
+      ...Object.entries<ReceiverOptions>(kinds).map(([key, options]) =>
+        receiver(Keyed, key, ({ n }, { target }) => handle(key + target, [n]), options)
       ),
-      QUICK_POLL,
-    );
+      receiver(Keyed, "batched", () => handle("batched", []), { batch: { linger: { milliseconds: 20 } } }),
+    ], QUICK_POLL);
     await using _relay = await given.relay(outbox);
-    await given.fire(outbox, ...upTo(2).map((orderId) => OrderPlaced({ orderId }, { key: "k" })));
-    await untilStatus(given, "failed", 9);
+    await given.fire(outbox, Keyed({ n: 1 }), Keyed({ n: 2 }));
+    await untilStatus(given, "failed", 11);
     isBroken = false;
-    assert.deepEqual(await retryNow(outbox), { retried: 9 });
-    await untilStatus(given, "succeeded", 12);
-    assert.deepEqual(Object.keys(seen).filter((key) => key.startsWith("ordered")).map((key) => seen[key]), [
-      [1, 2],
-      [1, 2],
-      [1, 2],
-    ]);
+    assert.deepEqual(await retryNow(outbox), { retried: 11 });
+    await untilStatus(given, "succeeded", 14);
+    assert.deepEqual([seen.ordered, seen.bothacme, seen.bothbolt], [[1, 2], [1, 2], [1, 2]]);
   },
 
   "ends a relay's suspension of the retried target only": async (given) => {
@@ -248,6 +262,23 @@ export const retryNowCases: Cases = {
     assert.deepEqual(await replayDeliveries(outbox, selection), { reopened: 1 });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
     assert.deepEqual((await byTarget(given)).slice(3), ["bolt cancelled", "bolt cancelled", "bolt succeeded"]);
+  },
+
+  "an erased event is neither retried, requeued nor replayed": async (given) => {
+    const outbox = given.outbox([
+      onOrder("hooks", () => {}, CUSTOMERS),
+      failing("mail"),
+      failing("sms", { maxAttempts: 1 }),
+    ]);
+    const eventIds = await fireAndDeliver(given, outbox);
+    const deliveryIds = await idsOf(given);
+    await erase(outbox, { eventIds });
+    for (const dryRun of [true, false]) {
+      assert.deepEqual(await retryNow(outbox, { dryRun }), { retried: 0 });
+      assert.deepEqual(await requeueDead(outbox, { dryRun }), { requeued: 0 });
+      assert.deepEqual(await replayDeliveries(outbox, { deliveryIds, dryRun }), { reopened: 0 });
+      assert.deepEqual(await replayEvents(outbox, eventIds, { dryRun }), { reopened: 0, added: 0 });
+    }
   },
 
   "replayDeliveries requires a selection": async (given) => {

@@ -1,0 +1,41 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const POSTGRES = "tests/outbox/postgresjs.test.ts";
+const SQLITE = "tests/outbox/libsql_file.test.ts";
+const CHANGED = "rescheduled after it was read";
+const SCHEDULED = "scheduled deliveries early only";
+
+/** The guards of `retryNow` and `replayDeliveries`. */
+export const retryMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/postgres/statements/requeue.ts", POSTGRES, [
+    ["a Postgres retry skips leased rows", "coalesce(d.leased_until <= ${now}, true)", "true", CHANGED],
+    ["a Postgres retry skips due rows", "d.available_at > ${now}", "true", CHANGED],
+    ["a Postgres retry skips rescheduled rows", " and d.available_at = r.at", "", CHANGED],
+    ["a Postgres retry skips settled rows", 'r.at and ${isAbsent("d.completed_at")}', "r.at", CHANGED],
+    ["a Postgres retry skips scheduled rows", "coalesce(d.due_at <= ${clock(1)}, true)", "true", SCHEDULED],
+    ["a Postgres retry skips locked rows", " skip locked) x)", ") x)", "does not wait for a locked row"],
+  ]),
+  ...mutantsOf("src/storage/sqlite/statements/requeue.ts", SQLITE, [
+    ["a SQLite retry skips leased rows", "coalesce(leased_until <= ${now}, true)", "true", CHANGED],
+    ["a SQLite retry skips due rows", "available_at > ${now}", "true", CHANGED],
+    [
+      "a SQLite retry skips rescheduled rows",
+      "(id, available_at) in (select value ->> 0, value ->> 1",
+      "id in (select value ->> 0",
+      CHANGED,
+    ],
+    ["a SQLite retry skips settled rows", "completed_at is null and ", "", CHANGED],
+    ["a SQLite retry skips scheduled rows", "coalesce(due_at <= ${nowOr(1)}, true)", "true", SCHEDULED],
+  ]),
+  ...mutantsOf("src/operations/retry.ts", SQLITE, [
+    ["a confirmed retry skips a second failure", "row.id, row.changedAt", "row.id", "failed after the preview"],
+  ]),
+  ...mutantsOf("src/operations/reopen_preview.ts", SQLITE, [
+    [
+      "a confirmed replay skips a second settlement",
+      "(delivery), settledAt)",
+      "(delivery))",
+      "settled after the preview",
+    ],
+  ]),
+];
