@@ -3,10 +3,14 @@ import { assignOrderKeys } from "../delivery/fetcher/ordered_claims.ts";
 import { type LaneSelection, servesOrphans } from "../delivery/lanes.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { missingRights } from "../operations/privileges.ts";
+import { RemovedEventSweeper } from "../operations/removed_events.ts";
 import { trackInBackground } from "../util/background.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
+import { errorType, logger } from "../util/log.ts";
 import { endStalled } from "./stalled_sessions.ts";
+
+const log = logger(["relay"]);
 
 const MAX_INTERVAL_MS = 60_000;
 
@@ -19,7 +23,7 @@ export interface RunMaintenanceOptions {
 
 /**
  * The relay's second loop: announces this process's receivers, repeats the database check, ends stalled sessions,
- * assigns missing ordering keys, and marks rows of unlisted receivers as orphaned.
+ * assigns missing ordering keys, marks rows of unlisted receivers as orphaned, and cleans up after removed events.
  */
 export async function runMaintenance(
   core: Core,
@@ -30,6 +34,7 @@ export async function runMaintenance(
   // If an announcement grew as old as `orphanAfter`, another relay would orphan this one's rows.
   const intervalMs = Math.min(core.settings.orphanAfterMs / 3, MAX_INTERVAL_MS);
   const backoff = new ErrorBackoff(core.settings.pollMs);
+  const sweeper = new RemovedEventSweeper(core);
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     let waitMs = intervalMs;
     heartbeat.tick();
@@ -48,10 +53,21 @@ export async function runMaintenance(
         await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: intervalMs / 2 });
       backoff.over();
       if (ended === batchSize) continue;
+      await sweep(core, sweeper);
     } catch (error) {
       waitMs = backoff.failed("look for orphans", error);
     }
     heartbeat.tick(waitMs);
     await core.clock.sleep(waitMs, signal);
+  }
+}
+
+/** A failure only warns, because deliveries do not depend on it. */
+async function sweep(core: Core, sweeper: RemovedEventSweeper): Promise<void> {
+  try {
+    if (core.registry.orderedKeys.length > 0) await sweeper.unblockKeys();
+    await sweeper.finishErasures();
+  } catch (error) {
+    log.warn("could not clean up after erased or deleted events ({error})", { error: errorType(error) });
   }
 }

@@ -2,6 +2,7 @@ import { realSleep } from "../util/clock.ts";
 import type { Core } from "../core.ts";
 import { errorType, logger } from "../util/log.ts";
 import { prune, type Pruned } from "../operations/prune.ts";
+import { RemovedEventSweeper } from "../operations/removed_events.ts";
 
 const log = logger(["relay"]);
 
@@ -25,12 +26,14 @@ export class Pruner {
   readonly #ended = new AbortController();
   readonly #over = new AbortController();
   readonly #signal: AbortSignal;
+  readonly #sweeper: RemovedEventSweeper;
   #lastBeganAt: number;
   #running: Promise<void> | undefined;
 
   /** Aborting the signal stops pruning after the current batch. */
   constructor(core: Core, signal: AbortSignal) {
     this.#core = core;
+    this.#sweeper = new RemovedEventSweeper(core);
     this.#signal = AbortSignal.any([signal, this.#ended.signal]);
     this.#lastBeganAt = core.clock.monotonic();
   }
@@ -63,6 +66,12 @@ export class Pruner {
         signal: this.#signal,
         onProgress: ({ done, deliveries }) => pruned = { events: done, deliveries },
       });
+      // Searches one page for deliveries without an event, and goes on only while it finds some.
+      for (let isFinding = true; isFinding && !this.#signal.aborted;) {
+        const { deliveries, hasMore } = await this.#sweeper.prune(retentionMs);
+        pruned = { ...pruned, deliveries: pruned.deliveries + deliveries };
+        isFinding = hasMore && deliveries > 0;
+      }
     } catch (error) {
       if (error === this.#signal.reason) return;
       log.warn("could not prune ({error}); trying again in {wait} ms", { error: errorType(error), wait: pruneEveryMs });

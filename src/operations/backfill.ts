@@ -5,6 +5,7 @@ import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
 import type { Reopening } from "../storage/records.ts";
+import { isErased } from "../storage/shared/erased.ts";
 import { eventLogOf } from "../storage/shared/event_log.ts";
 import { logger } from "../util/log.ts";
 import { requireEventId } from "../util/uuid.ts";
@@ -194,7 +195,7 @@ class BackfillRun {
       const { id, recordedAt: firedAt, isSuppressed } = header;
       const cursor = this.#receiver.policy.ordered ? cursorOf(header) : id;
       const event = byId.get(id);
-      if (event === undefined) continue; // pruned since the scan
+      if (event === undefined || isErased(event)) continue; // pruned or erased since the scan
       if (isSuppressed && !includeSuppressed) {
         this.#totals.suppressed++;
         batch.push({ eventId: id, cursor, deliveries: [] });

@@ -9,6 +9,7 @@ import type { Progress } from "../util/progress.ts";
 import type { PruneArm, PruneBatch, PruneRequest } from "../storage/operations.ts";
 import { requireLimit } from "./filters.ts";
 import { scopeOf } from "./preview.ts";
+import { RemovedEventSweeper } from "./removed_events.ts";
 
 const log = logger(["relay"]);
 
@@ -59,7 +60,8 @@ export interface PruneEventsOptions {
  * with owed deliveries are never deleted. Idle relays prune automatically; see the `prune` setting.
  *
  * Each batch commits separately. A partly deleted event cannot be replayed, and the next prune finishes it even if
- * retention has changed. Each receiver's last success time is preserved.
+ * retention has changed. Each receiver's last success time is preserved. Unless `limit` is set, it also finishes
+ * erasures, and deletes the expired deliveries of events that were deleted by hand.
  *
  * @returns how many events were deleted, and how many deliveries with them
  * @throws {TypeError | RangeError} for an option out of range, naming it
@@ -92,10 +94,7 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   const { operations } = core.storage;
   const { record, confirmed } = scopeOf(operations.pruneCandidates ? options : {});
   if (record) return await previewPrune(core, { retentionMs, limit: limit ?? Infinity, now }, record);
-  if (dryRun) {
-    return await operations.countPrunable(retentionMs, limit ?? null, now ?? core.clock.now(), blockingReceivers(core));
-  }
-  return await prune(core, {
+  const request: CheckedPrune = {
     retentionMs,
     batchRows: batchRows ?? pruneBatchRows,
     limit: limit ?? Infinity,
@@ -103,7 +102,31 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
     signal: options.signal,
     onProgress,
     only: confirmed && ((eventId) => confirmed.includes(eventId)),
-  });
+  };
+  // A limit and a preview count events, so neither covers rows that have none.
+  const stranded = limit === undefined && !confirmed ? await sweepRemovedEvents(core, request, dryRun) : 0;
+  const { events, deliveries } = dryRun
+    ? await operations.countPrunable(retentionMs, limit ?? null, now ?? core.clock.now(), blockingReceivers(core))
+    : await prune(core, request);
+  return { events, deliveries: deliveries + stranded };
+}
+
+/** Does a relay's cleanup after erased and deleted events in full. Returns the number of deliveries deleted. */
+async function sweepRemovedEvents(
+  core: Core,
+  { retentionMs, now, signal }: CheckedPrune,
+  dryRun: boolean,
+): Promise<number> {
+  const sweeper = new RemovedEventSweeper(core);
+  while (!dryRun && (await sweeper.finishErasures()).hasMore) signal?.throwIfAborted();
+  let total = 0;
+  for (let hasMore = true; hasMore; signal?.throwIfAborted()) {
+    const page = await sweeper.prune(retentionMs, { now, dryRun });
+    total += page.deliveries;
+    hasMore = page.hasMore;
+  }
+  while (!dryRun && (await sweeper.unblockKeys()).hasMore) signal?.throwIfAborted();
+  return total;
 }
 
 /** Counts and records the events that a prune would delete, in the same order. */

@@ -1,14 +1,14 @@
 import { type Core, coreOf, type Outbox } from "../core.ts";
 import { storedPayload } from "../declaration/codec.ts";
-import { redact } from "../declaration/redact.ts";
 import { rejectUnknownOptions, requireFlag } from "../util/validation.ts";
 import { dateOf, dateOrNull, type InstantLike, instantOf } from "../util/instant.ts";
 import type { DeliveryRecord, EventRecord } from "../storage/records.ts";
+import { ERASED_SUFFIX, isErased } from "../storage/shared/erased.ts";
 import type { Status } from "../storage/states.ts";
-import { isError } from "../util/realm.ts";
 import { isEventId, requireEventId } from "../util/uuid.ts";
 import { explainWaiting, type Waiting } from "./waiting.ts";
 import { type FailedAttempt, failedAttemptOf } from "./attempt_history.ts";
+import { redactedPayload } from "./shown_payload.ts";
 
 /** An event's identity and time. */
 export interface EventSummary {
@@ -82,6 +82,8 @@ export interface ShownEvent extends EventSummary {
   readonly causedMore: boolean;
   /** Its deliveries, in the order in which they were written. */
   readonly deliveries: readonly ShownDelivery[];
+  /** Set if the event was erased. Its payload is then withheld, and its key and attribution are null. */
+  readonly isErased?: true;
   /** If requested, the redacted payload or the reason it is withheld. */
   readonly payload?: { readonly value: unknown } | { readonly withheld: string };
 }
@@ -153,33 +155,31 @@ export async function showEvent(
     cause: cause === undefined ? null : summaryOf(cause),
     caused: caused.slice(0, MAX_EFFECTS).map(summaryOf),
     causedMore: caused.length > MAX_EFFECTS,
-    deliveries: deliveries.map((row) => shown(row, histories?.get(row.id)?.map(failedAttemptOf), waiting.get(row.id))),
+    deliveries: deliveries.map((row) =>
+      shownDelivery(row, histories?.get(row.id)?.map(failedAttemptOf), waiting.get(row.id))
+    ),
     ...payload ? { payload: payloadOf(core, event) } : {},
+    // The key and actor stay stored while a delivery is running.
+    ...isErased(event) && { isErased: true, name: event.name.slice(0, -ERASED_SUFFIX.length), key: null, actor: null },
   };
 }
 
 /** Withholds the payload unless a declaration says which fields are private. */
 function payloadOf({ registry }: Core, event: EventRecord): { value: unknown } | { withheld: string } {
+  if (isErased(event)) return { withheld: "the event was erased" };
   const definition = registry.events.get(event.name);
   if (definition === undefined) {
     return { withheld: `event "${event.name}" is not declared here, so its private fields are unknown` };
   }
-  if (event.version > definition.version) {
-    return { withheld: `it is of version ${event.version}, and version ${definition.version} is declared here` };
-  }
-  try {
-    return { value: redact(definition, storedPayload(definition, event.payload, event.version)) };
-  } catch (error) {
-    // Omits the message, since an upgrade's error may quote the payload.
-    return { withheld: `it cannot be read by its declaration (${isError(error) ? error.name : "an error"})` };
-  }
+  return redactedPayload(definition, event.version, () => storedPayload(definition, event.payload, event.version));
 }
 
 function summaryOf({ id, name, occurredAt }: EventRecord): EventSummary {
   return { id, name, occurredAt: dateOf(occurredAt) };
 }
 
-function shown(
+/** Converts a stored delivery for display. */
+export function shownDelivery(
   { eventId: _, ...row }: DeliveryRecord,
   failures: FailedAttempt[] | undefined,
   waiting: Waiting | undefined,

@@ -3,7 +3,7 @@ import { commandLine, message } from "@optique/core/message";
 import { argument, command, constant, option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
 import { isDeliveryId } from "../../storage/shared/delivery_id.ts";
-import { showMessage } from "../../operations/attempt_history.ts";
+import { showMessage, type ShownMessage } from "../../operations/attempt_history.ts";
 import { eventIdOfDelivery } from "../../operations/lookups.ts";
 import { showEvent, type ShownEvent } from "../../operations/show.ts";
 import { appArgument, isUuid, jsonOption } from "../options.ts";
@@ -41,6 +41,7 @@ const ofMessage = object({
   messageId: option("--message-id", string({ metavar: "ID", pattern: /\S/ }), {
     description: message`Show a message that consumers received, instead of an event.`,
   }),
+  payload: arguments_.payload,
   json: jsonOption(),
 });
 
@@ -55,7 +56,8 @@ const parser = command(
   {
     brief: message`Show an event with its cause, effects and deliveries.`,
     description: message`Prints a timeline on a terminal, JSON otherwise. Includes the first two and latest eight \
-failed attempts of each delivery, with stacks and causes. Exits with 3 if the event does not exist.`,
+failed attempts of each delivery, with stacks and causes. On a terminal, the library's own stack frames are folded; \
+--json has them all. Exits with 3 if the event does not exist.`,
     footer: exampleFooter(
       ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
       ["relay show ./shop/outbox.ts 4711", "by delivery id"],
@@ -69,7 +71,7 @@ failed attempts of each delivery, with stacks and causes. Exits with 3 if the ev
 export const show: Command = defineCommand("show", parser, async ({ json, ...rest }) => {
   await withApp({ app: "app" in rest ? rest.app : undefined, fallback: "tables" }, async ({ outbox, name }) => {
     if ("messageId" in rest) {
-      const found = await showMessage(outbox, rest.messageId);
+      const found = await showMessage(outbox, rest.messageId, { payload: rest.payload });
       if (found.length === 0) {
         throw new NotFoundError(
           `Cannot show message ${rest.messageId}: no consumer of ${name} has one with that id; ` +
@@ -78,7 +80,7 @@ export const show: Command = defineCommand("show", parser, async ({ json, ...res
       }
       return await printResult(
         json,
-        found,
+        found.map(documentOf),
         (width) => found.map((one) => formatMessageTimeline(one, width)).join("\n\n"),
       );
     }
@@ -93,7 +95,7 @@ export const show: Command = defineCommand("show", parser, async ({ json, ...res
   });
 });
 
-function documentOf({ payload, ...event }: ShownEvent): object {
+function documentOf({ payload, ...event }: ShownEvent | ShownMessage): object {
   if (payload === undefined) return event;
   return { ...event, ..."value" in payload ? { payload: payload.value } : { payloadWithheld: payload.withheld } };
 }

@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/operations.ts";
+import { ERASED_SUFFIX } from "../../storage/shared/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 
 /** Finds mismatches between owed deliveries, local declarations and other processes' receivers. */
@@ -40,7 +41,10 @@ function orphanFindings({ owing, announced, now }: Inspection, listed: Set<strin
 }
 
 function eventFindings(owing: readonly Owing[], events: Core["registry"]["events"], elsewhere: Elsewhere): Finding[] {
-  const unknown = owing.filter(({ eventName }) => eventName !== null && !events.has(eventName));
+  // Relays cancel the deliveries of deleted and erased events.
+  const unknown = owing.filter(({ eventName: name }) =>
+    name !== null && !events.has(name) && !name.endsWith(ERASED_SUFFIX)
+  );
   // Another application sharing these tables may have its own events.
   const ours = unknown.filter(({ receiverKey }) => !elsewhere.has(receiverKey));
   return [...sums(ours, (one) => one.eventName!)].map(([name, count]): Finding => ({

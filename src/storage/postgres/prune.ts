@@ -7,7 +7,7 @@ import type { Statements } from "./statements/statements.ts";
 import { withSettings } from "./run_transaction.ts";
 
 // How many parameters each arm's statement takes; the server rejects extra ones.
-const PARAMETERS = { succeeded: 4, settled: 4, own: 5, ordinary: 6 } as const;
+const PARAMETERS = { succeeded: 4, settled: 4, own: 6, ordinary: 6 } as const;
 
 /** Deletes one batch of an arm. */
 export async function prune(

@@ -24,7 +24,7 @@ export async function candidatesOf<Tx>(
 ): Promise<PruneCandidate[]> {
   const [time = BEGINNING, rowid = 0n] = after ? after.split(" ").map(BigInt) : [];
   const all = [time, rowid, BigInt(maxEvents), stoppingText(stopping), now, microseconds(retentionMs)];
-  const args = all.slice(0, { succeeded: 4, settled: 4, own: 5, ordinary: 6 }[arm]);
+  const args = all.slice(0, { succeeded: 4, settled: 4, own: 6, ordinary: 6 }[arm]);
   const rows = await database.read({ sql: database.sql.prunable[arm], args });
   return rows.map((row) => {
     const [id, cursor, deliveries] = arrayOf(row);

@@ -270,7 +270,7 @@ for (const { version, url } of postgresUrls()) {
         // The 50,000 retained events are read only from the index, and recent ones not at all.
         assert.deepEqual([...ordinary.keys()].filter((key) => key.includes("events")), ["Index Only Scan events_pkey"]);
         assert.ok(ordinary.get("Index Only Scan events_pkey")! < 51_000);
-        const own = await reads(statements.prunable.own.text, values.slice(0, 5));
+        const own = await reads(statements.prunable.own.text, values);
         const policy = await reads(statements.prunable.succeeded.text, values.slice(0, 4));
         assert.equal([...own].find(([key]) => key.endsWith("events_own_retention"))?.[1], 300);
         assert.ok([...own.keys()].every((key) => key.startsWith("Index")), [...own.keys()].join());

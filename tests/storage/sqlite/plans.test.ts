@@ -112,7 +112,7 @@ describe("libSQL: plans", () => {
       // A window of events by an index, and the deliveries of each.
       const [windowed, grouped] = [[/^SCAN [agw]$/], [/^SCAN g$|GROUP BY/]];
       for (const arm of ["succeeded", "settled", "own", "ordinary"] as const) {
-        const args = [...place, ...{ succeeded: [], settled: [], own: [null], ordinary: [null, 1n] }[arm]];
+        const args = [...place, ...{ succeeded: [], settled: [], own: [null, 1n], ordinary: [null, 1n] }[arm]];
         assertTargeted(`prunable ${arm}`, await plan(client, sql.prunable[arm], args), windowed);
         assertTargeted(`rememberPruned ${arm}`, await plan(client, sql.rememberPruned[arm], ['["a"]', "[]"]), grouped);
         assertTargeted(`pruneDeliveries ${arm}`, await plan(client, sql.pruneDeliveries[arm], ['["a"]', "[]"]));

@@ -1,8 +1,13 @@
 import type { PruneArm } from "../../operations.ts";
 import type { Statement } from "../drivers/client.ts";
+import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../shared/prune_choice.ts";
 import { clock, isAbsent, isWhole, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
+
+/** When the own retention of event `e` ends, in microseconds. As in the index `events_own_retention`. */
+export const EXPIRY =
+  `((extract(epoch from e.recorded_at at time zone 'UTC') * 1000000)::bigint + e.retention_seconds * 1000000)`;
 
 /** Statements that delete events. */
 export interface PruneStatements {
@@ -37,9 +42,6 @@ export function pruneStatements({ owed, named }: Schema): PruneStatements {
       + (select count(*) from (select from ${owed}.deliveries d where d.event_id = ${id} ${most}) d)`;
 
   const micros = (at: string): string => `(extract(epoch from ${at}) * 1000000)::bigint`;
-  // As in the index events_own_retention.
-  const expiry =
-    `((extract(epoch from e.recorded_at at time zone 'UTC') * 1000000)::bigint + e.retention_seconds * 1000000)`;
   const cutoff = (now: number, retention: number): string =>
     `(${clock(now)} - $${retention}::text::float8 * interval '1 millisecond')`;
   // The smallest UUIDv7 of that millisecond, which finds old events without an index on `recorded_at`. Ids use the
@@ -49,7 +51,12 @@ export function pruneStatements({ owed, named }: Schema): PruneStatements {
     return `(lpad(to_hex(${ms}), 12, '0') || repeat('0', 20))::uuid`;
   };
   const policy = (which: string): string => `e.delete_when = '${which}'`;
-  const own = (now: number): string => `e.retention_seconds is not null and ${expiry} < ${micros(clock(now))}`;
+  // An erased event's retention is only a mark, so the default applies.
+  const own = (now: number, retention: number): string =>
+    `e.retention_seconds is not null and ${EXPIRY} < ${micros(clock(now))}
+    and (e.retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS}) or e.recorded_at < ${
+      cutoff(now, retention)
+    })`;
   // `events_pkey` covers these columns, which allows an index-only scan.
   const ordinary = (now: number, retention: number): string =>
     `e.id < ${floor(`${cutoff(now, retention)} + interval '1 minute'`)} and e.recorded_at < ${
@@ -58,15 +65,15 @@ export function pruneStatements({ owed, named }: Schema): PruneStatements {
 
   const behindId = `e.id > coalesce(nullif($1::text, ''), '00000000-0000-0000-0000-000000000000')::uuid`;
   const behindExpiry =
-    `(${expiry}, e.id) > (coalesce(nullif(split_part($1::text, ' ', 1), '')::bigint, -9223372036854775808),
+    `(${EXPIRY}, e.id) > (coalesce(nullif(split_part($1::text, ' ', 1), '')::bigint, -9223372036854775808),
       coalesce(nullif(split_part($1::text, ' ', 2), ''), '00000000-0000-0000-0000-000000000000')::uuid)`;
   const inOrderOfIds = (where: string): string =>
     `select e.id, e.id::text as place, 0 as at from ${owed}.events e where ${where} and ${behindId} order by e.id`;
   const windows = {
     succeeded: inOrderOfIds(policy("succeeded")),
     settled: inOrderOfIds(policy("settled")),
-    own: `select e.id, ${expiry} || ' ' || e.id as place, ${expiry} as at from ${owed}.events e
-  where ${own(5)} and ${behindExpiry} order by ${expiry}, e.id`,
+    own: `select e.id, ${EXPIRY} || ' ' || e.id as place, ${EXPIRY} as at from ${owed}.events e
+  where ${own(5, 6)} and ${behindExpiry} order by ${EXPIRY}, e.id`,
     ordinary: inOrderOfIds(ordinary(5, 6)),
   };
   const each = (made: (arm: PruneArm) => Statement): Record<PruneArm, Statement> => ({
@@ -107,7 +114,7 @@ select count(*)::text, coalesce(sum(${deliveriesOf("g.id", "")}), 0)::text
 from (select a.id from (
   select e.id from ${owed}.events e where ${policy("succeeded")} and ${allSucceeded("e.id")}
   union select e.id from ${owed}.events e where ${policy("settled")} and ${nothingOwed("e.id")}
-  union select e.id from ${owed}.events e where ${own(1)} and ${nothingOwed("e.id")}
+  union select e.id from ${owed}.events e where ${own(1, 2)} and ${nothingOwed("e.id")}
   union select e.id from ${owed}.events e where ${ordinary(1, 2)} and ${nothingOwed("e.id")}) a
   where not ${blocksKey("a.id", 4)} limit $3::bigint) g`,
     ),

@@ -1,6 +1,10 @@
 import type { PruneArm } from "../../operations.ts";
+import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../shared/prune_choice.ts";
 import { nowOr, type Tables } from "./shared.ts";
+
+/** When an event's own retention ends. Must match the expression of the index `events_own_retention`. */
+export const EXPIRY = "recorded_at + retention_seconds * 1000000";
 
 /** Statements that delete expired events. */
 export interface PruneStatements {
@@ -37,16 +41,19 @@ export function pruneStatements(
   const deliveriesOf = (id: string): string =>
     `(select count(*) from ${deliveries} d indexed by ${eventIndex} where d.event_id = ${id})`;
 
-  // Must match the expression of the index events_own_retention.
-  const expiry = "recorded_at + retention_seconds * 1000000";
   const policy = (which: string): string => `delete_when = '${which}'`;
-  const own = (now: number): string => `retention_seconds is not null and ${expiry} < ${nowOr(now)}`;
+  // An erased event's retention is only a mark, so the default applies.
+  const own = (now: number, retention: number): string =>
+    `retention_seconds is not null and ${EXPIRY} < ${nowOr(now)}
+      and (retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS}) or recorded_at < ${
+      nowOr(now)
+    } - ?${retention})`;
   const ordinary = (now: number, retention: number): string =>
     `retention_seconds is null and recorded_at < ${nowOr(now)} - ?${retention}`;
   const windows: Record<PruneArm, readonly [where: string, time: string]> = {
     succeeded: [policy("succeeded"), "recorded_at"],
     settled: [policy("settled"), "recorded_at"],
-    own: [own(5), expiry],
+    own: [own(5, 6), EXPIRY],
     ordinary: [ordinary(5, 6), "recorded_at"],
   };
   const each = (made: (arm: PruneArm) => string): Record<PruneArm, string> => ({
@@ -74,7 +81,7 @@ export function pruneStatements(
     from (select a.id from (
       select id from ${events} where ${policy("succeeded")} and ${allSucceeded(`${events}.id`)}
       union select id from ${events} where ${policy("settled")} and ${nothingOwed(`${events}.id`)}
-      union select id from ${events} where ${own(1)} and ${nothingOwed(`${events}.id`)}
+      union select id from ${events} where ${own(1, 2)} and ${nothingOwed(`${events}.id`)}
       union select id from ${events} where ${ordinary(1, 2)} and ${nothingOwed(`${events}.id`)}) a
       where not ${blocksKey("a.id", 4)} limit ?3) g`,
 

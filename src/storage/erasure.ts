@@ -1,0 +1,75 @@
+/** The part of the storage contract that erases personal data, and ends deliveries whose event was deleted by hand. */
+import type { Instant } from "../util/instant.ts";
+
+/** The state of some events' erasure. */
+export interface ErasureCounts {
+  /** Events that are not completely erased. */
+  readonly events: number;
+  /** Their deliveries, and those that remain to be erased of events that were deleted by hand. */
+  readonly deliveries: number;
+  /** Deliveries that remain to be erased. */
+  readonly remaining: number;
+  /** Deliveries that are owed and idle, dead or orphaned. */
+  readonly cancellable: number;
+  /** Deliveries under a live lease. */
+  readonly running: number;
+}
+
+/** Identifies a consumer's copy of a message. */
+export type MessageReference = readonly [consumer: string, messageId: string];
+
+/** One page of a search for rows whose event was deleted by hand. */
+export interface StrandedPage {
+  /** The rows that were cancelled, deleted or counted. */
+  readonly deliveries: number;
+  /** The cursor of the next page, or null after the last. */
+  readonly next: string | null;
+}
+
+/** Selects a page of `pruneStranded`. */
+export interface StrandedPrune {
+  /** Only rows that ended more than this many milliseconds ago. */
+  readonly retentionMs: number;
+  /** Only events with lower ids. */
+  readonly below: string;
+  /** The previous page's `next`, or null to start. */
+  readonly after: string | null;
+  /** Only counts. */
+  readonly dryRun: boolean;
+}
+
+/** Erases events and messages. No method waits for a lock that a handler's transaction holds on a row. */
+export interface StorageErasure {
+  /** Returns the ids of all events with this key or actor. Scans the table. */
+  findEvents(by: "key" | "actor", value: string): Promise<string[]>;
+  /** Returns a page of ids of erased events, in order: the unfinished or the finished ones. */
+  erasedEvents(state: "unfinished" | "finished", after: string | null, limit: number, now?: Instant): Promise<string[]>;
+  /** Returns the ids of the events that these events caused and that are not erased. */
+  effects(eventIds: readonly string[]): Promise<string[]>;
+  /** Counts what remains of these events. */
+  count(eventIds: readonly string[], now?: Instant): Promise<ErasureCounts>;
+  /**
+   * Marks the events as erased and clears them, except for the key and actor by which a second run finds them. Clears
+   * their deliveries, and cancels those that did not succeed. Skips rows that are leased or locked.
+   *
+   * @returns how many deliveries were cancelled
+   */
+  eraseEvents(eventIds: readonly string[], now?: Instant): Promise<number>;
+  /** Clears the key and actor of those marked events whose deliveries are all erased. */
+  finishEvents(eventIds: readonly string[]): Promise<void>;
+  /** Returns the messages with these ids, or with this key, that remain to be erased. A key scans the inbox. */
+  findMessages(by: { readonly ids: readonly string[] } | { readonly key: string }): Promise<MessageReference[]>;
+  /**
+   * Clears the messages, discards those that are owed or dead, and revokes their claims. Keeps their inbox rows, which
+   * deduplicate. Skips locked rows.
+   */
+  eraseMessages(messages: readonly MessageReference[], now?: Instant): Promise<void>;
+  /** Returns the consumers that have a rank for this key. */
+  findRanks(key: string): Promise<string[]>;
+  /** Removes these consumers' ranks for the key. Skips locked rows. */
+  eraseRanks(key: string, consumers: readonly string[]): Promise<void>;
+  /** Scans a page of ordered rows that are owed or dead, and cancels the idle ones that have no event. */
+  cancelStranded(after: string | null, now?: Instant): Promise<StrandedPage>;
+  /** Scans a page of deliveries by event id, and deletes the ended ones that have no event. */
+  pruneStranded(request: StrandedPrune, now?: Instant): Promise<StrandedPage>;
+}

@@ -1,0 +1,284 @@
+import {
+  DELETED_REASON,
+  ERASED_REASON,
+  ERASED_SECONDS,
+  ERASED_SUFFIX,
+  ERASED_TEXT,
+  ERASING_SECONDS,
+} from "../../shared/erased.ts";
+import { ERASURE_ROWS, type ErasureStatements as SharedStatements } from "../../shared/erasure.ts";
+import type { Statement } from "../drivers/client.ts";
+import { EXPIRY } from "./prune.ts";
+import { clock, type Schema } from "./shared.ts";
+import { rememberFrom } from "./successes.ts";
+
+/** Statements that erase events and messages, and end deliveries without an event. */
+export type ErasureStatements = SharedStatements<Statement>;
+
+/** The columns of `history` that identify nobody. */
+const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
+    lapses, receiver_key, claimed_by`;
+
+/** Builds a schema's statements for `StorageErasure`. The shared interface lists their parameters. */
+export function erasureStatements({ owed, named }: Schema): ErasureStatements {
+  const listed = (type: string, parameter = 1): string =>
+    `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
+  const isErased = `(coalesce(e.retention_seconds, 0) < 0 and e.name like '%${ERASED_SUFFIX}')`;
+  const hasEvent = (id: string, condition = "true"): string =>
+    `exists (select from ${owed}.events e where e.id = ${id} and ${condition} offset 0)`;
+  // Excludes an event that was committed after `markErased` ran.
+  const marked = `any(array(
+    select v::uuid from json_array_elements_text($1::text::json) v where not ${
+    hasEvent("v::uuid", `not ${isErased}`)
+  }))`;
+
+  const isIdle = `(d.leased_until is null or d.leased_until <= ${clock(2)})`;
+  const hasData = (d: string): string =>
+    `${d}.failures is not null or ${d}.order_key is not null or ${d}.target not in ('', '${ERASED_TEXT}')`;
+  const deliveryRemains = `(d.status <> 'cancelled' or d.last_error is distinct from '${ERASED_REASON}' or ${
+    hasData("d")
+  })`;
+  const successRemains = `(h.last_error is not null or ${hasData("h")})`;
+  // The digest must stay unique among an event's rows, and a hash would confirm a guessed target.
+  const erasedTarget = (d: string): string =>
+    `case when ${d}.target = '' then '' else '${ERASED_TEXT}' end, case when ${d}.target <> '' then int8send(${d}.id) end`;
+  // Clears the claim of an owed row, so that a late settlement is classified as lost.
+  const cancel = (reason: string): string =>
+    `status = 'cancelled', last_error = '${reason}', completed_at = coalesce(d.completed_at, ${clock(2)}),
+    claimed_by = case when d.completed_at is not null then d.claimed_by end, leased_until = null`;
+
+  // The indexes of messages start with the consumer, so a search probes them once for each.
+  const consumersOf = (table: string): string => `
+  with recursive c(consumer) as (
+    select min(consumer) from ${owed}.${table}
+    union all
+    select (select min(consumer) from ${owed}.${table} where consumer > c.consumer) from c where c.consumer is not null)
+  table c`;
+  const ofEachConsumer = (table: string, condition: string): string => `
+select m.* from (${consumersOf(table)}) c cross join lateral (
+  select json_build_array(m.consumer, m.message_id)::text from ${owed}.${table} m
+  where m.consumer = c.consumer and ${condition} offset 0) m`;
+  const messageRemains = `(m.completed_at is null or m.status = 'dead' or m.key is not null or m.body is not null
+    or m.headers is not null or m.last_error is not null or m.failures is not null)`;
+  // Never waits: replays and settlements lock these two tables in opposite orders.
+  const lockedMessages = (table: string, strength: string): string =>
+    `any(array(
+  select m.id from json_array_elements($1::text::json) r cross join lateral (
+    select m.id from ${owed}.${table} m where m.consumer = r ->> 0 and m.message_id = r ->> 1
+    for ${strength} skip locked) m))`;
+
+  const orderedPage = (condition: string): string =>
+    `(
+    select d.receiver_key, d.order_key, d.id, d.event_id from ${owed}.deliveries d
+    where ${condition} and d.order_key is not null
+      and (d.receiver_key, d.order_key, d.id) > ($1::text, $2::text, $3::text::bigint)
+    order by 1, 2, 3 limit ${ERASURE_ROWS})`;
+  const eventPage = (table: string): string =>
+    `(
+    select event_id from ${owed}.${table} where event_id > $1::text::uuid and event_id < $2::text::uuid
+    order by 1 limit ${ERASURE_ROWS})`;
+  const isExpired = (column: string, retention: number): string =>
+    `coalesce(${column}, 'infinity') < ${
+      clock(retention + 1)
+    } - $${retention}::text::float8 * interval '1 millisecond'`;
+
+  const eventsBy = (column: string): Statement =>
+    named(`events_of_${column}`, `select to_json(e.id)::text from ${owed}.events e where e.${column} = $1::text`);
+
+  return {
+    eventsOfKey: eventsBy("key"),
+    eventsOfActor: eventsBy("actor"),
+
+    // The bound on the expiry selects a range of `events_own_retention`.
+    erasedEvents: named(
+      "erased_events",
+      `
+with e as materialized (
+  select e.id from ${owed}.events e where e.retention_seconds = $1::text::bigint
+    and ${EXPIRY} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000)
+select to_json(id)::text from e where id > $2::text::uuid order by id limit $3::int`,
+    ),
+
+    effectsOfErased: named(
+      "effects_of_erased",
+      `select to_json(e.id)::text from ${owed}.events e where e.causation_id = ${listed("text")} and not ${isErased}`,
+    ),
+
+    countErasure: named(
+      "count_erasure",
+      `
+with unfinished as materialized (
+  select e.id from ${owed}.events e
+  where e.id = ${listed("uuid")} and e.retention_seconds is distinct from ${ERASED_SECONDS}),
+r as (
+  select d.event_id, ${deliveryRemains} as remains, d.status <> 'cancelled' as is_open, ${isIdle} as is_idle
+  from ${owed}.deliveries d where d.event_id = ${listed("uuid")}
+  union all
+  select h.event_id, ${successRemains}, false, true from ${owed}.history h where h.event_id = ${listed("uuid")})
+select json_build_object('events', (select count(*) from unfinished),
+  'deliveries', count(*) filter (where remains or event_id in (select id from unfinished)),
+  'remaining', count(*) filter (where remains), 'cancellable', count(*) filter (where is_open and is_idle),
+  'running', count(*) filter (where not is_idle))::text from r`,
+    ),
+
+    // Locks in id order, like replay and requeue. They either finish first, and the next statement sees their rows, or
+    // find the mark. Events that are already marked are locked too, which keeps a prune away from their rows.
+    markErased: named(
+      "mark_erased",
+      `
+with l as materialized (select e.id from ${owed}.events e where e.id = ${
+        listed("uuid")
+      } order by e.id for no key update)
+update ${owed}.events e set name = e.name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
+  payload = 'null', actor_label = null, scope = null, trace = null, correlation_id = null, causation_id = null,
+  dedupe_key = null, suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
+where e.id = any(array(select id from l)) and not ${isErased}`,
+    ),
+
+    // A leased row is not even locked: a renewal would skip it, and its worker would take the claim for lost.
+    eraseUndelivered: named(
+      "erase_undelivered",
+      `
+with c as materialized (
+  select d.id, d.status from ${owed}.deliveries d where d.event_id = ${marked} and ${deliveryRemains} and ${isIdle}
+  limit ${ERASURE_ROWS} for no key update skip locked),
+u as (
+  update ${owed}.deliveries d set ${cancel(ERASED_REASON)},
+    failures = null, order_key = null, running_key = null, (target, target_digest) = row(${erasedTarget("d")})
+  where d.id = any(array(select id from c)))
+select (status <> 'cancelled')::int::text from c`,
+    ),
+
+    // Deletes and reinserts, since the relay's role lacks UPDATE on `history`.
+    eraseSuccesses: named(
+      "erase_successes",
+      `
+with gone as (
+  delete from ${owed}.history h where h.ctid = any(array(
+    select h.ctid from ${owed}.history h where h.event_id = ${marked} and ${successRemains} limit ${ERASURE_ROWS}))
+  returning h.*)
+insert into ${owed}.history (${KEPT_COLUMNS}, target, target_digest)
+select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '1'`,
+    ),
+
+    // One snapshot covers both tables, so a success that moves between them is not missed.
+    finishErasure: named(
+      "finish_erasure",
+      `
+update ${owed}.events e set key = null, actor = null, retention_seconds = ${ERASED_SECONDS}
+where e.id = any(array(
+  select e.id from ${owed}.events e where e.id = ${listed("uuid")} and e.retention_seconds = ${ERASING_SECONDS}
+    and not exists (select from ${owed}.deliveries d where d.event_id = e.id and ${deliveryRemains} offset 0)
+    and not exists (select from ${owed}.history h where h.event_id = e.id and ${successRemains} offset 0)
+  order by e.id for no key update))`,
+    ),
+
+    messagesOfIds: named(
+      "messages_of_ids",
+      `${ofEachConsumer("inbox", `m.message_id = ${listed("text")} and ${messageRemains}`)}
+union${ofEachConsumer("dead_messages", `m.message_id = ${listed("text")}`)}`,
+    ),
+
+    messagesOfKey: named(
+      "messages_of_key",
+      `
+select json_build_array(consumer, message_id)::text from ${owed}.inbox where key = $1::text
+union select json_build_array(consumer, message_id)::text from ${owed}.dead_messages where key = $1::text`,
+    ),
+
+    // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
+    // discarded message starts now.
+    eraseInbox: named(
+      "erase_inbox",
+      `
+update ${owed}.inbox d set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
+  status = case when d.completed_at is null or d.status = 'dead' then 'discarded' else d.status end,
+  completed_at = case when d.completed_at is null or d.status = 'dead' then ${clock(2)} else d.completed_at end
+where d.id = ${lockedMessages("inbox", "no key update")}`,
+    ),
+
+    eraseDeadMessages: named(
+      "erase_dead_messages",
+      `delete from ${owed}.dead_messages d where d.id = ${lockedMessages("dead_messages", "update")}`,
+    ),
+
+    ranksOfKey: named(
+      "ranks_of_key",
+      `
+select to_json(c.consumer)::text from (${consumersOf("ranks")}) c
+where exists (select from ${owed}.ranks r where r.consumer = c.consumer and r.key = $1::text offset 0)`,
+    ),
+
+    // Overwrites the row, since the relay's role lacks DELETE on `ranks`.
+    eraseRanks: named(
+      "erase_ranks",
+      `
+update ${owed}.ranks r set key = '${ERASED_TEXT} ' || gen_random_uuid(), rank = 0, message_id = ''
+where r.key = $1::text and r.consumer = any(array(
+  select r.consumer from ${owed}.ranks r where r.key = $1::text and r.consumer = ${listed("text", 2)}
+  for update skip locked))`,
+    ),
+
+    // Merges `deliveries_ordered` and `deliveries_blocking`.
+    strandedInOrder: named(
+      "stranded_in_order",
+      `
+with page as materialized (
+  select *, row_number() over () = ${ERASURE_ROWS} as is_last, not ${hasEvent("p.event_id")} as is_stranded from (
+    ${orderedPage("d.completed_at is null")} union all ${orderedPage("d.status = 'dead' and d.passed_at is null")}
+    order by 1, 2, 3 limit ${ERASURE_ROWS}) p)
+select json_build_array(json_build_array(receiver_key, order_key, id::text), is_stranded::int, is_last::int)::text
+from page where is_stranded or is_last`,
+    ),
+
+    cancelStranded: named(
+      "cancel_stranded",
+      `
+update ${owed}.deliveries d set ${cancel(DELETED_REASON)}
+where d.id = any(array(
+  select d.id from ${owed}.deliveries d
+  where d.id = ${listed("bigint")} and d.status in ('pending', 'failed', 'dead') and ${isIdle}
+  for no key update skip locked))
+returning '1'`,
+    ),
+
+    strandedEvents: named(
+      "stranded_events",
+      `
+with page as materialized (
+  select p.event_id, row_number() over () as n from (
+    ${eventPage("deliveries")} union all ${eventPage("history")} order by 1 limit ${ERASURE_ROWS}) p),
+ids as materialized (
+  select event_id, max(n) = ${ERASURE_ROWS} as is_last, not ${hasEvent("page.event_id")} as is_stranded
+  from page group by event_id)
+select json_build_array(event_id, case when is_stranded then
+    (select count(*) from ${owed}.deliveries d where d.event_id = ids.event_id and ${isExpired("d.completed_at", 3)})
+    + (select count(*) from ${owed}.history h where h.event_id = ids.event_id and ${isExpired("h.succeeded_at", 3)})
+  else 0 end, is_last::int)::text
+from ids where is_stranded or is_last`,
+    ),
+
+    rememberStranded: named(
+      "remember_stranded",
+      `with past as (select * from ${owed}.history h where h.event_id = ${listed("uuid")})${
+        rememberFrom(owed, "past")
+      }`,
+    ),
+
+    pruneStranded: named(
+      "prune_stranded",
+      `
+with ended as (
+  delete from ${owed}.deliveries d where d.id = any(array(
+    select d.id from ${owed}.deliveries d where d.event_id = ${listed("uuid")} and ${isExpired("d.completed_at", 2)}
+    limit ${ERASURE_ROWS} for update skip locked))
+  returning '1'::text),
+past as (
+  delete from ${owed}.history h where h.ctid = any(array(
+    select h.ctid from ${owed}.history h where h.event_id = ${listed("uuid")} and ${isExpired("h.succeeded_at", 2)}
+    limit ${ERASURE_ROWS}))
+  returning '1'::text)
+table ended union all table past`,
+    ),
+  };
+}

@@ -1,0 +1,59 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const POSTGRES = "tests/outbox/postgresjs.test.ts";
+const SQLITE = "tests/outbox/libsql_file.test.ts";
+const LOCKS = "tests/storage/postgres/erasure_locks.test.ts";
+const RUNNING = "a running delivery keeps its key";
+const LAPSED = "revoked once it lapses";
+const REOPENED = "an erased event is never owed again";
+const STRANDED = "a running delivery keeps its claim";
+const MARK = "retention_seconds = ${ERASING_SECONDS}, delete_when";
+
+/** The guards that make an erasure safe beside running work. */
+export const erasureMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/postgres/statements/erasure.ts", POSTGRES, [
+    ["Postgres: an erasure skips a leased row", "${deliveryRemains} and ${isIdle}", "${deliveryRemains}", RUNNING],
+    [
+      "Postgres: an erasure skips a locked row",
+      "limit ${ERASURE_ROWS} for no key update skip locked",
+      "limit ${ERASURE_ROWS} for no key update",
+      "commits its work once, even if its lease",
+    ],
+    ["Postgres: an erasure clears a lapsed claim", "when d.completed_at is not null then", "when true then", LAPSED],
+    ["Postgres: an erased event is marked", MARK, "delete_when", REOPENED],
+    [
+      "Postgres: an erasure stays open while a delivery remains",
+      "d.event_id = e.id and ${deliveryRemains}",
+      "false",
+      RUNNING,
+    ],
+    ["Postgres: an erasure skips a locked message", "${strength} skip locked", "${strength}", "a locked dead", LOCKS],
+    [
+      "Postgres: an erasure skips a locked rank",
+      "\n  for update skip locked",
+      "\n  for update",
+      "a locked dead",
+      LOCKS,
+    ],
+    ["Postgres: a leased row without an event is kept", "'dead') and ${isIdle}", "'dead')", STRANDED],
+  ]),
+  ...mutantsOf("src/storage/sqlite/statements/erasure.ts", SQLITE, [
+    ["SQLite: an erasure skips a leased row", "status <> 'succeeded' and ${isIdle}", "status <> 'succeeded'", RUNNING],
+    ["SQLite: an erasure clears a lapsed claim", "iif(completed_at is null, null, claimed_by)", "claimed_by", LAPSED],
+    ["SQLite: an erased event is marked", MARK, "delete_when", REOPENED],
+    ["SQLite: an erasure stays open while a delivery remains", "= e.id and ${remains}", "= e.id and false", RUNNING],
+    ["SQLite: a leased row without an event is kept", "'dead') and ${isIdle}", "'dead') and ?2 is null", STRANDED],
+  ]),
+  ...mutantsOf("src/storage/shared/erased.ts", SQLITE, [
+    ["a claim cancels a row of an erased event", "isErased(event) ? ERASED_REASON : undefined", "undefined", RUNNING],
+  ]),
+  ...mutantsOf("src/operations/erase.ts", POSTGRES, [
+    ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],
+    [
+      "a confirmed erasure keeps to its preview",
+      "confirmed?.includes(nameOf(row)) ?? true",
+      "true",
+      "erases only what",
+    ],
+  ]),
+];
