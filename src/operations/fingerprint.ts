@@ -41,7 +41,12 @@ const AFTER_STATUS = /^ (?:[A-Z][a-z]|status\b|error\b|response\b)/;
 const STATUS = /^(?:30[0-8]|4[0-2]\d|431|45[01]|499|5[0-3]\d)$/;
 
 /** An error's first line with its variable parts replaced, as released, and the numbers that were in it. */
-function templateOf(error: string | null): { template: string; numbers: string[] } {
+interface ErrorTemplate {
+  readonly template: string;
+  readonly numbers: readonly string[];
+}
+
+function templateOf(error: string | null): ErrorTemplate {
   const [line] = (error ?? "").trimStart().split(/[\r\n]/, 1);
   const text = applyRules(RELEASED_RULES, line!).trim();
   return { template: text.replace(NUMBER, "#"), numbers: text.match(NUMBER) ?? [] };
@@ -56,7 +61,10 @@ function applyRules(rules: readonly Rule[], text: string): string {
  * lists the statuses, even if there are none, so that the result never equals a released one that selects more.
  */
 export function normalised(error: string | null): string {
-  const { template, numbers } = templateOf(error);
+  return refine(templateOf(error));
+}
+
+function refine({ template, numbers }: ErrorTemplate): string {
   const { merged, places, hasPlace } = analyze(template);
   if (!hasPlace) return merged;
   return `${merged}\n${places.map((n) => numbers[n]!).filter((number) => STATUS.test(number)).join(" ")}`;
@@ -97,7 +105,8 @@ export function fingerprintOf(error: string | null): string {
 
 /** Whether a fingerprint selects the error. Accepts those that releases up to 0.2.0 printed. */
 export function hasFingerprint(error: string | null, fingerprint: string): boolean {
-  return fingerprintOf(error) === fingerprint || digestOf(templateOf(error).template) === fingerprint;
+  const released = templateOf(error);
+  return digestOf(refine(released)) === fingerprint || digestOf(released.template) === fingerprint;
 }
 
 /**
