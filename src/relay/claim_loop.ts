@@ -109,6 +109,7 @@ export class ClaimLoop {
         this.#alarm.reset();
         this.#heartbeat.tick();
         missedRows.scanIfDue(this.#receivers);
+        this.pipeline.scheduler.deferrals.checkIfDue();
         try {
           if (this.#errorBackoff.ongoing) await this.#recheckDatabase();
           const capacity = this.#capacity();
