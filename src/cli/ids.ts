@@ -42,9 +42,13 @@ export function deliveryIdOption(
   return multiple(option(name, idValue(DELIVERY), { description }));
 }
 
-/** The `--after` option, whose cursor is an event id. */
-export function cursorOption(description: Message): Parser<"sync", string | undefined, unknown> {
-  return optional(option("--after", idValue(EVENT, { allowsStdin: false }), { description }));
+/** An option for a single id, such as a cursor. */
+export function oneIdOption(
+  name: `--${string}`,
+  kind: "event" | "delivery",
+  description: Message,
+): Parser<"sync", string | undefined, unknown> {
+  return optional(option(name, idValue(kind === "event" ? EVENT : DELIVERY, { allowsStdin: false }), { description }));
 }
 
 /** The repeatable `--receiver` option. */

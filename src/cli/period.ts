@@ -4,7 +4,7 @@ import type { Parser } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import type { EventPeriod } from "../operations/event_scan.ts";
 import { UsageError } from "./exit_codes.ts";
-import { cursorOption } from "./ids.ts";
+import { oneIdOption } from "./ids.ts";
 import { timeOption } from "./options.ts";
 
 interface TimeRange {
@@ -20,7 +20,7 @@ export function periodOptions(): Parser<"sync", Omit<EventPeriod, keyof TimeRang
     byOccurredAt: option("--by-occurred-at", {
       description: message`Compare times with occurredAt instead, for backdated events. Scans all events.`,
     }),
-    after: cursorOption(message`Continue from the cursor that an earlier run printed.`),
+    after: oneIdOption("--after", "event", message`Continue from the cursor that an earlier run printed.`),
   });
 }
 

@@ -1,5 +1,5 @@
 import { coreOf, type Outbox } from "../core.ts";
-import type { DeliveryMatch, ListedDelivery, ListedStatus, StorageDeliveryLog } from "../storage/delivery_log.ts";
+import type { DeliverySearch, ListedDelivery, ListedStatus, StorageDeliveryLog } from "../storage/delivery_log.ts";
 import { byId } from "../storage/shared/claimed.ts";
 import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { deliveryLogOf } from "../storage/shared/delivery_log.ts";
@@ -113,7 +113,7 @@ export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOpti
   return { deliveries, next: rows.length > limit ? deliveries.at(-1)!.id : null };
 }
 
-function matchOf(options: ListDeliveriesOptions): DeliveryMatch {
+function matchOf(options: ListDeliveriesOptions): DeliverySearch {
   const { statuses, receivers, target, key, eventId, deliveryIds, error, after } = options;
   requireChoices(statuses, LISTED_STATUSES, OPERATION, "statuses");
   requireKeys(receivers, OPERATION);
@@ -177,7 +177,7 @@ function isExactInSql(text: string): boolean {
 /** Applies the error filters that SQL cannot. Returns at least `wanted` rows if that many match. */
 async function searchErrors(
   log: StorageDeliveryLog,
-  match: DeliveryMatch,
+  match: DeliverySearch,
   { error, fingerprint, signal }: ListDeliveriesOptions,
   wanted: number,
   now: Instant | undefined,
@@ -190,7 +190,8 @@ async function searchErrors(
   const errorLike = match.errorLike ?? (isMatch(null) ? undefined : "%");
   const rows: ListedDelivery[] = [];
   for await (const errors of log.errors({ ...match, errorLike }, now)) {
-    const found = errors.flatMap(([stored, ids]) => isMatch(stored) ? ids : []).sort((a, b) => byId(b, a));
+    const matching = new Set([...new Set(errors.map(([, stored]) => stored))].filter(isMatch));
+    const found = errors.filter(([, stored]) => matching.has(stored)).map(([id]) => id).sort((a, b) => byId(b, a));
     for (const ids of batchesOf(found)) {
       // Filters again, because a row may have changed since its error was read.
       const batch = await log.list({ ...match, ids }, ids.length, now);

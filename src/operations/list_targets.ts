@@ -1,6 +1,7 @@
 import { coreOf, type Outbox } from "../core.ts";
 import type { TargetCounts, TargetRecord } from "../storage/delivery_log.ts";
 import { deliveryLogOf } from "../storage/shared/delivery_log.ts";
+import { ERASED_TEXT } from "../storage/shared/erased.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { batchesOf, requireKeys, requireLimit, requireTarget } from "./filters.ts";
 import { requireChoices } from "./list_deliveries.ts";
@@ -84,7 +85,7 @@ interface TargetState {
 
 /**
  * Lists the fan-out targets that are paused or suspended, or have deliveries that are unfinished, dead, orphaned or
- * cancelled. A target whose deliveries all succeeded is not listed.
+ * cancelled. A target whose deliveries all succeeded is not listed, nor are deliveries whose target was erased.
  *
  * The worst come first. A pause or suspension of a whole receiver does not raise its targets' rank, so that they do not
  * bury another receiver's failing target.
@@ -115,12 +116,11 @@ export async function listTargets(outbox: Outbox, options: ListTargetsOptions = 
   requireLimit(limit);
   signal?.throwIfAborted();
   const now = core.clock.now();
-  const records = await log.targets({ receiverKeys: receivers, target }, now);
+  const records = (await log.targets({ receiverKeys: receivers, target }, now))
+    .filter((record) => record.target !== ERASED_TEXT);
   const snapshot = await readPauses(core, now);
   const pauses = activeIn(core, snapshot);
-  const relays = (await liveRelays(core, now)).filter((relay) =>
-    relay.isPartial || receivers === undefined || relay.receivers.some((key) => receivers.includes(key))
-  );
+  const relays = await liveRelays(core, now);
 
   const pauseOfReceiver = new Map(pauses.flatMap((pause) => pause.receivers.map((key) => [key, pause] as const)));
   const suspendedReceivers = new Set(relays.flatMap(({ suspended }) => suspended));

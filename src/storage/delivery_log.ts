@@ -35,7 +35,7 @@ export interface ListedDelivery {
 }
 
 /** Filters on deliveries. All must match. */
-export interface DeliveryMatch {
+export interface DeliverySearch {
   /** Only these statuses. */
   readonly statuses?: readonly ListedStatus[] | undefined;
   /** Only these receivers. */
@@ -58,8 +58,8 @@ export interface DeliveryMatch {
   readonly until?: Instant | undefined;
 }
 
-/** An error text and the ids of deliveries that have it. */
-export type DeliveriesOfError = readonly [error: string | null, ids: readonly string[]];
+/** A delivery's id and last error. */
+export type DeliveryError = readonly [id: string, error: string | null];
 
 /** The number of one target's deliveries that have not succeeded. */
 export interface TargetCounts {
@@ -92,9 +92,9 @@ export interface TargetRecord extends TargetCounts {
 /** Searches deliveries in any status. */
 export interface StorageDeliveryLog {
   /** Returns the matches with the highest ids, in descending order, from one snapshot. */
-  list(match: DeliveryMatch, limit: number, now?: Instant): Promise<ListedDelivery[]>;
+  list(match: DeliverySearch, limit: number, now?: Instant): Promise<ListedDelivery[]>;
   /** Yields the errors of all matches in batches, each with lower ids than the one before. */
-  errors(match: DeliveryMatch, now?: Instant): AsyncIterable<readonly DeliveriesOfError[]>;
+  errors(match: DeliverySearch, now?: Instant): AsyncIterable<readonly DeliveryError[]>;
   /** Counts by target, in any order. Reads neither successes nor deliveries without a target. */
-  targets(match: Pick<DeliveryMatch, "receiverKeys" | "target">, now?: Instant): Promise<TargetRecord[]>;
+  targets(match: Pick<DeliverySearch, "receiverKeys" | "target">, now?: Instant): Promise<TargetRecord[]>;
 }

@@ -1,14 +1,22 @@
 import type { Instant } from "../../util/instant.ts";
-import type { DeliveryMatch, ListedDelivery, StorageDeliveryLog, TargetRecord } from "../delivery_log.ts";
+import type {
+  DeliveryError,
+  DeliverySearch,
+  ListedDelivery,
+  StorageDeliveryLog,
+  TargetRecord,
+} from "../delivery_log.ts";
 import { OWED } from "../states.ts";
 import type { Storage } from "../storage.ts";
+import { byId } from "./claimed.ts";
 import { jsonOrNull } from "./event_log.ts";
 
 /** Where a search finds its rows: by its most selective filter, among the statuses that it asks for, or everywhere. */
 export type SearchPath = "ids" | "event" | "key" | "owed" | "ended" | "unsuccessful" | "all";
 
 /**
- * The statements of `StorageDeliveryLog`. Each row of a result is one JSON array.
+ * The statements of `StorageDeliveryLog`. Each row of a result is one JSON array. Large results are aggregated into a
+ * single row, because drivers have a high overhead per row.
  *
  * The parameters of a search are: 1 limit, 2 now, 3 JSON of statuses, 4 JSON of receivers, 5 target, 6 key, 7 event id,
  * 8 JSON of ids, 9 the id to stay below, 10 error pattern, 11 since, 12 until.
@@ -51,7 +59,7 @@ export function deliveryLogOn<Sql>(sql: DeliveryLogSql<Sql>, backend: DeliveryLo
     const rows = await backend.query(statement, args.map((value) => value ?? null), scansTable);
     return rows.map((row) => JSON.parse(String(row)));
   }
-  function search<Row>(of: (path: SearchPath) => Sql, match: DeliveryMatch, limit: number, now?: Instant) {
+  function search<Row>(of: (path: SearchPath) => Sql, match: DeliverySearch, limit: number, now?: Instant) {
     const { statuses, receiverKeys, target, key, eventId, ids, below, errorLike, since, until } = match;
     const filters = [jsonOrNull(statuses), keysJson(receiverKeys), target, key, eventId, jsonOrNull(ids)];
     const path = pathOf(match);
@@ -63,15 +71,15 @@ export function deliveryLogOn<Sql>(sql: DeliveryLogSql<Sql>, backend: DeliveryLo
     async *errors(match, now) {
       let { below } = match;
       for (let limit = FIRST_ERROR_BATCH;; limit = await backend.maxErrors()) {
-        const rows = await search<ErrorRow>(sql.listErrors, { ...match, below }, limit, now);
-        yield rows.map(([error, ids]) => [error, ids]);
-        if (rows.reduce((sum, [, ids]) => sum + ids.length, 0) < limit) return;
-        below = String(rows.map(([, , lowest]) => BigInt(lowest)).reduce((a, b) => a < b ? a : b));
+        const errors = (await search<DeliveryError[]>(sql.listErrors, { ...match, below }, limit, now))[0]!;
+        yield errors;
+        if (errors.length < limit) return;
+        below = errors.map(([id]) => id).reduce((a, b) => byId(a, b) < 0 ? a : b);
       }
     },
 
     targets: async ({ receiverKeys, target }, now) =>
-      (await read<TargetRow>(sql.countByTarget, [now, keysJson(receiverKeys), target], true)).map(targetOf),
+      (await read<TargetRow[]>(sql.countByTarget, [now, keysJson(receiverKeys), target], true))[0]!.map(targetOf),
   };
 }
 
@@ -80,7 +88,7 @@ function keysJson(keys: readonly string[] | undefined): string | null {
   return jsonOrNull(keys?.filter((key) => !key.includes("\0") && key.isWellFormed()));
 }
 
-function pathOf({ ids, eventId, key, statuses }: DeliveryMatch): SearchPath {
+function pathOf({ ids, eventId, key, statuses }: DeliverySearch): SearchPath {
   if (ids !== undefined) return "ids";
   if (eventId !== undefined) return "event";
   if (key !== undefined) return "key";
@@ -88,8 +96,6 @@ function pathOf({ ids, eventId, key, statuses }: DeliveryMatch): SearchPath {
   const owed = statuses.filter((status) => status === "scheduled" || OWED.includes(status));
   return owed.length === 0 ? "ended" : owed.length === statuses.length ? "owed" : "unsuccessful";
 }
-
-type ErrorRow = [error: string | null, ids: string[], lowestId: string];
 
 type DeliveryRow = [
   fields: Omit<ListedDelivery, "owedSince" | "availableAt" | "completedAt">,

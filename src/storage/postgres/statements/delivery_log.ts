@@ -10,7 +10,8 @@ export function deliveryLogStatements({ owed, named }: Schema): DeliveryLogState
   const ms = (time: string): string => `floor(date_part('epoch', date_trunc('milliseconds', ${time})) * 1000 + 0.5)`;
   const list = (parameter: number, type = "text"): string =>
     `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
-  const status = `case when d.completed_at is not null then d.stored_status
+  // The first condition is constant for `history`, so the planner decides once whether to read that table.
+  const status = `case when d.stored_status = 'succeeded' or d.completed_at is not null then d.stored_status
     when d.leased_until > ${clock(2)} then 'claimed'
     when d.stored_status = 'pending' and d.due_at > ${clock(2)} then 'scheduled' else d.stored_status end`;
 
@@ -21,7 +22,7 @@ export function deliveryLogStatements({ owed, named }: Schema): DeliveryLogState
   const sources: Record<SearchPath, string> = {
     ids: found(`d.id = ${list(8, "bigint")}`),
     event: found("d.event_id = $7::text::uuid"),
-    key: `(select id from ${owed}.events where key = $6::text) k cross join lateral ${found("d.event_id = k.id")}`,
+    key: found(`d.event_id = any(array(select id from ${owed}.events where key = $6::text))`),
     owed: unsuccessful("completed_at is null"),
     ended: unsuccessful("completed_at is not null"),
     unsuccessful: unsuccessful("true"),
@@ -58,24 +59,24 @@ order by d.id desc`,
       named(
         "list_errors",
         `
-select json_build_array(d.error, array_agg(d.id::text), min(d.id)::text)::text
-from ${matches(path, `d.id, d.last_error collate "C" as error`)} group by d.error`,
+select coalesce(json_agg(array[d.id::text, d.last_error]), '[]')::text from ${matches(path, "d.id, d.last_error")}`,
       ),
 
     countByTarget: named(
       "count_by_target",
       `
+select coalesce(json_agg(counts), '[]')::text from (
 select json_build_array(receiver_key, target, count(*) filter (where not later), count(*) filter (where status = 'failed'),
   count(*) filter (where later), count(*) filter (where status = 'dead'), count(*) filter (where status = 'orphaned'),
   count(*) filter (where status = 'cancelled'), ${ms("min(greatest(owed_since, due_at)) filter (where not later)")},
-  coalesce(max(id) filter (where status = 'failed'), max(id) filter (where status in ('dead', 'orphaned')))::text)::text
+  coalesce(max(id) filter (where status = 'failed'), max(id) filter (where status in ('dead', 'orphaned')))::text) counts
 from (
   select d.id, d.receiver_key collate "C", d.target collate "C", d.status, d.owed_since, d.due_at,
     case when d.completed_at is null then coalesce(d.due_at > ${clock(1)}, false) end as later
   from ${owed}.deliveries d
   where d.target <> '' and ($2::text is null or d.receiver_key = ${list(2)})
     and ($3::text is null or d.target = $3::text)) d
-group by receiver_key, target`,
+group by receiver_key, target) t`,
     ),
   };
 }

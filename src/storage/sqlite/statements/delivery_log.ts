@@ -20,13 +20,14 @@ export function deliveryLogStatements(
   const among = (...sources: string[]): string =>
     `id in (${sources.map((from) => `select id from ${from} and ${isBelow} and ${isOfReceiver}`).join(" union all ")})`;
   const ofEvents = `${deliveries} indexed by ${eventIndex} where event_id`;
+  const endedAsAsked = `${ended} and status in ${list(3)}`;
   const candidates: Record<SearchPath, string> = {
     ids: "id in (select cast(value as integer) from json_each(?8))",
     event: among(`${ofEvents} = ?7`),
     key: among(`${ofEvents} in (select id from ${events} where key = ?6)`),
     owed: among(owed),
-    ended: among(ended),
-    unsuccessful: among(owed, ended),
+    ended: among(endedAsAsked),
+    unsuccessful: among(owed, endedAsAsked),
     all: "true",
   };
   const matches = (path: SearchPath, columns: string): string =>
@@ -41,10 +42,15 @@ export function deliveryLogStatements(
         and (?6 is null or (select e.key from ${events} e where e.id = d.event_id) = ?6)
       order by id desc limit ?1) d`;
 
-  const counted = (from: string): string => `
+  // Reading the rows in the order of their ids loads each page once, instead of once for each receiver.
+  const ofReceivers = (from: string): string => `select id from ${from} and (?2 is null or receiver_key in ${list(2)})`;
+  const counted = `
       select id, receiver_key, target, status, max(owed_since, coalesce(due_at, owed_since)) as since,
         iif(completed_at is null, coalesce(due_at > ${nowOr(1)}, false), null) as later
-      from ${from} and (?2 is null or receiver_key in ${list(2)}) and target <> '' and (?3 is null or target = ?3)`;
+      from ${deliveries} not indexed
+      where id in (${ofReceivers(owed)} union all ${
+    ofReceivers(ended)
+  }) and target <> '' and (?3 is null or target = ?3)`;
 
   return {
     listDeliveries: (path) => `
@@ -56,16 +62,16 @@ export function deliveryLogStatements(
     order by d.id desc`,
 
     listErrors: (path) => `
-    select json_array(last_error, json_group_array(cast(id as text)), cast(min(id) as text)) as row
-    from ${matches(path, "id, last_error")} group by last_error`,
+    select json_group_array(json_array(cast(id as text), last_error)) as row from ${matches(path, "id, last_error")}`,
 
     countByTarget: `
+    select '[' || coalesce(group_concat(counts), '') || ']' as row from (
     select json_array(receiver_key, target, count(*) filter (where not later), sum(status = 'failed'),
       count(*) filter (where later), sum(status = 'dead'), sum(status = 'orphaned'), sum(status = 'cancelled'),
       min(since) filter (where not later) / 1000,
       cast(coalesce(max(id) filter (where status = 'failed'),
-        max(id) filter (where status = 'dead' or status = 'orphaned')) as text)) as row
-    from (${counted(owed)} union all ${counted(ended)})
-    group by receiver_key, target`,
+        max(id) filter (where status = 'dead' or status = 'orphaned')) as text)) as counts
+    from (${counted})
+    group by receiver_key, target)`,
   };
 }

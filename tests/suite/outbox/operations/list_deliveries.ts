@@ -60,7 +60,8 @@ export const listDeliveriesCases: Cases = {
     await given.fire(outbox, ...upTo(6).map(order));
     const all = await newestFirst(given);
     const seen: string[] = [];
-    for (let after: string | null | undefined; after !== null;) {
+    let after: string | null | undefined;
+    while (after !== null) {
       const page = await listDeliveries(outbox, { limit: 2, after });
       seen.push(...page.deliveries.map(({ id }) => id));
       after = page.next;
@@ -83,7 +84,7 @@ export const listDeliveriesCases: Cases = {
     assert.deepEqual(deliveries, expected);
     for (const [index, one] of LISTED_STATUSES.entries()) {
       for (const statuses of [[one], [one, LISTED_STATUSES.at(index - 3)!]]) {
-        const ids = deliveries.filter(({ status }) => statuses.includes(status)).map(({ id }) => id);
+        const ids: string[] = deliveries.filter(({ status }) => statuses.includes(status)).map(({ id }) => id);
         assert.deepEqual(await pages(outbox, { statuses }), [ids], statuses.join());
       }
     }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   cancelDeliveries,
   deliverPending,
+  erase,
   listTargets,
   type ListTargetsOptions,
   NotYet,
@@ -69,7 +70,9 @@ export const listTargetsCases: Cases = {
       { ...quiet, target: "scheduled", condition: "healthy", scheduled: 2 },
     ]);
     assert.equal(total, 4);
-    const { owed, scheduled, dead } = (await given.storage.health()).receivers.find((one) => one.receiverKey === "hooks")!;
+    const { owed, scheduled, dead } = (await given.storage.health()).receivers.find((one) =>
+      one.receiverKey === "hooks"
+    )!;
     assert.deepEqual([owed, scheduled, dead], [2, 2, 2]);
   },
 
@@ -145,6 +148,12 @@ export const listTargetsCases: Cases = {
     assert.deepEqual(await state(), ["hooks deferred failing", true]);
     await report(given, { heldTargets: [{ ...held, target: "idle" }] });
     assert.deepEqual(await state(), ["hooks idle suspended", "hooks deferred failing", false]);
+  },
+
+  "omits erased targets": async (given) => {
+    const outbox = given.outbox([hooks(["acme"])]);
+    await erase(outbox, { eventIds: await given.fire(outbox, order()) });
+    assert.deepEqual(await conditions(outbox), []);
   },
 
   "rejects invalid options": async (given) => {
