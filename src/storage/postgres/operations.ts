@@ -46,7 +46,7 @@ import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { lastSuccesses, rememberSuccesses } from "./successes.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
-import { runWrite } from "./run_transaction.ts";
+import { runWrite, withSettings } from "./run_transaction.ts";
 import { ownClaims } from "../shared/claimed.ts";
 import { renewalsOf } from "./settle.ts";
 import type { FailureRecord, MessageHistoryRecord } from "../failures.ts";
@@ -95,7 +95,10 @@ export class PostgresOperations implements StorageOperations {
 
   async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
     const parameters = retryableParameters(filter, now, stamp);
-    const rows = await this.#connections.cold("find deliveries to retry", this.#statements.retryable, parameters);
+    // With statistics from before the backlog, the planner would sort all owed rows for each page.
+    const { byIndexes, retryable } = this.#statements;
+    const what = "find deliveries to retry";
+    const rows = await withSettings(this.#connections, byIndexes, what, (run) => run(retryable, parameters));
     return rows.map(([json]) => retryableRecordOf(json));
   }
 
