@@ -7,7 +7,7 @@ import { ALL_EVENTS } from "./event_log.ts";
 export const ERASURE_ROWS = 2000;
 
 /** The statements of `StorageErasure`. Lists are passed as JSON, and each row of a result is one JSON text. */
-export interface ErasureStatements<Sql> {
+export interface ErasureSql<Sql> {
   /** Takes the key. */
   readonly eventsOfKey: Sql;
   /** Takes the actor. */
@@ -67,7 +67,7 @@ export interface ErasureRunner<Sql> {
 }
 
 /** Implements `StorageErasure` over a backend's statements. */
-export function erasureOf<Sql>(sql: ErasureStatements<Sql>, { read, scan, write }: ErasureRunner<Sql>): StorageErasure {
+export function erasureOf<Sql>(sql: ErasureSql<Sql>, { read, scan, write }: ErasureRunner<Sql>): StorageErasure {
   const json = JSON.stringify;
   return {
     findEvents: (by, value) => parsed(scan([by === "key" ? sql.eventsOfKey : sql.eventsOfActor, value])),

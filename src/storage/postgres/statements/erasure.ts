@@ -6,20 +6,20 @@ import {
   ERASED_TEXT,
   ERASING_SECONDS,
 } from "../../shared/erased.ts";
-import { ERASURE_ROWS, type ErasureStatements as SharedStatements } from "../../shared/erasure.ts";
+import { ERASURE_ROWS, type ErasureSql } from "../../shared/erasure.ts";
 import type { Statement } from "../drivers/client.ts";
 import { EXPIRY } from "./prune.ts";
 import { clock, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
 
 /** Statements that erase events and messages, and end deliveries without an event. */
-export type ErasureStatements = SharedStatements<Statement>;
+export type ErasureStatements = ErasureSql<Statement>;
 
 /** The columns of `history` that identify nobody. */
 const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
     lapses, receiver_key, claimed_by`;
 
-/** Builds a schema's statements for `StorageErasure`. The shared interface lists their parameters. */
+/** Builds a schema's statements for `StorageErasure`. `ErasureSql` lists their parameters. */
 export function erasureStatements({ owed, named }: Schema): ErasureStatements {
   const listed = (type: string, parameter = 1): string =>
     `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;

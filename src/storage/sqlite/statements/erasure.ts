@@ -6,14 +6,14 @@ import {
   ERASED_TEXT,
   ERASING_SECONDS,
 } from "../../shared/erased.ts";
-import { ERASURE_ROWS, type ErasureStatements as SharedStatements } from "../../shared/erasure.ts";
+import { ERASURE_ROWS, type ErasureSql } from "../../shared/erasure.ts";
 import { EXPIRY } from "./prune.ts";
 import { nowOr, type Tables } from "./shared.ts";
 
 /** Statements that erase events and messages, and end deliveries without an event. */
-export type ErasureStatements = SharedStatements<string>;
+export type ErasureStatements = ErasureSql<string>;
 
-/** The statements of `StorageErasure`. The shared interface lists their parameters. */
+/** The statements of `StorageErasure`. `ErasureSql` lists their parameters. */
 export function erasureStatements(tables: Tables): ErasureStatements {
   const { events, deliveries, successes, inbox, deadMessages, ranks, eventIndex, orderedIndex, blockingIndex } = tables;
   const listed = "(select value from json_each(?1))";

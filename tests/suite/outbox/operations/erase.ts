@@ -283,7 +283,7 @@ export const eraseCases: Cases = {
       const erasing = erase(outbox, ZOE);
       if (given.oneWriter) return { erasing };
       assert.equal((await erasing).running, 1);
-      const [{ id }] = await given.events() as [{ id: string }];
+      const { id } = (await given.events())[0]!;
       const afterLease = BigInt(later({ hours: 1 }).getTime()) * 1000n;
       assert.equal(await given.storage.operations.erasure!.eraseEvents([id], afterLease), 0);
       return { erasing };
