@@ -44,6 +44,7 @@ for (const backend of ["postgres", "libsql"] as const) {
           "event",
           "events&since=soon",
           "events&after=x",
+          "overview&period=week",
           "search&q=%00",
           "cancel",
           "pause&receiver=x",
@@ -66,31 +67,89 @@ for (const backend of ["postgres", "libsql"] as const) {
         clock,
       );
       const oldest = await fire(shop.outbox, Placed({ id: "a" }));
+      const [delivery] = await shop.outbox.storage.findDeliveries({ eventId: oldest!, receiverKey: "mail" });
       clock.advance({ seconds: 90 });
       await fire(shop.outbox, Placed({ id: "b" }));
       assert.match(
         await shop.read(""),
         /delivery 1m 30s mail .* Owed 2 .* Scheduled 2 .* mail Behind .* remind Healthy/,
       );
-      assert.ok((await (await shop.get("")).text()).includes(`${oldest}">See why`));
+      assert.ok((await (await shop.get("")).text()).includes(`delivery&amp;id=${delivery!.id}">See why`));
       assert.match(await shop.read(`event&id=${oldest}`), /no relay is serving .* scheduled for/);
       await deliverPending(shop.outbox);
-      assert.match(await shop.read("receiver&key=mail"), /Owed 0 .* 2 deliveries now .* peak 1m 30s/);
+      assert.match(await shop.read("receiver&key=mail"), /Owed 0 .* 2 deliveries now .* mean 45s, peak 1m 30s/);
+      clock.advance({ hours: 2 });
+      assert.match(await shop.read("receiver&key=mail"), /last success 2h ago .* No stored successes in the last hour/);
+      assert.match(await shop.read("receiver&key=mail&period=day"), /2 succeeded .* 1 day ago 2 deliveries/);
     });
 
-    it("mark sampled counts, and find retries behind a long queue", async () => {
+    it("count a long queue exactly, and find a retry in its middle", async () => {
       const clock = new ManualClock();
       await using shop = await openShop(backend, [receiver(Placed, "mail", failById)], clock);
       await fire(shop.outbox, Placed({ id: "later" }));
       await deliverPending(shop.outbox);
-      await fireAll(shop.outbox, numbered(998));
+      await fireAll(shop.outbox, numbered(600));
       clock.advance({ hours: 1 });
-      assert.match(await shop.read(""), /Owed 999 0 running Retrying 1 /);
-      await fireAll(shop.outbox, numbered(201));
-      assert.match(await shop.read(""), /delivery 1h\+ .* Owed 1,000\+ /);
-      assert.match(await shop.read("failures"), /Retrying mail 1\+ deliveries/);
-      assert.match(await shop.read("receiver&key=mail&exact=1"), /Exactly 1,200 owed/);
-      assert.match(await shop.read("cancel&receiver=mail"), /Cancel 1,200 deliveries\?/);
+      await fireAll(shop.outbox, numbered(600));
+      assert.match(await shop.read(""), /delivery 1h mail .* Owed 1,201 0 running Retrying 1 .* mail Failing/);
+      assert.match(await shop.read("failures"), /Retrying mail 1 delivery Inspect Retry now/);
+      assert.match(await shop.read("receiver&key=mail&exact=1"), /Owed 1,201 .* the first 10 of 1,201/);
+      assert.match(await shop.read("cancel&receiver=mail"), /Cancel 1,201 deliveries\?/);
+    });
+
+    it("name the failing targets of a fan-out, and say what is left out", async () => {
+      const names = [..."abcdefghijkl"].map((letter) => `shop-${letter}`);
+      const hooks = receiver(
+        Placed,
+        "hooks",
+        (_, { target }) => failById({ id: target === "fine" ? target : "later" }),
+        {
+          targets: ({ id }) => id === "all" ? [...names, "fine"] : ["shop-l"],
+        },
+      );
+      await using shop = await openShop(backend, [hooks]);
+      await fireAll(shop.outbox, orders("all", "shop-a"));
+      await deliverPending(shop.outbox);
+      assert.match(await shop.read("failures"), /13 deliveries .* 12 targets: shop-l \(2\) shop-a \(1\) .* and 7 more/);
+      assert.match(
+        await shop.read("receiver&key=hooks"),
+        /Retry now .* shop-l Failing 2 2 0 .* worst 10 of 12 targets/,
+      );
+      const search = async (text: string) => (await shop.get(`search&q=${text}`)).headers.get("location")!.slice(6);
+      assert.equal(await search("shop-b"), "targets&target=shop-b");
+      assert.match(await shop.read(await search("shop-a")), /Go to target shop-a .* order.placed shop-a/);
+      assert.match(await shop.read(await search("fine")), /Go to target fine/);
+    });
+
+    it("count the error groups that they leave out", async () => {
+      await using shop = await openShop(backend, [receiver(Placed, "mail", failById)]);
+      const causes = Array.from({ length: 52 }, (_, n) => "z".repeat(n + 1));
+      await fireAll(shop.outbox, orders("oldest", "oldest", ...causes));
+      await deliverPending(shop.outbox);
+      assert.match(
+        await shop.read("failures"),
+        /Receivers Dead mail 2 deliveries .* Not shown: 3 more groups with 3 deliveries in all/,
+      );
+    });
+
+    it("report a lost worker on the overview", async () => {
+      const clock = new ManualClock();
+      await using shop = await openShop(backend, [mail], clock);
+      const report = JSON.stringify({ kind: "consumer" });
+      await shop.outbox.storage.heartbeats!.write("worker", report, 3_600_000, BigInt(+clock.date) * 1000n);
+      assert.doesNotMatch(await shop.read(""), /lost/);
+      clock.advance({ seconds: 30 });
+      assert.match(await shop.read(""), /1 worker is lost/);
+    });
+
+    it("trim the filters of events, accept ages, and keep the form after an error", async () => {
+      await using shop = await openShop(backend, [mail]);
+      await fireAll(shop.outbox, orders("a", "b"));
+      assert.match(await shop.read("events&key=+a+&since=2h"), /Erase personal data .* order.placed a /);
+      assert.match(await shop.read("events&until=2h"), /No events found/);
+      const response = await shop.get("events&key=a&since=soon");
+      assert.equal(response.status, 400);
+      assert.match(await response.text(), /name="key" value="a".*name="since" value="soon"/s);
     });
 
     it("group failures by error and requeue one group", async () => {
@@ -98,6 +157,9 @@ for (const backend of ["postgres", "libsql"] as const) {
       await fireAll(shop.outbox, orders("timeout 1", "timeout 2", "bounced", "fine"));
       await deliverPending(shop.outbox);
       assert.match(await shop.read("failures"), /Dead mail 2 deliveries .*timeout .* Dead mail 1 delivery .*bounced/);
+      const samples = shop.outbox.storage.samples!;
+      assert.deepEqual((await samples.failures("mail", 2)).map(({ id }) => id).sort(), ["2", "3"]);
+      assert.deepEqual((await samples.activity(2)).map(([, status]) => status), ["succeeded", "dead"]);
       const group = `requeue&receiver=mail&fingerprint=${fingerprintOf("PermanentFailure: timeout 1")}`;
       assert.match(await shop.read(group), /Requeue 2 deliveries\?/);
       assert.equal((await outboxHealth(shop.outbox)).dead, 3);
@@ -181,6 +243,8 @@ for (const backend of ["postgres", "libsql"] as const) {
       }
       assert.match(await shop.read(""), /4 failed consumer messages/);
       assert.match(await shop.read("failures"), /Dead billing 2 messages .* Retrying billing 1 message/);
+      const sampled = await shop.outbox.storage.samples!.messages(2);
+      assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);
       assert.match(await shop.read("message&id=invalid"), /billing Dead .* Attempt 1 failed/);
       for (const [action, error, count] of [["discard", "invalid", 1], ["replay", "closed1", 2]]) {
         const response = await shop.post(
@@ -212,7 +276,7 @@ for (const backend of ["postgres", "libsql"] as const) {
       await causedBy(ids[0]!, () => fire(shop.outbox, Placed({ id: "effect" })), "Checkout");
       const destinations = {
         [` ${ids[0]!.toUpperCase()} `]: `event&id=${ids[0]}`,
-        "#1": `event&id=${ids[0]}`,
+        "#1": "delivery&id=1",
         "Order.Placed": "events&name=order.placed",
         MAIL: "receiver&key=mail",
         Checkout: "flow&id=Checkout",

@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { deliveryErrors, type ErrorGroup, type ErrorGroups, messageErrors } from "../../operations/summaries/errors.ts";
-import type { PageContext } from "../request.ts";
+import { currentUrl, type PageContext } from "../request.ts";
 import {
   actionButton,
   badge,
@@ -37,6 +37,7 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
   if (groups.length === 0) return empty("No failures", "No retrying or dead deliveries were found.");
   const items = groups.map((group) => {
     const { owner: receiver, status, fingerprint, examples } = group;
+    const selection = { receiver, fingerprint, back: currentUrl(context) };
     return groupItem(context, group, {
       id: receiver,
       heading: [
@@ -46,8 +47,8 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
       actions: [
         deliveryLink(examples[0]!, "Inspect"),
         context.core.registry.durableKeys.includes(receiver) && [
-          status === "failed" && actionButton(context, "Retry now", "retry", { receiver, fingerprint }),
-          status === "dead" && actionButton(context, "Requeue", "requeue", { receiver, fingerprint }),
+          status === "failed" && actionButton(context, "Retry now", "retry", selection),
+          status === "dead" && actionButton(context, "Requeue", "requeue", selection),
         ],
       ],
       examples: examples.map((id) => deliveryLink(id)),

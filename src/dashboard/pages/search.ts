@@ -8,10 +8,9 @@ import { causationTree } from "../../operations/summaries/causation.ts";
 import { isDeliveryId } from "../../storage/shared/delivery_id.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
-import { href, type PageContext, readFilter } from "../request.ts";
+import { currentUrl, href, type PageContext, readFilter } from "../request.ts";
 import {
   actionButton,
-  button,
   card,
   code,
   type Content,
@@ -68,6 +67,7 @@ export async function eventsPage(context: PageContext): Promise<Page> {
     title: "Events",
     section: "events",
     subtitle: "Stored events, newest first.",
+    actions: actionButton(context, "Erase personal data", "erase", { key: context.fields.key }),
     ...await withFilters(context, "events", filters, () => results(context)),
   };
 }
@@ -83,13 +83,9 @@ async function results(context: PageContext): Promise<Content> {
   const alternatives = key === undefined ? [] : await otherMeanings(context, key, events.length > 0);
   return [
     alternatives.map((alternative) => alternative && html`<div class="banner info">${alternative}</div>`),
-    card(
-      "Results",
-      rows.length > 0 ? table(COLUMNS, rows) : empty("No events found", "Pruned events are not listed."),
-      // Offered without matches too, because consumers may hold messages with this key.
-      key !== undefined && actionButton(context, "Erase all data of this key", "erase", { key }),
-    ),
-    html`<div class="row">${next && button("Older events", "events", { ...fields, after: next })}</div>`,
+    card("Results", rows.length > 0 ? table(COLUMNS, rows) : empty("No events found", "Pruned events are not listed.")),
+    next &&
+    html`<div class="row"><a class="button" href="${currentUrl(context, { after: next })}">Older events</a></div>`,
   ];
 }
 

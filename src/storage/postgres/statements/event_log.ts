@@ -39,6 +39,7 @@ select id::text from c limit $2::int`,
     ),
 
     // $1 and $2 bounds, $3 JSON of ids, $4 JSON of names, $5 key, $6 correlation id, $7 since, $8 until, $9 limit.
+    // A single name is repeated as a constant, so that the planner can tell a rare one and scan the table for it.
     eventHeaders: (order) =>
       named(
         "event_headers",
@@ -47,6 +48,7 @@ select e.id::text, e.name, e.version, e.key, ${encodeInstant("e.occurred_at")}, 
   (e.suppressed_reason is not null)::int
 from ${owed}.events e
 where ${inRange} and ${listed("e.id", 3, "uuid")} and ${listed("e.name", 4, "text")}
+  and (coalesce(json_array_length($4::text::json), 0) <> 1 or e.name = $4::text::json ->> 0)
   and ($5::text is null or e.key = $5::text)
   and ($6::text is null or coalesce(e.correlation_id, e.id::text) = $6::text)
   and ($7::text is null or e.occurred_at >= $7::text::timestamptz)

@@ -20,9 +20,12 @@ export function sampleStatements(tables: Tables): SampleStatements<string> {
   const isSelected = "receiver_key in (select key from k where ?1 is null or key = ?1)";
   const ended = (status: string): string => `${hasEnded} and receiver_key = k.key and status = '${status}'`;
   const columns = "id, event_id, receiver_key, target, status, last_error, coalesce(completed_at, available_at) as at";
-  const failures = `(
-      select ${columns} from ${isOwed} and ${isSelected} and status = 'failed'
-      union all select ${columns} from ${hasEnded} and ${isSelected} and status in ('dead', 'orphaned'))`;
+  /** Collects the ids first: rows are read twice as fast in table order as receiver by receiver. */
+  const unsuccessful = (statuses: string): string =>
+    `${deliveries} not indexed where status <> 'pending' and id in (
+      select id from ${isOwed} and ${isSelected}
+      union all select id from ${hasEnded} and ${isSelected} and status in (${statuses}))`;
+  const failures = `(select ${columns} from ${unsuccessful("'dead', 'orphaned'")})`;
   const failedMessages = `(
       select id, consumer, message_id, 'dead' as status, died_at as at, error from ${deadMessages}
       union all
@@ -79,8 +82,8 @@ export function sampleStatements(tables: Tables): SampleStatements<string> {
     select row from successes where row is not null
     union all
     select json_array(receiver_key, (at / 1000 - ?2) / ?3, status, count(*), 0, 0) from (
-      select receiver_key, status, completed_at as at from ${hasEnded} and ${isSelected}
-      union all select receiver_key, status, claimed_at from ${isOwed} and ${isSelected} and status = 'failed')
+      select receiver_key, status, coalesce(completed_at, claimed_at) as at
+      from ${unsuccessful("'dead', 'orphaned', 'cancelled'")})
     where at >= ${startOf("0")} and at < ${startOf("?4")} group by receiver_key, (at / 1000 - ?2) / ?3, status`,
     // ?1 receiver, ?2 size, ?3 now.
     sampleHead: `

@@ -27,6 +27,12 @@ export const listEventsCases: Cases = {
     assert.deepEqual(await pages(outbox, { key: "o'1", name: "orders.placed" }), [[]]);
   },
 
+  "fills every page but the last without scanLimit": async (given) => {
+    const outbox = given.outbox([], { events: [Shipped] });
+    const ids = await given.fire(outbox, ...[..."abbabbba"].map((key) => Shipped({ key })));
+    assert.deepEqual(await pages(outbox, { key: "a", limit: 2 }), [[ids[7], ids[3]], [ids[0]]]);
+  },
+
   "finds a short chain by index and a long one by scanning, each with its first event": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const [root] = await given.fire(outbox, order());
