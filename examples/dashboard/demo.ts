@@ -16,7 +16,7 @@ import { placeOrder } from "../shop/orders.ts";
 import { outbox as createShop } from "../shop/outbox.ts";
 import { subscribe } from "../shop/partners.ts";
 import { createTables } from "../shop/schema.ts";
-import { accounting, bookShipment, broker, mailer, partnerApi, publishPayments } from "./services.ts";
+import { accounting, bookShipment, broker, mailer, notifyStores, partnerApi, publishPayments } from "./services.ts";
 
 const SKUS = ["teapot", "kettle", "mug", "tray", "strainer", "caddy", "whisk"];
 
@@ -24,7 +24,7 @@ const storage = libsqlStorage(createClient({ url: ":memory:" }));
 await using outbox = createShop(storage, {
   mailer,
   http: partnerApi,
-  extraReceivers: [bookShipment, publishPayments],
+  extraReceivers: [bookShipment, notifyStores, publishPayments],
   settings: { maxAttempts: 3 },
 });
 await createTables(outbox);

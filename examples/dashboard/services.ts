@@ -20,6 +20,18 @@ export const partnerApi: Http = async () => {
   throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED partner.example:443") });
 };
 
+const STORES = Array.from({ length: 12 }, (_, n) => `store-${String(n + 1).padStart(2, "0")}.example`);
+const startedAt = Date.now();
+
+/** Sends each payment to three stores. One is down for the first minute, and its retries then wait for an hour. */
+export const notifyStores = receiver(PaymentReceived, "stores.notify", async (_payment, { target }) => {
+  await sleep(10 + 30 * Math.random());
+  if (target === STORES[6] && Date.now() - startedAt < 60_000) throw new Error(`HTTP 502 from https://${target}/hooks`);
+}, {
+  targets: ({ orderId }) => STORES.filter((_, n) => n % 4 === Number(orderId.slice(-2)) % 4),
+  backoff: { base: { hours: 1 } },
+});
+
 let bookings = 0;
 
 /** Ordered by product, so a rejected booking blocks that product's later ones. */

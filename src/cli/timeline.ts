@@ -28,6 +28,7 @@ export function formatTimeline(event: ShownEvent, { now = new Date(), width }: F
   // The sort is stable, so simultaneous entries keep their order.
   const sorted = entries.toSorted((a, b) => a.at.getTime() - b.at.getTime());
   const lines = linesOf(sorted, width);
+  if (event.isErased) lines.push("erased: its payload and attribution were removed");
   if (event.causedMore) lines.push("and caused more events than are listed");
   if (event.deliveries.length === 0) lines.push("nothing was owed for it");
   return [...headOf(event, width), "", ...lines, ...payloadOf(event)].join("\n");

@@ -1,8 +1,11 @@
 import { cancelDeliveries } from "../operations/cancel.ts";
 import { changeDeadMessages } from "../operations/dead_messages.ts";
-import { pause, type PauseTarget, resume } from "../operations/pause.ts";
+import { erase } from "../operations/erase.ts";
+import { pause, type PauseOptions, type PauseTarget, resume } from "../operations/pause.ts";
 import { Preview, type PreviewOptions } from "../operations/preview.ts";
+import { replayDeliveries, type ReplayDeliveriesOptions } from "../operations/replay_deliveries.ts";
 import { requeueDead } from "../operations/requeue.ts";
+import { retryNow, type RetryNowOptions } from "../operations/retry.ts";
 import { unblockKey } from "../operations/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "./request.ts";
@@ -10,9 +13,27 @@ import { plural } from "./ui/format.ts";
 
 const log = logger(["dashboard"]);
 
-const SELECTORS = ["receiver", "target", "lane", "consumer", "fingerprint", "delivery", "key"];
+const SELECTORS = ["receiver", "target", "lane", "consumer", "fingerprint", "delivery", "message", "key"];
+
+/** A paced action runs inside its request, which proxies commonly end after 30 seconds. */
+const MAX_PACED_SECONDS = 20;
+const MAX_SHOWN_MESSAGES = 5;
+
+/** The fields that an operator types into a confirmation form, all unset. */
+export const INPUTS: Fields = { reason: undefined, minutes: undefined, rate: undefined };
 
 type RunOptions = PreviewOptions & { readonly limit?: number };
+
+/** What an action changed, or would change. All but `count` is for its preview. */
+export interface ActionResult {
+  readonly count: number;
+  /** Further counts by label. */
+  readonly counts?: Readonly<Record<string, number>>;
+  /** The first messages affected, whose payloads are shown. */
+  readonly messageIds?: readonly string[];
+  /** Copies of the data that an erasure leaves. */
+  readonly unreachable?: readonly string[];
+}
 
 /** A change that an operator previews and then confirms. */
 export interface Action {
@@ -24,22 +45,36 @@ export interface Action {
   readonly isDestructive?: boolean;
   readonly reason?: "required" | "optional";
   readonly hasDuration?: boolean;
-  /** Returns the number affected. A bulk change passes `options` to its operation. */
-  run(context: PageContext, options: RunOptions): Promise<number>;
+  readonly hasRate?: boolean;
+  /** The fields that select its rows, if not the usual ones. */
+  readonly selectors?: readonly string[];
+  /** A bulk change passes `options` to its operation. */
+  run(context: PageContext, options: RunOptions): Promise<ActionResult>;
 }
 
 /** The actions by page name. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
+  retry: {
+    verb: "Retry",
+    pastTense: "Brought forward",
+    noun: "delivery",
+    explanation: "Deliveries that wait for a retry become due now. Order, limits and pauses still apply.",
+    selectors: [...SELECTORS, "scheduled"],
+    hasRate: true,
+    async run({ outbox, fields }, options) {
+      const includeScheduled = fields.scheduled === "1";
+      return { count: (await retryNow(outbox, { ...pacedOptions(fields, options), includeScheduled })).retried };
+    },
+  },
   requeue: {
     verb: "Requeue",
     pastTense: "Requeued",
     noun: "delivery",
     explanation:
       "Dead deliveries become due now, with their attempts reset. A paused receiver holds them until resumed.",
+    hasRate: true,
     async run({ outbox, fields }, options) {
-      const { fingerprint } = fields;
-      return (await requeueDead(outbox, { ...deliveriesOf(fields), ...fingerprint && { fingerprint }, ...options }))
-        .requeued;
+      return { count: (await requeueDead(outbox, pacedOptions(fields, options))).requeued };
     },
   },
   cancel: {
@@ -47,14 +82,29 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Cancelled",
     noun: "delivery",
     explanation:
-      "Waiting, retrying and scheduled deliveries will not run unless their events are replayed. Running ones are skipped.",
+      "Waiting, retrying and scheduled deliveries will not run unless they are restored. Running ones are skipped.",
     isDestructive: true,
     reason: "required",
     async run({ outbox, fields, actor }, options) {
       if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be cancelled by fingerprint.");
-      const reason = options.dryRun ? "preview" : `${required(fields, "reason")} (${actor})`;
-      return (await cancelDeliveries(outbox, { ...deliveriesOf(fields), reason, ...options })).cancelled;
+      if (!options.dryRun && !fields.reason) throw new RequestError(400, "Enter a reason.", "reason");
+      const reason = options.dryRun ? "preview" : `${fields.reason} (${actor})`;
+      return { count: (await cancelDeliveries(outbox, { ...deliveriesOf(fields), reason, ...options })).cancelled };
     },
+  },
+  restore: {
+    verb: "Restore",
+    pastTense: "Restored",
+    noun: "delivery",
+    explanation: "Cancelled deliveries are owed again, unless their event was erased or deleted.",
+    run: (context, options) => replaySelected(context, { status: "cancelled", ...options }),
+  },
+  replayDeliveries: {
+    verb: "Replay",
+    pastTense: "Replayed",
+    noun: "delivery",
+    explanation: "Deliveries that have ended are owed again. One that succeeded repeats its work.",
+    run: replaySelected,
   },
   pause: {
     verb: "Pause",
@@ -63,10 +113,9 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Running deliveries finish. The rest wait without spending attempts, and events are still recorded.",
     reason: "optional",
     hasDuration: true,
-    async run({ outbox, fields, actor }, { dryRun = false }) {
-      const { reason, minutes } = fields;
-      const length = minutes === undefined ? undefined : { minutes: Number(minutes) };
-      return (await pause(outbox, targetOf(fields), { actor, reason, for: length, dryRun })).receivers.length;
+    async run(context, options) {
+      const { receivers } = await pause(context.outbox, receiverOrLane(context.fields), pauseOptions(context, options));
+      return { count: receivers.length };
     },
   },
   resume: {
@@ -75,7 +124,19 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "receiver",
     explanation: "Relays start on the backlog, unless another pause also covers it.",
     async run({ outbox, fields }, { dryRun = false }) {
-      return (await resume(outbox, targetOf(fields), { dryRun })).resumed?.receivers.length ?? 0;
+      return { count: (await resume(outbox, receiverOrLane(fields), { dryRun })).resumed?.receivers.length ?? 0 };
+    },
+  },
+  pauseTarget: {
+    verb: "Pause",
+    pastTense: "Paused",
+    noun: "target",
+    explanation: "Its running deliveries finish, and the rest wait without spending attempts. Other targets continue.",
+    reason: "optional",
+    hasDuration: true,
+    async run(context, options) {
+      const { owed } = await pause(context.outbox, targetOf(context.fields), pauseOptions(context, options));
+      return { count: 1, counts: { Owed: owed } };
     },
   },
   resumeTarget: {
@@ -84,8 +145,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "target",
     explanation: "Relays start on the target's backlog, unless its receiver or lane is also paused.",
     async run({ outbox, fields }, { dryRun = false }) {
-      const target = { receiver: required(fields, "receiver"), target: required(fields, "target") };
-      return (await resume(outbox, target, { dryRun })).resumed ? 1 : 0;
+      return { count: (await resume(outbox, targetOf(fields), { dryRun })).resumed ? 1 : 0 };
     },
   },
   unblock: {
@@ -95,7 +155,8 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "The key's later deliveries run without the dead ones. To keep the order, requeue instead.",
     isDestructive: true,
     async run({ outbox, fields }, { limit: _, ...options }) {
-      return (await unblockKey(outbox, required(fields, "receiver"), required(fields, "key"), options)).passed;
+      const { passed } = await unblockKey(outbox, required(fields, "receiver"), required(fields, "key"), options);
+      return { count: passed };
     },
   },
   replay: {
@@ -113,18 +174,31 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     isDestructive: true,
     run: (context, options) => changeMessages("discard", context, options),
   },
+  erase: {
+    verb: "Erase",
+    pastTense: "Erased",
+    noun: "record",
+    explanation: "Payloads, attribution, error text and stored messages are removed, and owed deliveries are " +
+      "cancelled. This cannot be undone.",
+    isDestructive: true,
+    selectors: ["event", "key", "actor"],
+    run: eraseSubject,
+  },
 };
 
 /** Runs and logs a confirmed action. Returns the URL that shows the result. */
 export async function perform(name: string, action: Action, context: PageContext): Promise<string> {
   const { actor, fields } = context;
   const limit = Number(required(fields, "count"));
-  const entry = { actor, action: name, selection: selectionOf(fields), reason: fields.reason };
+  const selection = { ...selectionOf(action, fields) };
+  // The log must not keep what is being erased.
+  for (const field of name === "erase" ? ["key", "actor"] : []) if (field in selection) selection[field] = "[erased]";
+  const entry = { actor, action: name, selection, reason: action.reason && fields.reason };
   try {
     // A script that posts without a preview is limited by its count alone.
     const preview = await withUserInput(() => fields.preview ? Preview.decode(fields.preview) : undefined);
-    const count = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
-    const skipped = Math.min(preview?.size ?? 0, limit) - count;
+    const { count } = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
+    const skipped = name === "erase" ? 0 : Math.min(preview?.size ?? 0, limit) - count;
     log.info("{actor} ran {action} on {selection}: {count} affected", { ...entry, count });
     return returnUrl(context, { done: name, count: String(count), ...skipped > 0 && { skipped: String(skipped) } });
   } catch (error) {
@@ -135,13 +209,17 @@ export async function perform(name: string, action: Action, context: PageContext
 }
 
 /** The fields that select what an action changes. */
-export function selectionOf(fields: Fields): Fields {
-  return Object.fromEntries(Object.entries(fields).filter(([name]) => SELECTORS.includes(name)));
+export function selectionOf({ selectors = SELECTORS }: Action, fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => selectors.includes(name)));
 }
 
 /** The page that shows what an action changes. */
 export function returnUrl({ core, fields }: PageContext, result: Fields = {}): string {
-  const { event, receiver, consumer } = fields;
+  const { back, event, receiver, consumer } = fields;
+  // Re-encoded as a query, so that it cannot lead off the dashboard.
+  if (back !== undefined) {
+    return `?${new URLSearchParams([...new URLSearchParams(back), ...Object.entries(result)] as string[][])}`;
+  }
   if (event !== undefined) return href("event", { id: event, ...result });
   // An undeclared receiver's page disappears with its backlog.
   if (receiver && core.registry.durableKeys.includes(receiver)) return href("receiver", { key: receiver, ...result });
@@ -156,22 +234,95 @@ export function noticeOf({ done = "", count = "", skipped = "" }: Fields): strin
   return `${pastTense} ${plural(Number(count), noun)}.${rest}`;
 }
 
-function deliveriesOf(fields: Fields): { deliveryIds?: string[]; receivers: string[]; target?: string } {
-  const { target, delivery } = fields;
+function deliveriesOf({ receiver, target, delivery }: Fields): {
+  deliveryIds?: string[];
+  receivers?: string[];
+  target?: string;
+} {
+  if (!receiver && !delivery) throw new RequestError(400, "Select at least one delivery, or name a receiver.");
   return {
-    receivers: [required(fields, "receiver")],
+    ...receiver && { receivers: [receiver] },
     ...target && { target },
-    ...delivery && { deliveryIds: [delivery] },
+    ...delivery && { deliveryIds: delivery.split(",") },
   };
 }
 
-function targetOf(fields: Fields): PauseTarget {
+/** The selection and rate of an action that makes deliveries due. */
+function pacedOptions(fields: Fields, options: RunOptions): RetryNowOptions {
+  const { fingerprint } = fields;
+  const selected = { ...deliveriesOf(fields), ...fingerprint && { fingerprint }, ...options };
+  const text = fields.rate?.trim();
+  if (!text || options.dryRun) return selected;
+  const rate = Number(text.replace(/(?<=\d),(?=\d{3}\b)|\s*\/\s*s$/g, ""));
+  if (!Number.isInteger(rate) || rate < 1) {
+    throw new RequestError(400, `"${text}" is not a rate. Enter a whole number, such as 50.`, "rate");
+  }
+  const slowest = Math.ceil(options.limit! / MAX_PACED_SECONDS);
+  if (rate >= slowest) return { ...selected, rate };
+  const message = `At this rate the request would take over ${MAX_PACED_SECONDS} seconds. Enter at least ${slowest}, ` +
+    `or run "relay ${fields.page} --rate ${rate}" with the same selection.`;
+  throw new RequestError(400, message, "rate");
+}
+
+async function replaySelected(
+  { outbox, fields }: PageContext,
+  options: RunOptions & Pick<ReplayDeliveriesOptions, "status">,
+): Promise<ActionResult> {
+  if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be replayed by fingerprint.");
+  return { count: (await replayDeliveries(outbox, { ...deliveriesOf(fields), ...options })).reopened };
+}
+
+function pauseOptions(
+  { fields: { reason, minutes }, actor }: PageContext,
+  { dryRun = false }: RunOptions,
+): PauseOptions {
+  return { actor, reason, for: minutes === undefined ? undefined : { minutes: Number(minutes) }, dryRun };
+}
+
+function receiverOrLane(fields: Fields): PauseTarget {
   if (fields.target) throw new RequestError(400, "This action applies to a whole receiver or lane, not to a target.");
   return fields.lane === undefined ? { receiver: required(fields, "receiver") } : { lane: fields.lane };
 }
 
-function changeMessages(action: "replay" | "discard", context: PageContext, options: RunOptions): Promise<number> {
-  const { outbox, fields } = context;
-  const consumers = [required(fields, "consumer")];
-  return changeDeadMessages(outbox, action, { consumers, ...options }, required(fields, "fingerprint"));
+function targetOf(fields: Fields): PauseTarget {
+  return { receiver: required(fields, "receiver"), target: required(fields, "target") };
+}
+
+async function changeMessages(
+  action: "replay" | "discard",
+  { outbox, fields }: PageContext,
+  options: RunOptions,
+): Promise<ActionResult> {
+  const { message } = fields;
+  const selection = { consumers: [required(fields, "consumer")], ...message && { messageIds: [message] }, ...options };
+  const fingerprint = message ? fields.fingerprint : required(fields, "fingerprint");
+  const messageIds: string[] = [];
+  const count = await changeDeadMessages(outbox, action, selection, fingerprint, (rows) => {
+    messageIds.push(...rows.slice(0, MAX_SHOWN_MESSAGES - messageIds.length).map(({ messageId }) => messageId));
+  });
+  return { count, ...action === "discard" && { messageIds } };
+}
+
+async function eraseSubject(
+  { outbox, fields }: PageContext,
+  { limit: _, ...options }: RunOptions,
+): Promise<ActionResult> {
+  const { event, key, actor } = fields;
+  if ([event, key, actor].filter(Boolean).length !== 1) throw new RequestError(400, "Fill in exactly one field.");
+  // A count alone cannot limit an erasure.
+  if (!options.dryRun) required(fields, "preview");
+  const subject = event ? { eventIds: [event.toLowerCase()] } : key ? { key } : { actor: actor! };
+  const erased = await erase(outbox, { ...subject, ...options });
+  const { events, deliveries, cancelled, running, messages, unreachable } = erased;
+  return {
+    count: events + deliveries + messages,
+    counts: {
+      Events: events,
+      Deliveries: deliveries,
+      "Stored messages": messages,
+      "Deliveries to be cancelled": cancelled,
+      ...running > 0 && { "In use; erase again later": running },
+    },
+    unreachable,
+  };
 }

@@ -2,18 +2,23 @@ import { Hono } from "hono";
 import { coreOf, type Outbox } from "../core.ts";
 import { currentTime, requireSamples } from "../operations/summaries/samples.ts";
 import { errorType, logger } from "../util/log.ts";
-import { ACTIONS, noticeOf, perform } from "./actions.ts";
+import { type Action, ACTIONS, noticeOf, perform, returnUrl, selectionOf } from "./actions.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
 import { confirmPage } from "./pages/confirm.ts";
-import { eventPage, messagePage } from "./pages/event.ts";
+import { deliveriesPage } from "./pages/deliveries.ts";
+import { deliveryPage } from "./pages/delivery.ts";
+import { erasePage } from "./pages/erase.ts";
+import { eventPage } from "./pages/event.ts";
 import { failuresPage } from "./pages/failures.ts";
 import { flowPage } from "./pages/flow.ts";
+import { messagePage } from "./pages/message.ts";
 import { overviewPage } from "./pages/overview.ts";
 import { receiverPage } from "./pages/receiver.ts";
 import { eventsPage, resolveSearch } from "./pages/search.ts";
 import { signInPage } from "./pages/sign_in.ts";
+import { targetsPage } from "./pages/targets.ts";
 import { workersPage } from "./pages/workers.ts";
-import { href, type PageContext, readFields, RequestError } from "./request.ts";
+import { href, isBadInput, type PageContext, readFields, RequestError } from "./request.ts";
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
 import { errorPage, layout, type Page, type Viewer } from "./ui/layout.ts";
@@ -24,6 +29,9 @@ const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Page>>> =
   overview: overviewPage,
   receiver: receiverPage,
   failures: failuresPage,
+  deliveries: deliveriesPage,
+  delivery: deliveryPage,
+  targets: targetsPage,
   events: eventsPage,
   event: eventPage,
   message: messagePage,
@@ -157,8 +165,24 @@ function addPages(app: App): void {
     app.on(["GET", "POST"], `/${name}`, async (c) => {
       const { context, viewer } = c.var;
       if (context.readOnly) throw new RequestError(403, "Your access is read-only.");
-      if (c.req.method === "POST") return c.redirect(await perform(name, action, context), 303);
-      return c.html(layout(await confirmPage(name, action, context), viewer));
+      try {
+        if (c.req.method === "POST") return c.redirect(await perform(name, action, context), 303);
+        const asksWhose = name === "erase" && Object.keys(selectionOf(action, context.fields)).length === 0;
+        return c.html(layout(asksWhose ? erasePage(context) : await confirmPage(name, action, context), viewer));
+      } catch (error) {
+        if (!isBadInput(error)) throw error;
+        return c.html(layout(await rejectedPage(name, action, context, error), viewer), 400);
+      }
     });
+  }
+}
+
+/** Shows the form again as it was filled in, unless the selection itself is invalid. */
+async function rejectedPage(name: string, action: Action, context: PageContext, error: RequestError): Promise<Page> {
+  try {
+    return await confirmPage(name, action, context, error);
+  } catch (cause) {
+    if (!isBadInput(cause)) throw cause;
+    return name === "erase" ? erasePage(context, cause) : errorPage(400, cause.message, returnUrl(context));
   }
 }

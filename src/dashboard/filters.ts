@@ -1,7 +1,7 @@
 // The filter form of a list page. `readFields` has already trimmed its values.
 import { html } from "hono/html";
 import { parsePastTime } from "../util/instant.ts";
-import { type PageContext, quoteFilter, RequestError, withUserInput } from "./request.ts";
+import { type Fields, isBadInput, type PageContext, quoteFilter, RequestError, withUserInput } from "./request.ts";
 import { type Content, type Html, link, problem } from "./ui/components.ts";
 import type { Page } from "./ui/layout.ts";
 
@@ -18,8 +18,8 @@ export interface FilterField {
 
 /** The controls that {@linkcode periodOf} reads. */
 export const PERIOD_FILTERS: readonly FilterField[] = [
-  { name: "since", label: "From (UTC)", placeholder: "2h or 2026-01-31 14:30" },
-  { name: "until", label: "Before (UTC)", placeholder: "2h or 2026-01-31 14:30" },
+  { name: "since", label: "From (UTC)", placeholder: "2h or 2026-01-31" },
+  { name: "until", label: "Before (UTC)", placeholder: "2h or 2026-01-31" },
 ];
 
 /** Reads the fields `since` and `until`, each a timestamp or an age such as `2h`. */
@@ -36,6 +36,17 @@ export function periodOf({ fields, nowMs }: PageContext): { since: Date | undefi
   return { since, until };
 }
 
+/** Reads a field that must be one of a menu's values, in any case. */
+export function choiceOf<Value extends string>(
+  fields: Fields,
+  name: string,
+  choices: Readonly<Record<Value, string>>,
+): Value | undefined {
+  const value = fields[name]?.toLowerCase();
+  if (value === undefined || Object.hasOwn(choices, value)) return value as Value | undefined;
+  throw new RequestError(400, `"${fields[name]}" is not a ${name}. Use ${Object.keys(choices).join(", ")}.`, name);
+}
+
 /** Renders a filter form above its results. After bad input, the form keeps its values and explains the error. */
 export async function withFilters(
   context: PageContext,
@@ -46,7 +57,7 @@ export async function withFilters(
   try {
     return { body: [filterForm(context, page, filters), await withUserInput(results)] };
   } catch (error) {
-    if (!(error instanceof RequestError) || error.status !== 400) throw error;
+    if (!isBadInput(error)) throw error;
     return { status: 400, body: filterForm(context, page, filters, error) };
   }
 }
@@ -57,7 +68,7 @@ function filterForm(
   filters: readonly FilterField[],
   error?: RequestError,
 ): Html {
-  const controls = filters.map((filter) => control(filter, fields[filter.name], filter.name === error?.field));
+  const controls = filters.map((filter) => control(filter, fields, error));
   const isFiltered = filters.some(({ name }) => fields[name] !== undefined);
   return html`
     <form class="card padded filters" aria-label="Filters">
@@ -69,9 +80,10 @@ function filterForm(
   `;
 }
 
-function control(filter: FilterField, value: string | undefined, isInvalid: boolean): Html {
+/** A labelled input or menu that shows the field's current value. */
+export function control(filter: FilterField, fields: Fields, error?: RequestError): Html {
   const { name, label, placeholder, suggestions, choices } = filter;
-  const invalid = isInvalid && html`aria-invalid="true" aria-describedby="problem" autofocus`;
+  const [value, invalid] = [fields[name], invalidMark(name, error)];
   if (choices) {
     const options = Object.entries({ "": "Any", ...choices }).map(([choice, text]) =>
       html`<option value="${choice}" ${choice === value?.toLowerCase() && "selected"}>${text}</option>`
@@ -87,4 +99,9 @@ function control(filter: FilterField, value: string | undefined, isInvalid: bool
     </label>
     ${options && html`<datalist id="${name}-list">${options}</datalist>`}
   `;
+}
+
+/** The attributes that tie a rejected field to its message. */
+export function invalidMark(name: string, error: RequestError | undefined): Content {
+  return name === error?.field && html`aria-invalid="true" aria-describedby="problem"`;
 }

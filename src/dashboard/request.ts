@@ -6,7 +6,7 @@ const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
 const TOO_LARGE = "The form is too large. Shorten its text.";
 
 /** Pages whose query is typed by hand, and is therefore trimmed. */
-const FILTERED_PAGES = ["events", "deliveries", "targets"];
+const FILTERED_PAGES = ["events", "deliveries", "targets", "erase"];
 /** Outer whitespace, also inside quotes. */
 const PADDED = /^"*\s|\s"*$/;
 
@@ -38,6 +38,11 @@ export class RequestError extends Error {
   }
 }
 
+/** Whether the user can fix the error by changing a form. */
+export function isBadInput(error: unknown): error is RequestError {
+  return error instanceof RequestError && error.status === 400;
+}
+
 /** Reads the query and any form body. The query wins, so a form cannot change the selection that was previewed. */
 export async function readFields(request: Request, { allowsPreview = false } = {}): Promise<Fields> {
   const maxBytes = MAX_FORM_BYTES + (allowsPreview ? MAX_PREVIEW_BYTES : 0);
@@ -48,6 +53,8 @@ export async function readFields(request: Request, { allowsPreview = false } = {
   if (form.get("preview") === "") throw new RequestError(400, "The preview is empty. Preview the action again.");
   const query = new URL(request.url).searchParams;
   const isFiltered = FILTERED_PAGES.includes(query.get("page") ?? "");
+  // A list submits one `delivery` for each selected row.
+  for (const source of [form, query]) source.set("delivery", source.getAll("delivery").join(","));
   const entries = [...form, ...query].map(([name, value]) => [name, isFiltered ? readFilter(value) : value] as const)
     .filter(([, value]) => value !== "");
   if (entries.some(([, value]) => value.includes("\0"))) {
@@ -91,6 +98,11 @@ export async function withUserInput<T>(operation: () => T | Promise<T>): Promise
       error.message.startsWith("Cannot ");
     throw isInvalid ? new RequestError(400, error.message) : error;
   }
+}
+
+/** The URL of the page being shown, without the result of the action that led to it. */
+export function currentUrl({ fields }: PageContext, changes: Fields = {}): string {
+  return href(fields.page!, { ...fields, done: undefined, count: undefined, skipped: undefined, ...changes });
 }
 
 /** Links to a page. URLs differ only in their query, so they work under any mount path or proxy prefix. */

@@ -33,7 +33,7 @@ export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
   }
   const paths = events.flatMap((event) => event.private ?? []);
   // The sender chose the shape, so a private field may be at any depth.
-  const definition = { ...events[0], private: [...paths, ...paths.map((path) => `..${path}`)] };
+  const anywhere = { private: [...paths, ...paths.map((path) => `..${path}`)] };
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   if (isUnreadable(envelope) || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
     if (paths.length === 0) return { value: new TextDecoder().decode(body) };
@@ -44,11 +44,8 @@ export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
   if (paths.length > 0 && events.length > 1 && events.some((event) => event.version !== version)) {
     return { withheld: `events of other versions share the topic "${topic}", so its private fields are unknown` };
   }
-  return redactedPayload(
-    definition,
-    version,
-    () => events.length > 1 ? payload : applyUpgrade(definition, payload as Json, version),
-  );
+  const event = events.find((one) => one.version === version) ?? events[0];
+  return redactedPayload(event, version, () => redact(anywhere, applyUpgrade(event, payload as Json, version)));
 }
 
 /** An outbox does not list its consumers, so their events are found by name, topic or a publisher's topic. */

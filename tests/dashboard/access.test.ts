@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { configure, reset } from "@logtape/logtape";
 import FakeTimers from "@sinonjs/fake-timers";
-import { listPauses, receiver } from "../../mod.ts";
+import { fire, listPauses, receiver } from "../../mod.ts";
 import { ACTIONS } from "../../src/dashboard/actions.ts";
 import { createDashboard } from "../../src/dashboard/mod.ts";
-import { clientOf, openShop, Placed, TOKEN } from "./fixture.ts";
+import { clientOf, openForm, openShop, Placed, TOKEN } from "./fixture.ts";
 
-const open = () => openShop("libsql", [receiver(Placed, "mail", () => {})]);
+const open = () => openShop("libsql", [receiver(Placed, "mail", () => {}, { targets: () => ["acme"] })]);
 const PAUSE = "pause&receiver=mail";
 const authorize = () => ({ actor: "ops" });
 
@@ -67,9 +67,19 @@ describe("dashboard access", () => {
 
   it("hides and denies actions when read-only", async () => {
     await using shop = await open();
+    const id = await fire(shop.outbox, Placed({ id: "a" }));
     for (const options of [{ authorize, readOnly: true }, { authorize: () => ({ actor: "ops", readOnly: true }) }]) {
       const client = clientOf(shop.outbox, options);
       assert.doesNotMatch(await client.read("receiver&key=mail"), /Pause/);
+      for (const query of ["deliveries", "delivery&id=1", "targets", `event&id=${id}`]) {
+        const markup = await (await client.get(query)).text();
+        assert.match(markup, /acme/, query);
+        assert.doesNotMatch(
+          markup,
+          new RegExp(`(page=|value=")(${Object.keys(ACTIONS).join("|")})\\b|checkbox`),
+          query,
+        );
+      }
       for (const action of Object.keys(ACTIONS)) {
         assert.equal((await client.post(`${action}&receiver=mail`, "count=1")).status, 403);
       }
@@ -98,7 +108,7 @@ describe("dashboard access", () => {
     }
   });
 
-  it("logs actions with their actor, but not previews", async () => {
+  it("logs actions with their actor, but not previews or erased subjects", async () => {
     await using shop = await open();
     const entries: unknown[] = [];
     await configure({
@@ -116,5 +126,10 @@ describe("dashboard access", () => {
       reason: "outage",
       count: 1,
     }]);
+    await fire(shop.outbox, Placed({ id: "customer-7" }));
+    await (await openForm(shop.outbox, "erase&key=customer-7"))();
+    await shop.post("erase&actor=customer-7", "count=1");
+    assert.equal(entries.length, 3);
+    assert.doesNotMatch(JSON.stringify(entries), /customer-7/);
   });
 });

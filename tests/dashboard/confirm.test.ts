@@ -18,7 +18,7 @@ import {
 import { fingerprintOf } from "../../src/operations/fingerprint.ts";
 import { Preview, scopeOf } from "../../src/operations/preview.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
-import { clientOf, openShop, Placed } from "./fixture.ts";
+import { openForm, openShop, Placed } from "./fixture.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const place = (outbox: Outbox, length: number) => fireAll(outbox, Array.from({ length }, () => Placed({ id: "a" })));
@@ -26,18 +26,6 @@ const statuses = async ({ storage }: Outbox) => (await storage.findDeliveries({}
 
 function refuse(): never {
   throw new PermanentFailure("refused");
-}
-
-/** Opens an action's form. The returned function submits it to another dashboard, and reads the resulting page. */
-async function openForm(outbox: Outbox, query: string): Promise<() => Promise<string>> {
-  const replica = () => clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
-  const markup = (await (await replica().get(query)).text()).split("<main")[1]!;
-  const form = new URLSearchParams({ reason: "a test" });
-  for (const [, name, value] of markup.matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)) form.set(name!, value!);
-  return async () => {
-    const response = await replica().post(query, String(form));
-    return await replica().read(response.headers.get("location")!.replace("?page=", ""));
-  };
 }
 
 for (const backend of ["postgres", "libsql"] as const) {

@@ -10,6 +10,8 @@ import { freshSchema, postgresUrls } from "../support/databases.ts";
 
 export const TOKEN = "correct-horse-battery";
 export const Placed = event<{ id: string; card?: string }>("order.placed", { key: ({ id }) => id, private: ["card"] });
+/** Jitter picks any delay up to the base, so the base must dwarf a test's run time. */
+export const DISTANT_BACKOFF = { base: { days: 24 }, cap: { days: 24 } };
 
 /** A migrated outbox and a client for its dashboard. */
 export async function openShop(backend: "postgres" | "libsql", receivers: Receiver[], clock: Clock = systemClock) {
@@ -40,5 +42,17 @@ export function clientOf(outbox: Outbox, options: CreateDashboardOptions) {
       assert.equal(response.status, status, `${query}: ${text}`);
       return text;
     },
+  };
+}
+
+/** Opens an action's form. The returned function submits it to another dashboard, and reads the resulting page. */
+export async function openForm(outbox: Outbox, query: string): Promise<() => Promise<string>> {
+  const replica = () => clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
+  const markup = (await (await replica().get(query)).text()).split("<main")[1]!;
+  const form = new URLSearchParams({ reason: "a test" });
+  for (const [, name, value] of markup.matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)) form.set(name!, value!);
+  return async () => {
+    const response = await replica().post(query, String(form));
+    return await replica().read(response.headers.get("location")!.replace("?page=", ""));
   };
 }

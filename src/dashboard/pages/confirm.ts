@@ -1,53 +1,117 @@
 import { html } from "hono/html";
+import { showMessage } from "../../operations/attempt_history.ts";
 import { Preview } from "../../operations/preview.ts";
-import { type Action, returnUrl, selectionOf } from "../actions.ts";
-import { href, type PageContext, withUserInput } from "../request.ts";
-import { facts } from "../ui/components.ts";
-import { plural } from "../ui/format.ts";
+import { type Action, type ActionResult, INPUTS, returnUrl, selectionOf } from "../actions.ts";
+import { invalidMark } from "../filters.ts";
+import { type Fields, href, type PageContext, type RequestError, withUserInput } from "../request.ts";
+import { payloadText } from "../ui/attempts.ts";
+import { code, type Content, facts, type Html, link, note, problem } from "../ui/components.ts";
+import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
-const DURATION = html`
-  <label>
-    Duration
-    <select name="minutes">
-      <option value="">Until resumed</option>
-      <option value="15">15 minutes</option>
-      <option value="60">1 hour</option>
-      <option value="240">4 hours</option>
-      <option value="1440">1 day</option>
-    </select>
-  </label>
-`;
+const DURATIONS = [["", "Until resumed"], ["15", "15 minutes"], ["60", "1 hour"], ["240", "4 hours"], [
+  "1440",
+  "1 day",
+]];
 
-/** Previews an action with a dry run, and asks for confirmation. The form carries the preview to any replica. */
-export async function confirmPage(name: string, action: Action, context: PageContext): Promise<Page> {
-  const { fields } = context;
-  const { result: count, preview } = await Preview.take(
+/**
+ * Previews an action with a dry run, and asks for confirmation. The form carries the preview to any replica.
+ *
+ * @param error why the form was rejected; it is then shown again as it was filled in
+ */
+export async function confirmPage(
+  name: string,
+  action: Action,
+  context: PageContext,
+  error?: RequestError,
+): Promise<Page> {
+  // The rejected input would fail the dry run too.
+  const fields = error ? { ...context.fields, ...INPUTS } : context.fields;
+  const { result, preview } = await Preview.take(
     context.outbox,
-    (options) => withUserInput(() => action.run(context, options)),
+    (options) => withUserInput(() => action.run({ ...context, fields }, options)),
   );
+  const { count } = result;
   const label = `${action.verb} ${plural(count, action.noun)}`;
-  const selection = selectionOf(fields);
-  const isRequired = action.reason === "required";
-  const reason = html`
-    <label>
-      ${isRequired ? "Reason" : "Reason (optional)"}
-      <input name="reason" maxlength="500" autofocus ${isRequired && "required"}>
-    </label>
-  `;
+  const selection = selectionOf(action, fields);
+  const query = { ...selection, event: fields.event, back: fields.back };
+  const { scheduled, ...selectors } = selection;
+  const unaffected = new Set(selection.delivery?.split(",")).size - count;
   const submit = html`<button class="${action.isDestructive ? "danger" : "primary"}">${label}</button>`;
   return {
     title: count > 0 ? `${label}?` : "Nothing to change",
     kind: "dialog",
     body: html`
-      <form class="card padded stack" method="post" action="${href(name, { ...selection, event: fields.event })}">
+      <form class="card padded stack" method="post" action="${href(name, query)}">
         <input type="hidden" name="count" value="${count}">
         <input type="hidden" name="preview" value="${preview.encode()}">
-        <p>${count > 0 ? action.explanation : "Nothing matches this selection any more."}</p>
-        ${facts(selection)}
-        ${count > 0 && [action.reason && reason, action.hasDuration && DURATION]}
+        <p>${count === 0 && "Nothing in this selection qualifies. "}${action.explanation}</p>
+        ${facts({ ...selectors, delivery: selection.delivery?.replaceAll(",", ", "), ...countsOf(result) })}
+        ${count > 0 && unaffected > 0 && note(`This does not apply to ${formatCount(unaffected)} of those selected.`)}
+        ${name === "retry" && scheduledChoice(query, scheduled === "1")}
+        ${await detailsOf(context, result)}
+        ${count > 0 && inputs(action, context.fields, error)}
+        ${error && problem(error.message)}
         <div class="row">${count > 0 && submit}<a class="button" href="${returnUrl(context)}">Go back</a></div>
       </form>
     `,
   };
+}
+
+function countsOf({ counts = {} }: ActionResult): Record<string, string> {
+  return Object.fromEntries(Object.entries(counts).map(([label, count]) => [label, formatCount(count)]));
+}
+
+// A link rather than a checkbox, because the choice needs a new preview.
+function scheduledChoice(query: Fields, isIncluded: boolean): Html {
+  const [tone, text, label] = isIncluded
+    ? ["warn", "Scheduled deliveries are included, and will run before their time.", "Leave them out"]
+    : ["quiet", "Deliveries scheduled for later are left out.", "Include them"];
+  const other = link(label, "retry", { ...query, scheduled: isIncluded ? undefined : "1" });
+  return html`<div class="banner ${tone}"><p>${text}</p>${other}</div>`;
+}
+
+async function detailsOf(
+  context: PageContext,
+  { count, messageIds = [], unreachable }: ActionResult,
+): Promise<Content> {
+  const payloads: Content[] = [];
+  for (const id of messageIds) {
+    const messages = await showMessage(context.outbox, id, { payload: true });
+    const { payload } = messages.find(({ consumer }) => consumer === context.fields.consumer) ?? {};
+    payloads.push(payload && section(["Message ", link(code(id), "message", { id })], payloadText(payload)));
+  }
+  return [
+    payloads,
+    payloads.length > 0 && count > payloads.length &&
+    note(`${plural(count - payloads.length, "more message")} not shown.`),
+    unreachable && section("Not erased", html`<ul>${unreachable.map((text) => html`<li>${text}</li>`)}</ul>`),
+  ];
+}
+
+function section(heading: Content, body: Content): Html {
+  return html`<section class="detail"><h2>${heading}</h2>${body}</section>`;
+}
+
+function inputs(action: Action, { reason, minutes, rate }: Fields, error: RequestError | undefined): Content {
+  const isRequired = action.reason === "required";
+  const durations = DURATIONS.map(([value, text]) =>
+    html`<option value="${value}" ${value === minutes && "selected"}>${text}</option>`
+  );
+  return [
+    action.reason && html`
+      <label>
+        ${isRequired ? "Reason" : "Reason (optional)"}
+        <input name="reason" value="${reason}" maxlength="500" autofocus ${isRequired && "required"}
+          ${invalidMark("reason", error)}>
+      </label>
+    `,
+    action.hasDuration && html`<label>Duration <select name="minutes">${durations}</select></label>`,
+    action.hasRate && html`
+      <label>
+        Deliveries per second (optional)
+        <input name="rate" value="${rate}" inputmode="numeric" placeholder="All at once" ${invalidMark("rate", error)}>
+      </label>
+    `,
+  ];
 }

@@ -1,7 +1,6 @@
 // The `html` tag escapes every interpolated string. The dashboard never bypasses it with `raw`.
 import { html } from "hono/html";
 import type { Condition } from "../../operations/summaries/receivers.ts";
-import type { Count } from "../../operations/summaries/samples.ts";
 import { ACTIONS } from "../actions.ts";
 import { type Fields, href, type PageContext } from "../request.ts";
 import { formatCount, formatDuration } from "./format.ts";
@@ -25,6 +24,8 @@ const STATUSES: Readonly<Record<string, readonly [Tone, string]>> = {
   parked: ["warn", "Retrying"],
   dead: ["bad", "Dead"],
   orphaned: ["bad", "Orphaned"],
+  running: ["good", "Running"],
+  lost: ["bad", "Lost"],
   suspended: ["held", "Suspended"],
   ...{
     healthy: ["good", "Healthy"],
@@ -74,8 +75,8 @@ export function deliveryLink(id: string, label: Content = code(`#${id}`)): Html 
 }
 
 /** A count, coloured unless it is zero. */
-export function tally(count: Count, tone?: Tone): Html {
-  return html`<span class="${count.value === 0 ? "quiet" : tone}">${formatCount(count)}</span>`;
+export function tally(count: number, tone?: Tone): Html {
+  return html`<span class="${count === 0 ? "quiet" : tone}">${formatCount(count)}</span>`;
 }
 
 /** A relative time, with the exact one as its tooltip. */

@@ -1,15 +1,13 @@
-import type { Count } from "../../operations/summaries/samples.ts";
-
 const NUMBER = new Intl.NumberFormat("en-US");
 const UNITS = [["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000]] as const;
 
-/** Formats `1,000`, or `1,000+` for a lower bound. */
-export function formatCount(count: Count | number): string {
-  return typeof count === "number" ? NUMBER.format(count) : NUMBER.format(count.value) + (count.isPartial ? "+" : "");
+/** Formats `1,000`. */
+export function formatCount(count: number): string {
+  return NUMBER.format(count);
 }
 
 /** Formats `1 delivery` or `2 deliveries`. */
-export function plural(count: Count | number, noun: string): string {
+export function plural(count: number, noun: string): string {
   const text = formatCount(count);
   return `${text} ${text === "1" ? noun : `${noun.replace(/y$/, "ie")}s`}`;
 }

@@ -24,7 +24,7 @@ export interface Page {
   readonly body: Content;
   /** A live page refreshes itself. A dialog is narrow and centred. */
   readonly kind?: "live" | "dialog";
-  /** Set when the page shows a form again after bad input. */
+  /** Set when the page shows its filters again after bad input. It is then not live. */
   readonly status?: 400;
 }
 
@@ -72,7 +72,7 @@ function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
           </a>
           ${viewer && navigation(page, viewer)}
         </header>
-        <main class="stack ${page.kind}">
+        <main class="stack ${!page.status && page.kind}">
           <div id="stale" class="banner bad" role="alert" hidden>
             <p>This page could not be refreshed and is out of date. Reload it to see why.</p>
           </div>
@@ -114,14 +114,16 @@ function navigation({ section }: Page, { actor, readOnly, canSignOut }: Viewer):
 }
 
 /** Explains a failed request. */
-export function errorPage(status: number, message: string): Page {
+export function errorPage(status: number, message: string, backUrl?: string): Page {
   return {
     title: { 403: "Not allowed", 404: "Not found", 500: "Something went wrong" }[status] ?? "Invalid request",
     kind: "dialog",
     body: html`
       <div class="card padded stack">
         <p>${message}</p>
-        <div>${button("Go to the overview", "overview")}</div>
+        <div>${backUrl
+          ? html`<a class="button" href="${backUrl}">Go back</a>`
+          : button("Go to the overview", "overview")}</div>
       </div>
     `,
   };

@@ -25,12 +25,13 @@ export const STYLESHEET = `
 [hidden] { display: none !important; }
 body { background: var(--page); color: var(--text); font: 14px/1.5 Inter, system-ui, sans-serif; overflow-wrap: anywhere; }
 h1 { font-size: 24px; font-weight: 650; letter-spacing: -.02em; margin-bottom: 2px; }
-h2, h3, strong { font-size: 14px; font-weight: 600; }
+h2, h3, h4, strong { font-size: 14px; font-weight: 600; }
 a { color: var(--accent); font-weight: 500; text-decoration: none; }
 a:hover { text-decoration: underline; }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; }
 #content { outline: none; }
 code, pre { font: 12.5px/1.6 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
+a, code, span, strong, time { unicode-bidi: isolate; }
 pre { white-space: pre-wrap; }
 time { white-space: nowrap; }
 summary { cursor: pointer; }
@@ -40,6 +41,8 @@ input, select, button, .button {
   background: var(--surface); color: var(--text); font: inherit;
 }
 input, select { width: 100%; background: var(--inset); font-weight: 400; }
+[type=checkbox] { flex: none; width: 16px; height: 16px; accent-color: #4f5be0; cursor: pointer; }
+[aria-invalid] { border-color: var(--danger); }
 ::placeholder { color: var(--muted); }
 button, .button { display: inline-flex; flex: none; align-items: center; justify-content: center; font-weight: 500; white-space: nowrap; cursor: pointer; }
 button:hover, .button:hover { border-color: var(--muted); text-decoration: none; }
@@ -53,12 +56,13 @@ button:hover, .button:hover { border-color: var(--muted); text-decoration: none;
 .top { display: flex; align-items: center; gap: 10px 20px; min-height: 58px; padding: 10px var(--gutter); background: var(--surface); border-bottom: 1px solid var(--border); }
 .brand { display: flex; align-items: center; gap: 9px; color: inherit; font-size: 16px; font-weight: 650; }
 .top a:hover { color: var(--text); text-decoration: none; }
-nav { display: flex; gap: 2px; margin-right: auto; }
+nav { display: flex; flex: none; gap: 2px; margin-right: auto; }
 nav a { padding: 6px 12px; border-radius: 7px; color: var(--muted); white-space: nowrap; }
 nav [aria-current=page] { background: #7c88f020; color: var(--accent); }
-[role=search] { width: 260px; }
+[role=search] { flex: 0 1 250px; }
 .session { min-height: 40px; }
 #live { --fill: #34b982; }
+#live.held { --fill: var(--muted); color: var(--muted); }
 #live:disabled { --fill: var(--muted); opacity: .45; pointer-events: none; }
 #live:enabled[aria-pressed=false] { --fill: var(--muted); text-decoration: line-through; }
 main { padding: 26px var(--gutter) 40px; }
@@ -92,7 +96,20 @@ main.dialog { max-width: 520px; margin: 5vh auto; padding-inline: 16px; }
 .card:not(.padded) > .facts { padding: 16px 20px; }
 dt { color: var(--muted); }
 dt::first-letter { text-transform: uppercase; }
-.filters { display: grid; grid-template-columns: repeat(5, 1fr) auto; align-items: end; gap: 12px; }
+.banner > a { flex: none; }
+.filters { display: grid; grid-template-columns: repeat(5, 1fr); align-items: end; gap: 12px; }
+.filters > .banner { grid-column: 1 / -1; }
+.detail { display: grid; gap: 6px; }
+.detail ul { padding-left: 18px; color: var(--muted); }
+.detail pre { max-height: 240px; overflow-y: auto; }
+.card > header .toolbar { gap: 8px; font-size: 14px; }
+.card > header .toolbar .button { margin-block: 0; }
+.check { display: none; align-items: center; gap: 8px; margin-right: 6px; font-weight: 400; }
+.script .check { display: flex; }
+.pick { display: flex; gap: 12px; }
+.pick > input { margin-top: 3px; }
+.excerpt { display: -webkit-box; overflow: hidden; -webkit-box-orient: vertical; -webkit-line-clamp: 2; }
+h3 + .note { margin-top: 4px; }
 
 /* Tables and charts */
 .scroll { overflow-x: auto; }
@@ -114,13 +131,15 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
 /* Errors, attempts and causation */
 .item { display: grid; gap: 10px; padding: 16px 20px; }
 .item + .item { border-top: 1px solid var(--border); }
-.item pre { padding: 10px 12px; border: 1px solid var(--border); border-radius: 7px; background: var(--inset); }
+.item > pre, .detail pre, .trace { padding: 10px 12px; border: 1px solid var(--border); border-radius: 7px; background: var(--inset); }
 .timeline { padding: 0 0 0 4px; list-style: none; font-size: 13px; }
 .timeline li { position: relative; padding: 0 0 10px 18px; color: inherit; }
 .timeline li:last-child { padding-bottom: 0; }
 .timeline li::before { content: ""; position: absolute; top: 6px; left: -4px; width: 9px; height: 9px; border-radius: 50%; background: var(--fill); }
 .timeline li:not(:last-child)::after { content: ""; position: absolute; top: 18px; bottom: -3px; left: 0; border-left: 1px solid var(--border); }
-.timeline pre { margin-top: 6px; }
+.trace { margin-top: 6px; }
+.trace summary { color: var(--accent); font: 12.5px/1.6 ui-monospace, monospace; white-space: pre; list-style: none; }
+.trace summary:hover { text-decoration: underline; }
 .tree { padding: 0; list-style: none; }
 .tree li { position: relative; padding-top: 12px; }
 .tree .indented { margin-left: min(20px, 2vw); }
@@ -128,12 +147,22 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
 .indented > li::before, .indented > li:not(:last-child)::after { content: ""; position: absolute; top: 0; left: 0; height: 100%; border-left: 1px solid var(--muted); }
 .indented > li::before { width: min(24px, 3vw); height: 40px; border-bottom: 1px solid var(--muted); border-bottom-left-radius: 8px; }
 
-@media (max-width: 900px) {
+@media (max-width: 1180px) {
   .top { flex-wrap: wrap; justify-content: space-between; }
   nav, [role=search] { order: 1; flex: 1 1 260px; }
+  nav { flex: 1 1 60%; }
   nav a { flex: 1; padding: 9px; text-align: center; }
+}
+@media (max-width: 600px) {
+  nav { display: grid; grid-template-columns: repeat(3, 1fr); flex-basis: 100%; }
+  .top, .session { column-gap: 8px; }
+  .check { flex-basis: 100%; }
+  .card > header .toolbar .button { padding-inline: 8px; font-size: 13px; }
+}
+@media (max-width: 900px) {
   input, select, button, .button { height: 40px; }
   input, select { font-size: 16px; }
+  [type=checkbox] { width: 24px; height: 24px; }
   .columns { grid-template-columns: 1fr; }
   .stats, .filters { grid-template-columns: 1fr 1fr; }
   .stats section:first-child { grid-column: 1 / -1; }

@@ -1,0 +1,135 @@
+import { html } from "hono/html";
+import { listDeliveries, type ListedDelivery, type ListedStatus } from "../../operations/list_deliveries.ts";
+import { ACTIONS } from "../actions.ts";
+import { choiceOf, type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
+import { currentUrl, type PageContext } from "../request.ts";
+import {
+  badge,
+  card,
+  code,
+  type Content,
+  deliveryLink,
+  empty,
+  type Html,
+  link,
+  muted,
+  table,
+  time,
+} from "../ui/components.ts";
+import type { Page } from "../ui/layout.ts";
+
+const PAGE_SIZE = 50;
+
+const STATUS_CHOICES: Readonly<Record<ListedStatus | "owed", string>> = {
+  owed: "Owed (waiting, running or retrying)",
+  scheduled: "Scheduled",
+  pending: "Waiting",
+  claimed: "Running",
+  failed: "Retrying",
+  succeeded: "Succeeded",
+  dead: "Dead",
+  orphaned: "Orphaned",
+  cancelled: "Cancelled",
+};
+
+/** Labels by action. */
+const BULK_ACTIONS = { retry: "Retry now", requeue: "Requeue", replayDeliveries: "Replay", cancel: "Cancel" };
+
+const COLUMNS = { Delivery: "", Status: "", Event: "wide", Attempts: "number wide", When: "number wide" };
+
+/** Deliveries that match the filters, newest first, with actions on selected rows. */
+export async function deliveriesPage(context: PageContext): Promise<Page> {
+  const { core, fields } = context;
+  const filters: FilterField[] = [
+    { name: "status", label: "Status", choices: STATUS_CHOICES },
+    { name: "receiver", label: "Receiver", suggestions: core.registry.durableKeys.toSorted() },
+    { name: "target", label: "Target" },
+    { name: "key", label: "Key" },
+    { name: "error", label: "Error contains" },
+    ...PERIOD_FILTERS,
+    { name: "event", label: "Event id" },
+    { name: "fingerprint", label: "Fingerprint" },
+  ];
+  // A search by error may read every stored row, so it must not repeat by itself.
+  const isLive = [fields.after, fields.error, fields.fingerprint].every((value) => value === undefined);
+  return {
+    title: "Deliveries",
+    section: "deliveries",
+    subtitle: "Stored deliveries, newest first.",
+    ...isLive && { kind: "live" },
+    ...await withFilters(context, "deliveries", filters, () => results(context)),
+  };
+}
+
+async function results(context: PageContext): Promise<Content> {
+  const { outbox, fields, readOnly } = context;
+  const { receiver, target, key, event, fingerprint, error, after } = fields;
+  const status = choiceOf(fields, "status", STATUS_CHOICES);
+  const { deliveries, next } = await listDeliveries(outbox, {
+    statuses: status === "owed" ? ["pending", "claimed", "failed"] : status && [status],
+    receivers: receiver === undefined ? undefined : [receiver],
+    target,
+    key,
+    eventId: event?.toLowerCase(),
+    fingerprint: fingerprint?.toLowerCase(),
+    error,
+    ...periodOf(context),
+    after,
+    limit: PAGE_SIZE,
+  });
+  const rows = deliveries.map((delivery) => rowOf(context, delivery));
+  const list = rows.length > 0
+    ? card("Results", table(COLUMNS, rows), !readOnly && toolbar())
+    : card("Results", empty("No deliveries found", "Pruned deliveries are not listed."));
+  const goTo = (label: string, cursor: string | undefined): Html =>
+    html`<a class="button" href="${currentUrl(context, { after: cursor })}">${label}</a>`;
+  return [
+    html`<form aria-label="Selection"><input type="hidden" name="back" value="${currentUrl(context)}">${list}</form>`,
+    html`<div class="row">${after && goTo("Newest", undefined)}${next && goTo("Older deliveries", next)}</div>`,
+  ];
+}
+
+// Each button opens its action's preview with the selected ids.
+function toolbar(): Html {
+  const buttons = Object.entries(BULK_ACTIONS).map(([name, label]) =>
+    html`<button class="button ${ACTIONS[name]!.isDestructive && "bad"}" name="page" value="${name}">${label}</button>`
+  );
+  return html`
+    <div class="row toolbar" role="group" aria-label="Actions on selected deliveries">
+      <label class="check"><input type="checkbox" id="select-all">Select all shown</label>
+      ${buttons}
+    </div>
+  `;
+}
+
+function rowOf(context: PageContext, delivery: ListedDelivery): Content[] {
+  const { id, eventId, eventName, key, receiverKey: receiver, target, status, lastError } = delivery;
+  const checkbox = html`<input type="checkbox" name="delivery" value="${id}" aria-label="Select delivery ${id}">`;
+  const subject = html`
+    <div class="pick">
+      ${!context.readOnly && checkbox}
+      <div>
+        <div class="row">
+          ${deliveryLink(id)}
+          <span>${receiver}</span>
+          ${target && link(target, "targets", { receiver, target })}
+        </div>
+        ${status !== "succeeded" && lastError && html`<p class="note excerpt">${lastError.split("\n", 1)}</p>`}
+      </div>
+    </div>
+  `;
+  const event = eventName === null ? muted("Deleted") : link(eventName, "event", { id: eventId });
+  const { completedAt, owedSince, availableAt } = delivery;
+  const when = [
+    status !== "scheduled" &&
+    html`<div>${muted(completedAt ? "ended " : "owed ")}${time(context, completedAt ?? owedSince)}</div>`,
+    (status === "scheduled" || status === "failed") && html`<div>${muted("due ")}${time(context, availableAt)}</div>`,
+  ];
+  return [
+    subject,
+    badge(status),
+    html`<div>${event}</div>${key && muted(code(key))}`,
+    `${delivery.attempts} of ${delivery.maxAttempts}`,
+    when,
+  ];
+}

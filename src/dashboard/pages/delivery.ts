@@ -1,0 +1,114 @@
+import { html } from "hono/html";
+import type { ShownDelivery } from "../../operations/show.ts";
+import { showDelivery } from "../../operations/show_delivery.ts";
+import { currentUrl, type Fields, type PageContext, RequestError, required } from "../request.ts";
+import { failureSteps, step } from "../ui/attempts.ts";
+import {
+  actionButton,
+  badge,
+  card,
+  code,
+  deliveryLink,
+  facts,
+  type Html,
+  link,
+  muted,
+  note,
+  time,
+} from "../ui/components.ts";
+import { plural } from "../ui/format.ts";
+import type { Page } from "../ui/layout.ts";
+
+/** One delivery with its attempts. */
+export async function deliveryPage(context: PageContext): Promise<Page> {
+  const delivery = await showDelivery(context.core, required(context.fields, "id").trim().replace(/^#/, ""));
+  if (!delivery) throw new RequestError(404, "No delivery has this id. It may have been pruned.");
+  const { id, eventId, event, receiverKey: receiver, target, owedSince, dueAt } = delivery;
+  const details = facts({
+    Event: event ? link(event.name, "event", { id: eventId }) : [code(eventId), muted(" (deleted)")],
+    Key: event?.key && link(event.key, "deliveries", { key: event.key }),
+    Target: target && link(target, "targets", { receiver, target }),
+    "Owed since": owedSince.toISOString(),
+    "Scheduled for": dueAt?.toISOString(),
+  });
+  return {
+    title: `Delivery ${id}`,
+    section: "deliveries",
+    kind: "live",
+    subtitle: link("All deliveries of its event", "deliveries", { event: eventId }),
+    body: html`
+      <div class="columns">
+        <div>${card(
+          "Attempts",
+          deliveryItem(context, delivery, { back: currentUrl(context) }, event?.isErased === false),
+        )}</div>
+        <div>${card("Details", details)}</div>
+      </div>
+    `,
+  };
+}
+
+/**
+ * A delivery's state, attempts and actions.
+ *
+ * @param origin the fields that return an action to the current page
+ * @param hasPayload false if its event was deleted or erased, so that it cannot run again
+ */
+export function deliveryItem(context: PageContext, delivery: ShownDelivery, origin: Fields, hasPayload: boolean): Html {
+  const { id, receiverKey: receiver, target, status, attempts, maxAttempts, lapses, failures = [], lastError } =
+    delivery;
+  const offer = (label: string, action: string) =>
+    actionButton(context, label, action, { receiver, delivery: id, ...origin });
+  const isOwed = status === "pending" || status === "failed";
+  const isDue = +delivery.availableAt <= context.nowMs;
+  const shownStatus = status === "pending" && !isDue ? "scheduled" : status;
+  const actions = [
+    hasPayload && context.core.registry.durableKeys.includes(receiver) && [
+      isOwed && !isDue && offer("Retry now", "retry"),
+      status === "dead" && offer("Requeue", "requeue"),
+      status === "cancelled" && offer("Restore", "restore"),
+      (status === "succeeded" || status === "orphaned") && offer("Replay", "replayDeliveries"),
+    ],
+    isOwed && offer("Cancel", "cancel"),
+  ];
+  const summary = [
+    deliveryLink(id, `Delivery ${id}`),
+    target && [" · ", link(target, "targets", { receiver, target })],
+    ` · ${attempts} of ${plural(maxAttempts, "attempt")}`,
+    lapses > 0 && ` · ${plural(lapses, "lapsed lease")}`,
+  ];
+  // A cancellation or a lapse sets the error without recording an attempt.
+  const showError = lastError &&
+    (failures.length === 0 || status === "cancelled" || status === "orphaned" || lapses > 0);
+  return html`
+    <article class="item">
+      <div class="row spread">
+        <div>
+          <h3 class="row">${link(receiver, "receiver", { key: receiver })}${badge(shownStatus)}</h3>
+          ${note(summary)}
+        </div>
+        <div class="row">${actions}</div>
+      </div>
+      <ol class="timeline">${failureSteps(context, id, failures)}${currentStep(context, delivery)}</ol>
+      ${showError && html`<pre>${lastError}</pre>`}
+    </article>
+  `;
+}
+
+function currentStep(
+  context: PageContext,
+  { status, waiting, claimedAt, claimedBy, completedAt }: ShownDelivery,
+): Html {
+  const worker = claimedBy && muted(` on ${claimedBy}`);
+  if (status === "claimed") return step("info", ["Claimed ", claimedAt && time(context, claimedAt), worker]);
+  if (completedAt === null) {
+    return step(waiting?.reason === "paused" ? "held" : "info", [
+      `Waiting: ${waiting?.message ?? "queued"}`,
+      waiting?.until && muted([" (", time(context, waiting.until), ")"]),
+      waiting?.behind && [" · ", deliveryLink(waiting.behind, "Show it")],
+    ]);
+  }
+  const at = time(context, completedAt);
+  if (status === "succeeded") return step("good", ["Succeeded ", at, worker]);
+  return status === "cancelled" ? step("quiet", ["Cancelled ", at]) : step("bad", ["Given up ", at]);
+}
