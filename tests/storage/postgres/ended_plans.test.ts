@@ -107,7 +107,7 @@ for (const { version, url } of postgresUrls()) {
         }
       });
 
-      it(`requeue and cancel read only the given rows, ${when}`, async () => {
+      it(`requeue, retry and cancel read only the given rows, ${when}`, async () => {
         await sql.unsafe(CLIENT);
         const given = JSON.stringify(ids);
         const events = await sql.unsafe(`select id::text from ${place.schema}.events`);
@@ -117,6 +117,8 @@ for (const { version, url } of postgresUrls()) {
         const expected: [Statement, (string | number | null)[], string[]][] = [
           [statements.lockDead, [given], ["deliveries_pkey", "events_pkey"]],
           [statements.requeue, [given, null, locked], ["deliveries_pkey"]],
+          [statements.retryable, [null, "", "-infinity", "0", "500", null, null, given, "true"], ["deliveries_pkey"]],
+          [statements.retry, [JSON.stringify(ids.map((i) => ({ i, at: "2030-01-01Z" }))), null], ["deliveries_pkey"]],
           [statements.cancelOwed, [given, null, "why", null], ["deliveries_pkey"]],
           [statements.cancellable, [...none, null, null, given, null, null], ["deliveries_pkey"]],
           [statements.cancellable, [...none, some, null, null, null, null], ["deliveries_event"]],
