@@ -8,6 +8,8 @@ import { trackInBackground } from "../util/background.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
+import { completesWithin } from "../util/timeout.ts";
+import { STOP_TIMEOUT_MS } from "./pruner.ts";
 import { endStalled } from "./stalled_sessions.ts";
 
 const log = logger(["relay"]);
@@ -35,6 +37,7 @@ export async function runMaintenance(
   const intervalMs = Math.min(core.settings.orphanAfterMs / 3, MAX_INTERVAL_MS);
   const backoff = new ErrorBackoff(core.settings.pollMs);
   const sweeper = new RemovedEventSweeper(core);
+  let sweeping: Promise<void> | undefined;
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     let waitMs = intervalMs;
     heartbeat.tick();
@@ -53,13 +56,15 @@ export async function runMaintenance(
         await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: intervalMs / 2 });
       backoff.over();
       if (ended === batchSize) continue;
-      await sweep(core, sweeper);
+      // Not awaited either: it may wait for locks.
+      if (!signal.aborted) sweeping ??= sweep(core, sweeper).finally(() => sweeping = undefined);
     } catch (error) {
       waitMs = backoff.failed("look for orphans", error);
     }
     heartbeat.tick(waitMs);
     await core.clock.sleep(waitMs, signal);
   }
+  if (sweeping) await completesWithin(sweeping, STOP_TIMEOUT_MS);
 }
 
 /** A failure only warns, because deliveries do not depend on it. */

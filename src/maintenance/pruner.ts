@@ -15,7 +15,7 @@ export function isPruneDue(now: number, lastBeganAt: number, everyMs: number): b
 }
 
 /** How long shutdown waits for the running batch. */
-const STOP_TIMEOUT_MS = 5_000;
+export const STOP_TIMEOUT_MS = 5_000;
 
 /**
  * Prunes in the background. Starts after an empty claim and continues alongside later deliveries, so it neither delays
