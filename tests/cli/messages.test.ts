@@ -45,6 +45,11 @@ class Shop implements AsyncDisposable {
     return this.#host.relay(["messages", verb, app("function"), ...rest]);
   }
 
+  async show(messageId: string): Promise<Record<string, unknown>> {
+    const { stdout } = await this.#host.relay(["show", app("function"), "--message-id", messageId, "--payload"]);
+    return JSON.parse(stdout)[0];
+  }
+
   async json(...args: string[]): Promise<Record<string, unknown>> {
     const { stdout, stderr, code } = await this.command(...args);
     assert.equal(code, 0, stderr);
@@ -66,6 +71,7 @@ for (const [name, open] of Object.entries(places)) {
       await using shop = await Shop.on(await open());
       const { count, groups } = await shop.json("dead");
       assert.equal(count, 3);
+      assert.match(String((await shop.show("1")).payloadWithheld), /has the topic "order.placed"/);
       assert.deepEqual((groups as { reason: string; count: number }[]).map(({ reason, count }) => [reason, count]), [
         ["permanent", 2],
         ["unparseable", 1],

@@ -57,7 +57,10 @@ const dead = command(
     brief: message`Show messages that consumers could not process, and why.`,
     description: message`Groups dead messages by consumer, topic and reason; the example is the one that died last. A \
 table on a terminal, JSON elsewhere.`,
-    footer: exampleFooter(["relay messages dead ./shop/outbox.ts --since 1h", "what died in the last hour"]),
+    footer: exampleFooter(["relay messages dead ./shop/outbox.ts --since 1h", "what died in the last hour"], [
+      "relay show ./shop/outbox.ts --message-id evt_1042 --payload",
+      "read one before discarding it",
+    ]),
   },
 );
 

@@ -92,12 +92,14 @@ main.dialog { max-width: 520px; margin: 5vh auto; padding-inline: 16px; }
 .stats h2, .stats p { color: var(--muted); font-size: 13px; }
 .stats h2 { font-weight: 500; }
 .stats strong { font-size: 30px; letter-spacing: -.02em; }
+.stats strong a { font-weight: inherit; }
 .facts { display: grid; grid-template-columns: max-content 1fr; align-items: baseline; gap: 8px 24px; }
 .card:not(.padded) > .facts { padding: 16px 20px; }
 dt { color: var(--muted); }
 dt::first-letter { text-transform: uppercase; }
 .banner > a { flex: none; }
 .filters { display: grid; grid-template-columns: repeat(5, 1fr); align-items: end; gap: 12px; }
+.filters:where(:has(> label:nth-of-type(5):last-of-type)) { grid-template-columns: repeat(5, 1fr) auto; }
 .filters > .banner { grid-column: 1 / -1; }
 .detail { display: grid; gap: 6px; }
 .detail ul { padding-left: 18px; color: var(--muted); }
@@ -157,7 +159,7 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
   nav { display: grid; grid-template-columns: repeat(3, 1fr); flex-basis: 100%; }
   .top, .session { column-gap: 8px; }
   .check { flex-basis: 100%; }
-  .card > header .toolbar .button { padding-inline: 8px; font-size: 13px; }
+  .card > header .toolbar .button { flex: 1 1 40%; }
 }
 @media (max-width: 900px) {
   input, select, button, .button { height: 40px; }
