@@ -102,7 +102,10 @@ export interface TimeBuckets {
   readonly count: number;
 }
 
-/** A receiver's deliveries with one stored status in one interval. Latencies run from due time to success, else are 0. */
+/**
+ * A receiver's deliveries with one stored status in one interval. Latencies run from due time to success, and are 0 for
+ * other statuses. A remembered last success, whose row may be gone, adds an entry with a count of 0.
+ */
 export type OutcomeCount = readonly [
   receiverKey: string,
   bucket: number,
@@ -110,6 +113,7 @@ export type OutcomeCount = readonly [
   count: number,
   totalLatencyMs: number,
   maxLatencyMs: number,
+  lastMs: number,
 ];
 
 /** The read-only queries behind the dashboard. Times are in milliseconds since 1970. */

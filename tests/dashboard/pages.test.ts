@@ -81,6 +81,8 @@ for (const backend of ["postgres", "libsql"] as const) {
       clock.advance({ hours: 2 });
       assert.match(await shop.read("receiver&key=mail"), /last success 2h ago .* No stored successes in the last hour/);
       assert.match(await shop.read("receiver&key=mail&period=day"), /2 succeeded .* 1 day ago 2 deliveries/);
+      await shop.outbox.storage.operations.rememberSuccess("mail", BigInt(+clock.date - 5000) * 1000n);
+      assert.match(await shop.read("receiver&key=mail&period=day"), /last success 5s ago .* 2 succeeded /);
     });
 
     it("count a long queue exactly, and find a retry in its middle", async () => {

@@ -43,14 +43,15 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   const { core, nowMs, fields } = context;
   const key = required(fields, "key");
   const period = chartPeriodOf(context);
-  const [activity, errors, lastSuccess, [summary], targets] = await Promise.all([
+  const [activity, errors, [summary], targets] = await Promise.all([
     recentActivity(core, nowMs, period, key),
     deliveryErrors(core, key),
-    lastSuccessOf(core, key),
     summarizeReceivers(core, nowMs, key),
     targetsCard(context, key),
   ]);
   if (!summary) throw new RequestError(404, `"${key}" is not a durable receiver here, and nothing is owed to it.`);
+  // On Postgres the lookup scans recent successes again, so it is skipped if the chart has the answer.
+  const lastSuccess = activity.total.lastSuccessMs ?? await lastSuccessOf(core, key);
   const policy = core.registry.durableKeys.includes(key) ? core.registry.receivers.get(key)!.policy : undefined;
   const { owed, failing, scheduled, dead, pauses } = summary;
   const isPaused = (scope: string): boolean =>

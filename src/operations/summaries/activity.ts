@@ -15,6 +15,8 @@ export type ChartPeriod = keyof typeof CHART_PERIODS;
 export interface Bucket extends Readonly<Record<"succeeded" | "failed" | "dead" | "cancelled", number>> {
   /** The time from due to success, in milliseconds; null without successes. */
   readonly latency: { readonly meanMs: number; readonly maxMs: number } | null;
+  /** When the last success in it happened, even if its row is gone; null if there was none. */
+  readonly lastSuccessMs: number | null;
 }
 
 /** The outcomes of stored deliveries over a period. */
@@ -51,11 +53,13 @@ export async function recentActivity(
 function bucketOf(rows: readonly OutcomeCount[]): Bucket {
   const counts = { succeeded: 0, failed: 0, dead: 0, cancelled: 0 };
   let [totalMs, maxMs] = [0, 0];
-  for (const [, , status, count, totalLatencyMs, maxLatencyMs] of rows) {
+  let lastSuccessMs: number | null = null;
+  for (const [, , status, count, totalLatencyMs, maxLatencyMs, lastMs] of rows) {
     counts[status === "orphaned" ? "dead" : status as keyof typeof counts] += count;
     totalMs += totalLatencyMs;
     maxMs = Math.max(maxMs, maxLatencyMs);
+    if (status === "succeeded") lastSuccessMs = Math.max(lastSuccessMs ?? lastMs, lastMs);
   }
   const latency = counts.succeeded > 0 ? { meanMs: Math.max(0, totalMs / counts.succeeded), maxMs } : null;
-  return { ...counts, latency };
+  return { ...counts, latency, lastSuccessMs };
 }

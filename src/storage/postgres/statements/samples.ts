@@ -31,7 +31,8 @@ k as (select receiver_key from owing union select receiver_key from ending)`;
   const until = "to_timestamp(($2::float8 + $3::int * $4::int) / 1000)";
   const width = "$3::int * interval '1 millisecond'";
   const outcomes = (table: string, time: string, status = "status", latency = "interval '0'"): string =>
-    `select receiver_key, date_bin(${width}, ${time}, ${since}) as start, ${status} as status, ${latency} as latency
+    `select receiver_key, ${time} as at, date_bin(${width}, ${time}, ${since}) as start,
+      ${status} as status, ${latency} as latency
     from ${owed}.${table} d where ${isSelected("d")} and ${time} >= ${since} and ${time} < ${until}`;
 
   return {
@@ -88,13 +89,18 @@ group by consumer, status`,
       "sample_outcomes",
       `
 select json_build_array(receiver_key, div(${ms(`start - ${since}`)}, $3::int), status, n,
-  ${ms("total")}, ${ms("longest")})::text
+  ${ms("total")}, ${ms("longest")}, ${ms("last")})::text
 from (
-  select receiver_key, start, status, count(*) as n, sum(latency) as total, max(latency) as longest from (
+  select receiver_key, start, status, count(*) as n, sum(latency) as total, max(latency) as longest,
+    max(at) as last
+  from (
     ${outcomes("history", "succeeded_at", "'succeeded'", "succeeded_at - greatest(owed_since, due_at)")}
     union all ${outcomes("deliveries", "completed_at")} and completed_at is not null
     union all ${outcomes("deliveries", "claimed_at")} and completed_at is null and status = 'failed') d
-  group by 1, 2, 3) o`,
+  group by 1, 2, 3
+  union all
+  select receiver_key, start, status, 0, latency, latency, at
+  from (${outcomes("receiver_successes", "last_succeeded_at", "'succeeded'")} and receiver_key <> '') s) o`,
     ),
 
     // $1 receiver, $2 size, $3 now.

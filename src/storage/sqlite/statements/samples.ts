@@ -75,15 +75,18 @@ export function sampleStatements(tables: Tables): SampleStatements<string> {
     successes as materialized (
       select (
         select iif(count(*) = 0, null, json_array(k.key, b.n, 'succeeded', count(*),
-          cast(total(completed_at - ${due}) / 1000 as integer), max(completed_at - ${due}) / 1000))
+          cast(total(completed_at - ${due}) / 1000 as integer), max(completed_at - ${due}) / 1000,
+          max(completed_at) / 1000))
         from ${hasSucceeded} and receiver_key = k.key
           and completed_at >= ${startOf("b.n")} and completed_at < ${startOf("(b.n + 1)")}) as row
       from k cross join b where ?1 is null or k.key = ?1)
     select row from successes where row is not null
     union all
-    select json_array(receiver_key, (at / 1000 - ?2) / ?3, status, count(*), 0, 0) from (
-      select receiver_key, status, coalesce(completed_at, claimed_at) as at
-      from ${unsuccessful("'dead', 'orphaned', 'cancelled'")})
+    select json_array(receiver_key, (at / 1000 - ?2) / ?3, status, sum(n), 0, 0, max(at) / 1000) from (
+      select receiver_key, status, coalesce(completed_at, claimed_at) as at, 1 as n
+      from ${unsuccessful("'dead', 'orphaned', 'cancelled'")}
+      union all
+      select receiver_key, 'succeeded', last_succeeded_at, 0 from ${tables.successes} where ?1 is null or receiver_key = ?1)
     where at >= ${startOf("0")} and at < ${startOf("?4")} group by receiver_key, (at / 1000 - ?2) / ?3, status`,
     // ?1 receiver, ?2 size, ?3 now.
     sampleHead: `
