@@ -33,7 +33,7 @@ export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
   }
   const paths = events.flatMap((event) => event.private ?? []);
   // The sender chose the shape, so a private field may be at any depth.
-  const anywhere = { private: [...paths, ...paths.map((path) => `..${path}`)] };
+  const anywhere: Pick<AnyEventDefinition, "private"> = { private: [...paths, ...paths.map((path) => `..${path}`)] };
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   if (isUnreadable(envelope) || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
     if (paths.length === 0) return { value: new TextDecoder().decode(body) };
@@ -45,7 +45,11 @@ export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
     return { withheld: `events of other versions share the topic "${topic}", so its private fields are unknown` };
   }
   const event = events.find((one) => one.version === version) ?? events[0];
-  return redactedPayload(event, version, () => redact(anywhere, applyUpgrade(event, payload as Json, version)));
+  return redactedPayload(
+    event,
+    version,
+    () => redact(anywhere as AnyEventDefinition, applyUpgrade(event, payload as Json, version)),
+  );
 }
 
 /** An outbox does not list its consumers, so their events are found by name, topic or a publisher's topic. */
