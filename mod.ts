@@ -88,6 +88,12 @@ export type {
 } from "./src/operations/pause.ts";
 export type { EventPeriod } from "./src/operations/event_scan.ts";
 export type { EventPage, ListedEvent, ListEventsOptions } from "./src/operations/list_events.ts";
+export type { Erased, EraseOptions } from "./src/operations/erase.ts";
+export type { DeliveryPage, ListDeliveriesOptions } from "./src/operations/list_deliveries.ts";
+export type { ListTargetsOptions, TargetCondition, TargetList, TargetSummary } from "./src/operations/list_targets.ts";
+export type { ReplayDeliveriesOptions } from "./src/operations/replay_deliveries.ts";
+export type { Retried, RetryNowOptions } from "./src/operations/retry.ts";
+export type { ListedWorker, ListWorkersOptions } from "./src/operations/workers.ts";
 export type { Waiting } from "./src/operations/waiting.ts";
 export type { Requeued, RequeueDeadOptions } from "./src/operations/requeue.ts";
 export type { Unblocked, UnblockKeyOptions } from "./src/operations/unblock.ts";
@@ -159,13 +165,16 @@ export type {
   DeadReason,
   DeadRows,
   DeleteWhen,
+  DeliveryError,
   DeliveryFilter,
   DeliveryMatch,
   DeliveryRecord,
+  DeliverySearch,
   DueTarget,
   EndedFilter,
   EndedRecord,
   EndedStatus,
+  ErasureCounts,
   EventFilter,
   EventHeader,
   EventMatch,
@@ -189,7 +198,10 @@ export type {
   LastSuccesses,
   LimitRecord,
   LimitUsage,
+  ListedDelivery,
+  ListedStatus,
   MessageFilter,
+  MessageReference,
   Migration,
   MissingRight,
   NewDelivery,
@@ -213,11 +225,15 @@ export type {
   Renewal,
   Reopened,
   Reopening,
+  RetryableRecord,
+  RetryFilter,
   SeenConsumer,
   Settlement,
   Status,
   Storage,
   StorageBacklog,
+  StorageDeliveryLog,
+  StorageErasure,
   StorageEventLog,
   StorageFailover,
   StorageHeartbeats,
@@ -227,19 +243,27 @@ export type {
   StoragePauses,
   StorageTargets,
   StorageTransaction,
+  StrandedPage,
+  StrandedPrune,
   SweptTargets,
   TakeRequest,
+  TargetCounts,
   TargetedReceiver,
   TargetQuota,
+  TargetRecord,
   Workload,
 } from "./src/storage/mod.ts";
 export type {
   ActivitySample,
   ChainEvent,
   DeliverySample,
+  ErrorCount,
+  ErrorCounts,
   MessageSample,
+  OutcomeCount,
   QueueSample,
   StorageSamples,
+  TimeBuckets,
 } from "./src/storage/samples.ts";
 export type { ConsumedMessage, ConsumerContext } from "./src/consuming/context.ts";
 export type { Consumer } from "./src/consuming/consumer.ts";
@@ -306,6 +330,12 @@ export { RelayStopped } from "./src/relay/shutdown.ts";
 export { receiveMessage, retryParked } from "./src/consuming/receive_message.ts";
 export { reconcileMessages } from "./src/operations/reconcile.ts";
 export { replayEvents } from "./src/operations/replay.ts";
+export { erase } from "./src/operations/erase.ts";
+export { listDeliveries } from "./src/operations/list_deliveries.ts";
+export { listTargets } from "./src/operations/list_targets.ts";
+export { replayDeliveries } from "./src/operations/replay_deliveries.ts";
+export { retryNow } from "./src/operations/retry.ts";
+export { listWorkers } from "./src/operations/workers.ts";
 export { listEvents } from "./src/operations/list_events.ts";
 export { requeueDead } from "./src/operations/requeue.ts";
 export { runConsumer } from "./src/consuming/run_consumer.ts";

@@ -19,5 +19,10 @@ export const commandNames: readonly string[] = [
   "messages",
   "check",
   "catalogue",
+  "deliveries",
+  "targets",
+  "retry",
+  "erase",
+  "workers",
   "completion",
 ];

@@ -16,6 +16,11 @@ import { requeue } from "./commands/requeue.ts";
 import { run } from "./commands/run.ts";
 import { show } from "./commands/show.ts";
 import { status } from "./commands/status.ts";
+import { deliveriesCommand } from "./commands/deliveries.ts";
+import { targetsCommand } from "./commands/targets.ts";
+import { retryCommand } from "./commands/retry.ts";
+import { eraseCommand } from "./commands/erase.ts";
+import { workersCommand } from "./commands/workers.ts";
 import { unblock } from "./commands/unblock.ts";
 
 /**
@@ -26,17 +31,22 @@ export const commands: readonly Command[] = [
   run,
   migrate,
   status,
+  workersCommand,
+  targetsCommand,
+  deliveriesCommand,
   messages,
   failed,
   dead,
   pauseCommand,
   resumeCommand,
+  retryCommand,
   requeue,
   unblock,
   replay,
   backfillCommand,
   cancel,
   prune,
+  eraseCommand,
   quiet,
   show,
   events,

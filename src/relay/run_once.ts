@@ -10,7 +10,7 @@ import { prune } from "../operations/prune.ts";
 /** The result of one delivery and maintenance pass. */
 export interface RunOnceResult {
   /** Attempt counts by resulting status. */
-  readonly counts: Required<DeliveryCounts>;
+  readonly counts: DeliveryCounts & Required<Omit<DeliveryCounts, "cancelled">>;
   /** Maintenance results: the number of events pruned. */
   readonly upkeep: { readonly pruned: number };
   /** Whether due deliveries remain. If so, call again immediately. */

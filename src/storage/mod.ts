@@ -14,3 +14,5 @@ export type * from "./pauses.ts";
 export type * from "./targets.ts";
 export type * from "./backlog.ts";
 export type * from "./event_log.ts";
+export type * from "./delivery_log.ts";
+export type * from "./erasure.ts";

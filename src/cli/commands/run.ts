@@ -225,8 +225,7 @@ async function printCounts(
   { json, once, limit }: RunArguments,
   stop?: AbortSignal,
 ): Promise<void> {
-  const { dead = 0, failed = 0, orphaned = 0, pending = 0, succeeded = 0 } = counts;
-  const all = { dead, failed, orphaned, pending, succeeded };
+  const all = { dead: 0, failed: 0, orphaned: 0, pending: 0, succeeded: 0, ...counts };
   // A single line, so that log collectors can parse it.
   if (json || !isTerminal(process.stdout)) return await printLine(JSON.stringify(all));
   const parts = Object.entries(all).filter(([, count]) => count > 0)

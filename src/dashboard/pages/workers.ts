@@ -9,7 +9,7 @@ const COLUMNS = {
   Host: "wide",
   Release: "wide",
   Serves: "wide",
-  "Slots in use": "number",
+  "Slots in use": "number wide",
   Heartbeat: "number",
 };
 

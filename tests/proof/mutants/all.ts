@@ -5,6 +5,8 @@ import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
 import { progressMutants } from "./progress.ts";
+import { erasureMutants } from "./erasure.ts";
+import { retryMutants } from "./retry.ts";
 import { ruleMutants } from "./rules.ts";
 import { sqliteMutants } from "./sqlite.ts";
 
@@ -18,4 +20,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...pauseMutants,
   ...previewMutants,
   ...progressMutants,
+  ...retryMutants,
+  ...erasureMutants,
 ];

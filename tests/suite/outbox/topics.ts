@@ -50,6 +50,13 @@ import { quietCases } from "./operations/quiet.ts";
 import { probeCases } from "./http/probes.ts";
 import { relayCases } from "./relay/relay.ts";
 import { listEventsCases } from "./operations/list_events.ts";
+import { listDeliveriesCases } from "./operations/list_deliveries.ts";
+import { listTargetsCases } from "./operations/list_targets.ts";
+import { retryNowCases } from "./operations/retry.ts";
+import { eraseCases } from "./operations/erase.ts";
+import { deletedEventCases } from "./operations/deleted_events.ts";
+import { privateErrorCases } from "./operations/private_errors.ts";
+import { workerCases } from "./operations/workers.ts";
 import { backfillCases } from "./operations/backfill.ts";
 import { replayCases } from "./operations/replay.ts";
 import { requeueCases } from "./operations/requeue.ts";
@@ -121,6 +128,13 @@ export const topics: Readonly<Record<string, Cases>> = {
   suppression: suppressionCases,
   retention: retentionCases,
   listEvents: listEventsCases,
+  listDeliveries: listDeliveriesCases,
+  listTargets: listTargetsCases,
+  retryNow: retryNowCases,
+  erase: eraseCases,
+  "deleted events": deletedEventCases,
+  "private values in errors": privateErrorCases,
+  listWorkers: workerCases,
   backfill: backfillCases,
   replay: replayCases,
   requeue: requeueCases,

@@ -168,7 +168,9 @@ select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '1'`,
       `
 update ${owed}.events e set key = null, actor = null, retention_seconds = ${ERASED_SECONDS}
 where e.id = any(array(
-  select e.id from ${owed}.events e where e.id = ${listed("uuid")} and coalesce(e.retention_seconds, 0) = ${ERASING_SECONDS}
+  select e.id from ${owed}.events e where e.id = ${
+        listed("uuid")
+      } and coalesce(e.retention_seconds, 0) = ${ERASING_SECONDS}
     and not exists (select from ${owed}.deliveries d where d.event_id = e.id and ${deliveryRemains} offset 0)
     and not exists (select from ${owed}.history h where h.event_id = e.id and ${successRemains} offset 0)
   order by e.id for no key update))`,

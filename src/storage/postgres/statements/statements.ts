@@ -6,6 +6,8 @@ import { type ClaimStatements, claimStatements } from "./claim.ts";
 import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
 import { type FailureStatements, failureStatements } from "./failures.ts";
 import { type EventLogStatements, eventLogStatements } from "./event_log.ts";
+import { type DeliveryLogStatements, deliveryLogStatements } from "./delivery_log.ts";
+import { type ErasureStatements, erasureStatements } from "./erasure.ts";
 import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
@@ -53,6 +55,8 @@ export interface Statements
     CancelStatements,
     QueryStatements,
     EventLogStatements,
+    DeliveryLogStatements,
+    ErasureStatements,
     InspectStatements,
     PruneStatements,
     SuccessStatements,
@@ -88,6 +92,8 @@ export function statementsOf(name: string): Statements {
     ...cancelStatements(schema),
     ...queryStatements(schema),
     ...eventLogStatements(schema),
+    ...deliveryLogStatements(schema),
+    ...erasureStatements(schema),
     ...inspectStatements(schema),
     ...pruneStatements(schema),
     ...successStatements(schema),

@@ -12,6 +12,8 @@ import { type ClaimStatements, claimStatements } from "./claim.ts";
 import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
 import { type FailureStatements, failureStatements } from "./failures.ts";
 import { type EventLogStatements, eventLogStatements } from "./event_log.ts";
+import { type DeliveryLogStatements, deliveryLogStatements } from "./delivery_log.ts";
+import { type ErasureStatements, erasureStatements } from "./erasure.ts";
 import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
@@ -50,6 +52,8 @@ export interface Statements
     CancelStatements,
     QueryStatements,
     EventLogStatements,
+    DeliveryLogStatements,
+    ErasureStatements,
     InspectStatements,
     PruneStatements,
     InboxStatements,
@@ -82,6 +86,8 @@ export function statementsFor(names: Names): Statements {
     ...cancelStatements(tables),
     ...queryStatements(tables),
     ...eventLogStatements(tables),
+    ...deliveryLogStatements(tables),
+    ...erasureStatements(tables),
     ...inspectStatements(tables),
     ...pruneStatements(tables),
     ...successStatements(tables),
