@@ -37,7 +37,7 @@ export async function timeDrain(run: Run, n: number, processes = 1): Promise<Dra
   await workers.until(async () => (await tables.numbers(unsettled))[0] === 0, `${run.name} to acknowledge ${n} jobs`);
   const startedAt = Math.min(...workers.progress().map(({ firstAt }) => firstAt));
   const perSecond = n / (now() - startedAt) * 1000;
-  if (run.shape.writes) await checkEffects(run.db.url, n);
+  if (run.shape.writes || run.shape.ownWrite) await checkEffects(run.db.url, n);
   return { perSecond, calls: workers.received, peakMegabytes: await workers.peakMegabytes() };
 }
 

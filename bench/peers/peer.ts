@@ -16,10 +16,12 @@ export interface Shape {
   readonly batch?: number;
   /** How long a handler's write occupies its connection. */
   readonly writeMs?: number;
-  /** Overrides of owed's settings, or `{}` for its defaults. Without it, owed claims 500 at a time. */
+  /** Overrides of owed's settings. If given, even as `{}`, the peers use small queues and pools too. */
   readonly settings?: Settings;
   /** Whether a receiver writes a row to `effect`, if possible in one transaction with its acknowledgement. */
   readonly writes: boolean;
+  /** Writes that row through the application's pool instead: alone, or in a transaction that deduplicates the job. */
+  readonly ownWrite?: "plain" | "deduplicated";
   /** Whether the run measures latency instead of throughput. */
   readonly measuresLatency: boolean;
 }

@@ -11,7 +11,7 @@ import type { Shape } from "./peer.ts";
 import { type Name, peers } from "./peers.ts";
 import { type Bench, Run } from "./run.ts";
 import { Workers } from "./workers.ts";
-import { LIBRARIES, type Workload } from "./workload.ts";
+import { exactlyOnce, LIBRARIES, type Workload } from "./workload.ts";
 
 const COMMON = { names: LIBRARIES, exclusive: true, rounds: 1 };
 /** owed's default settings, and the same concurrency for the peers. */
@@ -108,13 +108,13 @@ export const production: readonly Workload[] = [
     labels: {
       "round-trip-ms": "Measured round trip, ms",
       "round-trip-fire": "Transactions/s that write a row and fire",
-      "round-trip-writes": "Jobs/s, one insert and transaction each",
+      "round-trip-writes": "Jobs/s, one insert each, exactly once",
       "round-trip-drain": "Jobs/s, no-op handler",
     },
     n: 1_000,
     async run(bench, name, n) {
       const begin = (shape: Partial<Shape>) => Run.begin(bench, name, shape, (url) => withDelay(url, 2));
-      await using writing = await begin({ writes: true, concurrency: 10 });
+      await using writing = await begin(exactlyOnce(name));
       await using noOp = await begin({});
       await noOp.fill(15 * n);
       return {

@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { peakMegabytes } from "../harness/peak_memory.ts";
 import { now, type Phase } from "./clock.ts";
+import { ownWriter } from "./own_writes.ts";
 import type { Shape } from "./peer.ts";
 import { type Name, peers } from "./peers.ts";
 
@@ -24,6 +25,7 @@ const [name, url = "", text = ""] = process.argv.slice(2);
 const shape: Shape = JSON.parse(text);
 const report = (reported: Progress | Phase | { readonly peakMegabytes: number }) =>
   console.log(JSON.stringify(reported));
+const write = shape.ownWrite && ownWriter(url, shape);
 let received = 0;
 let reported = 0;
 let firstAt = 0;
@@ -33,7 +35,7 @@ const start = await peers[name as Name].openWorker(url, shape, (job) => {
   if (shape.measuresLatency && !job.callMs) report({ job: job.id, at: now() });
   received += 1;
   firstAt ||= now();
-  return job.callMs ? sleep(job.callMs) : undefined;
+  return job.callMs ? sleep(job.callMs) : write?.(job);
 });
 console.log("ready");
 

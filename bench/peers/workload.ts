@@ -1,4 +1,5 @@
 import type { Figures } from "../harness/benchmark.ts";
+import type { Shape } from "./peer.ts";
 import type { Name } from "./peers.ts";
 import type { Bench } from "./run.ts";
 
@@ -26,3 +27,12 @@ export const LIBRARIES: readonly Name[] = ["owed", "graphile", "pgboss"];
 
 /** The contestants of most workloads. */
 export const DEFAULT_CONTESTANTS: readonly Name[] = ["raw", "graphile", "pgboss", "owed"];
+
+/**
+ * How a contestant commits one insert per job exactly once. graphile-worker has no transaction to join, and pg-boss's
+ * costs a fetch per job, so both are fastest with a dedupe insert.
+ */
+export function exactlyOnce(name: Name): Partial<Shape> {
+  const deduplicates = name === "graphile" || name === "pgboss";
+  return { concurrency: 10, ...deduplicates ? { ownWrite: "deduplicated" } : { writes: true } };
+}

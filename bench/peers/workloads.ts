@@ -8,7 +8,7 @@ import type { Shape } from "./peer.ts";
 import { production } from "./production.ts";
 import { Run } from "./run.ts";
 import { targets } from "./targets.ts";
-import { DEFAULT_CONTESTANTS, type Workload } from "./workload.ts";
+import { DEFAULT_CONTESTANTS, exactlyOnce, LIBRARIES, type Workload } from "./workload.ts";
 
 /** Maps the numbered aliases of workloads and figures to their names. */
 export const LEGACY_NAMES: ReadonlyMap<string, string> = new Map([
@@ -59,12 +59,22 @@ export const workloads: readonly Workload[] = [
     run: draining(({ perSecond }) => ({ "drain-parallel": perSecond }), {}, 4),
   },
   {
+    name: "drain-plain",
+    description: "jobs per second, one process, one autocommitted insert per job, 10 at once",
+    labels: { "drain-plain": "Jobs/s, one insert each, at least once" },
+    n: 10_000,
+    names: LIBRARIES,
+    exclusive: true,
+    run: draining(({ perSecond }) => ({ "drain-plain": perSecond }), { ownWrite: "plain", concurrency: 10 }),
+  },
+  {
     name: "drain-writes",
-    description: "jobs per second, one process, one insert and one transaction per job, 10 at once",
-    labels: { "drain-writes": "Jobs/s, one insert and transaction each" },
-    n: 2_000,
+    description: "jobs per second, one process, one insert per job that commits exactly once, 10 at once",
+    labels: { "drain-writes": "Jobs/s, one insert each, exactly once" },
+    n: 5_000,
     names: ["raw", "graphile", "pgboss", "transactional-outbox", "owed"],
-    run: draining(({ perSecond }) => ({ "drain-writes": perSecond }), { writes: true, concurrency: 10 }),
+    run: (bench, name, n) =>
+      draining(({ perSecond }) => ({ "drain-writes": perSecond }), exactlyOnce(name))(bench, name, n),
   },
   {
     name: "drain-batches",
@@ -80,7 +90,6 @@ export const workloads: readonly Workload[] = [
     description: "milliseconds from a commit to the start of a receiver in another process, p50 and p99",
     labels: { latency: "Commit to handler start, median ms", "latency-p99": "The same, p99" },
     n: 150,
-    rounds: 1,
     names: DEFAULT_CONTESTANTS,
     async run(bench, name, n) {
       await using run = await Run.begin(bench, name, { measuresLatency: true });

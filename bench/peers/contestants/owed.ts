@@ -75,7 +75,7 @@ export function owed({ settings = {}, batch }: OwedVariant = {}): Peer {
       const outbox: Outbox = createOutbox({
         storage: storageAt(url),
         receivers: receiversOf(eventsOf(shape), batch ? { ...shape, batch } : shape, received),
-        settings: { ...shape.settings ?? { batchSize: 500 }, ...settings },
+        settings: { ...shape.settings, ...settings },
       });
       return Promise.resolve(async () => void await runRelay(outbox, concurrency ? { concurrency } : {}));
     },
