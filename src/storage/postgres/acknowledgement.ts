@@ -5,10 +5,11 @@ import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.
 import { isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
 import { delayStartOf } from "../shared/delay_start.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
-import type { Begun, Client, Joined, Row, Run, Statement } from "./drivers/client.ts";
+import type { Joined, Row, Run, Statement } from "./drivers/client.ts";
 import { type Held, hold } from "./drivers/hold.ts";
 import type { Connections } from "./connection/connections.ts";
 import { codeOf, isConnectionLoss, isFollowUpError } from "./drivers/errors.ts";
+import type { ChainedTransaction, TransactionChains } from "./connection/transaction_chain.ts";
 import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import {
   batchParameters,
@@ -29,8 +30,7 @@ const ABORT_STEP_TIMEOUT_MS = 500;
 
 /** A transaction that this module opened. */
 interface OwnedTransaction<Tx> {
-  readonly begun: Begun<Tx>;
-  readonly pool: Client<Tx>;
+  readonly held: ChainedTransaction<Tx>;
   /** Backend pid and transaction start, which identify the session to cancel, and the initial role. */
   readonly session: Row;
 }
@@ -38,6 +38,7 @@ interface OwnedTransaction<Tx> {
 /** The parts of the storage that an acknowledgement uses. */
 export interface Backend<Tx> {
   readonly connections: Connections<Tx>;
+  readonly chains: TransactionChains<Tx>;
   readonly plans: AcknowledgementPlans;
 }
 
@@ -74,21 +75,15 @@ async function open<Tx>(
   within: PostgresTransaction<Tx> | null,
   onBegun: () => void,
 ): Promise<OpenAcknowledgement<Tx> | null> {
-  const { connections, plans } = backend;
+  const { connections, chains, plans } = backend;
   const { prepare } = connections;
-  const around = within === null ? null : within.joined;
   const acknowledges = [...within?.acknowledges ?? [], ...fences];
-  let pool: Client<Tx> | null = null;
-  const begin = (body: (tx: Begun<Tx>) => Promise<void>) =>
-    connections.transaction((tx, usedPool) => (pool = usedPool, body(tx)), { isBoundedByCaller: true });
-  const outer: Held<Joined<Tx> | Begun<Tx>> = await hold((body) =>
-    around === null ? begin(body) : around.savepoint(body)
-  );
+  const held = within === null ? await chains.begin() : null;
+  const outer: Held<Joined<Tx>> = held ?? await hold((body) => within!.joined.savepoint(body));
   onBegun();
   const { statements } = plans;
   const on = outer.handle;
-  const ownOf = (session: Row): OwnedTransaction<Tx> | null =>
-    within === null ? { begun: on as Begun<Tx>, pool: pool!, session } : null;
+  const ownOf = (session: Row): OwnedTransaction<Tx> | null => held && { held, session };
   const isOne = fences.length === 1;
   const parameters = isOne ? fenceParameters(fences[0]!) : batchParameters(fences);
   const timeout = Math.max(1, Math.ceil(limits.timeoutMs)).toString();
@@ -130,7 +125,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
   readonly tx: PostgresTransaction<Tx>;
   readonly #backend: Backend<Tx>;
   readonly #fences: readonly Fence[];
-  readonly #outer: Held<Joined<Tx> | Begun<Tx>>;
+  readonly #outer: Held<Joined<Tx>>;
   /** The receiver's savepoint; null if the success was written first. */
   readonly #inner: Held<Joined<Tx>> | null;
   /** Null inside a caller's transaction. */
@@ -153,7 +148,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     backend: Backend<Tx>,
     fences: readonly Fence[],
     acknowledges: readonly Fence[],
-    outer: Held<Joined<Tx> | Begun<Tx>>,
+    outer: Held<Joined<Tx>>,
     inner: Held<Joined<Tx>> | null,
     own: OwnedTransaction<Tx> | null,
     isKept = false,
@@ -229,7 +224,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     // Prefer cancelling: after a termination, postgres.js passes the error to the connection's next user.
     if (this.#own !== null) {
       const { connections, plans: { statements } } = this.#backend;
-      const { begun, session: [pid, since] } = this.#own;
+      const { held, session: [pid, since] } = this.#own;
       const session = [Number(pid), String(since)];
       for (const end of [statements.cancelBackend, statements.terminateBackend]) {
         const request = connections.hot("end a hung session", end, session);
@@ -237,12 +232,12 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
         if (await settlesWithin(over, ABORT_STEP_TIMEOUT_MS)) return;
       }
       connections.endLater(statements.terminateBackend, session);
-      begun.cut?.();
+      held.handle.cut?.();
     }
     await settlesWithin(over, ABORT_STEP_TIMEOUT_MS);
     // The server never responded, so the pool's other connections may be dead too.
     this.#connectionAbandoned.reject(new NoAnswer());
-    if (this.#own !== null) this.#backend.connections.lost(this.#own.pool, true);
+    if (this.#own !== null) this.#backend.connections.lost(this.#own.held.pool, true);
   }
 
   /** Commits the work and the pre-written success. */
@@ -264,12 +259,17 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
       ? handle.run(statements.stampSuccess, fenceParameters(this.#fences[0]!), prepare)
       : Promise.resolve();
     const confirming = this.#tracker.isInDoubt ? handle.confirm?.() : undefined;
-    const leaving = this.#outer.leave(true);
+    const leaving = this.#mayChain ? this.#own!.held.commitAndBegin() : this.#outer.leave(true);
     // Deferred statements come first: if one failed, it caused the later failures.
     const ends = await Promise.allSettled([this.#tracker.awaitDeferred(), stamping, leaving, confirming]);
     const failed = ends.find((end) => end.status === "rejected");
     if (failed) throw this.#commitError(failed.reason);
     return ["applied"];
+  }
+
+  /** The driver remembers a transaction's failures and savepoints, so only a plain one may have a successor. */
+  get #mayChain(): boolean {
+    return !this.#tracker.isInDoubt && !this.#scopes.wereUsed && this.#own!.held.isWorthChaining;
   }
 
   /** Records the settlements and commits them with the work, in one round trip. */
@@ -314,7 +314,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
    */
   #release(): void {
     // Only the first savepoint can be released, and in a caller's transaction ours may not be the first.
-    this.#own?.begun.release?.().catch((error) => {
+    this.#own?.held.handle.release?.().catch((error) => {
       this.#firstFailure ??= { error };
     });
   }

@@ -37,6 +37,7 @@ import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import { joined } from "./drivers/detect.ts";
 import { type Connections, sessionOf } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
+import { TransactionChains } from "./connection/transaction_chain.ts";
 import { watchEnd } from "./connection/early_end.ts";
 import { codeOf, isConnectionLoss, isMissingSchema, isTransient } from "./drivers/errors.ts";
 import { channelOf } from "./identifiers.ts";
@@ -104,7 +105,11 @@ export class PostgresStorage<Tx> implements Storage<Tx> {
     this.backlog = postgresBacklog(this.#statements, (sql, values) => this.#cold("read the backlog", sql, values));
     this.failover = connections.failover;
     this.inbox = new PostgresInbox(connections, this.#statements);
-    this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
+    this.#backend = {
+      connections,
+      chains: new TransactionChains(connections),
+      plans: new AcknowledgementPlans(schema, this.#statements),
+    };
     // `yielding` holds no lock here, so there is nothing to re-enter.
     if (connections.isSingle) this.reentering = (work) => work();
     this.capabilities = {

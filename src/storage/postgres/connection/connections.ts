@@ -275,6 +275,12 @@ export class Connections<Tx> {
     this.#hung.add(statement, parameters);
   }
 
+  /** Whether nobody waits for one of the pool's connections. Unknown, so false, on a shared pool or behind a pooler. */
+  isUncontended(pool: Client<Tx>): boolean {
+    const isOwn = this.#relayPools !== null && this.prepare !== false && pool === this.#work && !this.#isClosed;
+    return isOwn && this.#useOf(pool).all <= pool.max && !this.#isFull(pool);
+  }
+
   /** Whether our transactions occupy all of the pool's connections. */
   #isFull(pool: Client<Tx>): boolean {
     const { open } = this.#useOf(pool);

@@ -52,6 +52,11 @@ export class OpenSavepoints implements SavepointTracker {
     return () => void cursors.delete(close);
   }
 
+  /** Whether any savepoint or cursor was ever opened. */
+  get wereUsed(): boolean {
+    return this.#sawForeign || this.#open !== undefined || this.#cursors !== undefined;
+  }
+
   /** Whether any savepoint or cursor is open. */
   get areOpen(): boolean {
     return this.#open !== undefined && this.#open.size > 0 || this.#cursors !== undefined && this.#cursors.size > 0;
