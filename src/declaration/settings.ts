@@ -11,7 +11,7 @@ export const MAX_PRUNE_ROWS = 1_000_000;
 
 /** Outbox settings, all optional. An invalid value throws an error that names the setting. */
 export interface Settings {
-  /** Maximum rows per claim, 1 to 1000. Default 100. */
+  /** Maximum rows per claim, 1 to 1000. Default 100, which a relay raises to 1000 while handlers keep up. */
   readonly batchSize?: number;
   /** Concurrent deliveries per relay, 1 to 1000. Default 10; always 1 with `:memory:`. */
   readonly concurrency?: number;
@@ -79,6 +79,8 @@ export interface Settings {
 /** Validated settings with defaults applied. */
 export interface ResolvedSettings {
   readonly batchSize: number;
+  /** The size to which a relay's claims may grow. */
+  readonly maxBatchSize: number;
   readonly concurrency: number;
   /** Absent: derived from each relay's concurrency. */
   readonly reservedSlots?: number;
@@ -160,6 +162,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
   }
   return Object.freeze({
     batchSize: integer("batchSize", 100, 1, 1000),
+    maxBatchSize: integer("batchSize", 1000, 1, 1000),
     concurrency: integer("concurrency", DEFAULT_CONCURRENCY, 1, 1000),
     ...given.reservedSlots !== undefined && { reservedSlots: integer("reservedSlots", 0, 0, 1000) },
     leaseMs: duration("lease", { seconds: 60 }),

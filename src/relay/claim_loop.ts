@@ -17,6 +17,7 @@ import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
 import { Alarm } from "./alarm.ts";
+import { ClaimSizer } from "./claim_sizer.ts";
 import type { ResolvedRunRelayOptions } from "./options.ts";
 import { PollBackoff } from "./poll_backoff.ts";
 import { StallMonitor } from "./stall_monitor.ts";
@@ -42,6 +43,7 @@ export class ClaimLoop {
   readonly #heartbeat: LoopHeartbeat;
   readonly #receivers: readonly string[];
   readonly #alarm: Alarm;
+  readonly #sizer: ClaimSizer;
   readonly #cursors: ClaimCursors;
   readonly #pollBackoff: PollBackoff;
   readonly #errorBackoff: ErrorBackoff;
@@ -50,6 +52,8 @@ export class ClaimLoop {
   /** Claims whose rows are still waiting although the loop has moved on. */
   #waitingClaims = 0;
   #wasLastClaimSlow = false;
+  /** The limit of the previous claim, if it was full. */
+  #previousLimit = Infinity;
   /** The next claim, sent while the previous one is being delivered. */
   #prefetched: Promise<ClaimResult> | undefined;
 
@@ -60,6 +64,7 @@ export class ClaimLoop {
     this.#heartbeat = heartbeat;
     this.#receivers = receiversOf(core, options.lane);
     this.#alarm = new Alarm(core.clock);
+    this.#sizer = new ClaimSizer(options.batchSize, options.maxBatchSize);
     this.#cursors = new ClaimCursors(pollMs);
     this.#pollBackoff = new PollBackoff(pollMs);
     this.#errorBackoff = new ErrorBackoff(pollMs);
@@ -136,11 +141,11 @@ export class ClaimLoop {
   }
 
   #capacity(): Capacity {
-    return this.pipeline.admission.capacity(this.#options.batchSize);
+    return this.pipeline.admission.capacity(this.#sizer.size);
   }
 
   get #isSaturated(): boolean {
-    return this.pipeline.admission.isSaturated(this.#options.batchSize);
+    return this.pipeline.admission.isSaturated(this.#sizer.size);
   }
 
   /** Why nothing may be claimed until an operator repairs the database. */
@@ -176,14 +181,18 @@ export class ClaimLoop {
   }
 
   async #submit(claim: ClaimResult, capacity: Capacity, mayPrefetch: boolean): Promise<void> {
-    const { signal, batchSize } = this.#options;
+    const { signal } = this.#options;
     const { scheduler } = this.pipeline;
     if (claim.rows.length > 0) this.#pollBackoff.reset();
     scheduler.onClaimed(capacity, claim.rows);
     const hasSuspect = claim.rows.some((row) => scheduler.isSuspect(row));
     // A suspect waits until nothing else runs, however long that takes.
     if (hasSuspect) this.#heartbeat.tick(Infinity);
-    const isFull = claim.rows.length >= batchSize && capacity.limit === batchSize;
+    // A prefetched claim was sized in the previous pass.
+    const isFull = claim.rows.length >= Math.min(capacity.limit, this.#previousLimit) &&
+      capacity.limit === this.#sizer.size;
+    this.#previousLimit = isFull ? capacity.limit : Infinity;
+    this.#sizer.onClaimed(claim.rows.length, performance.now());
     if (mayPrefetch && isFull && !this.#wasLastClaimSlow && claim.rows.every(({ lapses }) => lapses === 0)) {
       await this.#prefetch(capacity);
     }
@@ -251,7 +260,7 @@ export class ClaimLoop {
 
     const awake = new AbortController();
     const omitted = this.#receivers.filter((key) => !queried.has(key));
-    const hasGrown = (): boolean => this.pipeline.admission.wouldClaim(omitted, this.#options.batchSize);
+    const hasGrown = (): boolean => this.pipeline.admission.wouldClaim(omitted, this.#sizer.size);
     void this.pipeline.scheduler.waitUntil(hasGrown, awake.signal).then(() => awake.signal.aborted || this.wake());
     await this.#sleep(ms);
     awake.abort();

@@ -41,6 +41,7 @@ export interface ResolvedRunRelayOptions {
   readonly graceMs: number | undefined;
   readonly concurrency: number;
   readonly batchSize: number;
+  readonly maxBatchSize: number;
   readonly lane: LaneSelection;
   readonly passes: number;
   readonly worker: string;
@@ -67,6 +68,8 @@ export function resolveRunRelayOptions(core: Core, options: RunRelayOptions): Re
     graceMs: optional(options.grace, "the option grace"),
     concurrency,
     batchSize,
+    // The number of rows that `passes` claims must not depend on timing.
+    maxBatchSize: options.batchSize === undefined && passes === undefined ? core.settings.maxBatchSize : batchSize,
     lane,
     passes: passes ?? Infinity,
     worker: workerName(options.workerId),
