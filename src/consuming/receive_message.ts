@@ -2,7 +2,7 @@ import { MigrationsMissing } from "../errors.ts";
 import { rejectionScope } from "../storage/shared/permanent_errors.ts";
 import { workerName } from "../util/worker_name.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
-import { InboxLeaseRenewer, type Worker } from "./worker.ts";
+import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
 import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
@@ -104,12 +104,8 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
     while (outcomes.length < limit && !signal?.aborted) {
       const [claimed] = await claimParked(bound, worker, 1);
       if (claimed === undefined) break;
-      worker.claims.add(claimed.fence);
-      try {
-        outcomes.push(await retry(bound, claimed, worker));
-      } finally {
-        worker.claims.delete(claimed.fence);
-      }
+      using _claim = worker.claims.hold(claimed.fence);
+      outcomes.push(await retry(bound, claimed, worker));
     }
   } catch (error) {
     throw await translateSchemaError(bound, error);
@@ -140,12 +136,12 @@ export function claimParked(
 
 /** The worker of a single call. Its name is created lazily, because most messages need no lease. */
 class SingleCallWorker implements Worker {
-  readonly claims: InboxLeaseRenewer;
+  readonly claims: InboxClaims;
   readonly stop: AbortSignal | undefined;
   #name: string | undefined;
 
   constructor(consumer: BoundConsumer, stop: AbortSignal | undefined) {
-    this.claims = new InboxLeaseRenewer(consumer);
+    this.claims = new InboxClaims(consumer);
     this.stop = stop;
   }
 

@@ -113,7 +113,7 @@ export class RetryLoop {
       if (signal.aborted) await this.#release(message);
       else this.#onOutcome(await retry(this.#consumer, message, this.#worker));
     };
-    this.#worker.claims.add(message.fence);
+    using _claim = this.#worker.claims.hold(message.fence);
     this.#waiting.add(message);
     try {
       await (access === "shared" ? this.#slots.shared(message.topic, work) : this.#slots.exclusive(work));
@@ -123,8 +123,6 @@ export class RetryLoop {
         message: message.messageId,
         error,
       });
-    } finally {
-      this.#worker.claims.delete(message.fence);
     }
   }
 

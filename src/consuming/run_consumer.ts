@@ -8,7 +8,7 @@ import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { LogThrottle } from "../util/log.ts";
-import { InboxLeaseRenewer, type Worker } from "./worker.ts";
+import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
 import { RetryLoop } from "./retry_loop.ts";
 import { receive } from "./receive.ts";
@@ -106,7 +106,7 @@ class ConsumerRunner {
     const reserved = consumer.settings.reservedSlots ?? defaultReservedSlots(concurrency);
     this.#slots = new Slots(concurrency, consumer.topics, reserved);
     const name = workerName(workerId, "consumer ");
-    this.#worker = { name, claims: new InboxLeaseRenewer(consumer), stop: this.#graceExpired.signal };
+    this.#worker = { name, claims: new InboxClaims(consumer), stop: this.#graceExpired.signal };
   }
 
   async run(

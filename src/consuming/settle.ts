@@ -40,22 +40,18 @@ export async function runUnderClaim(
 ): Promise<ConsumeOutcome> {
   const lost = new AbortController();
   const reason = new Interrupted(`Consumer "${consumer.name}" no longer holds the message: its lease has lapsed`);
-  worker.claims.add(message.fence, () => lost.abort(reason));
+  using _claim = worker.claims.hold(message.fence, () => lost.abort(reason));
   const stop = worker.stop === undefined ? lost.signal : AbortSignal.any([worker.stop, lost.signal]);
+  let settlement: InboxSettlement = DUE_NOW;
+  let failure: unknown;
   try {
-    let settlement: InboxSettlement = DUE_NOW;
-    let failure: unknown;
-    try {
-      await runHandler(consumer, work, null, stop);
-      settlement = { kind: "processed" };
-    } catch (error) {
-      failure = error;
-      settlement = decideOrRelease(consumer, error, info);
-    }
-    return await record(consumer, message, settlement, failure);
-  } finally {
-    worker.claims.delete(message.fence);
+    await runHandler(consumer, work, null, stop);
+    settlement = { kind: "processed" };
+  } catch (error) {
+    failure = error;
+    settlement = decideOrRelease(consumer, error, info);
   }
+  return await record(consumer, message, settlement, failure);
 }
 
 /** Records and reports the settlement of a claimed message. */

@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import type { DeliveryContext } from "../declaration/context.ts";
 import type { Receiver } from "../declaration/receiver.ts";
+import { LeaseLost } from "../errors.ts";
 import type { AfterCommit } from "../firing/after_commit.ts";
 import type { Ambient, AmbientTransaction } from "../firing/ambient.ts";
 import type { TxScope } from "../firing/transaction.ts";
@@ -8,7 +9,7 @@ import type { RetryContext } from "../retry/decide_settlement.ts";
 import type { Outcome } from "../retry/outcome.ts";
 import type { Masked } from "../retry/private_values.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
-import type { Answer, Settlement } from "../storage/settlement.ts";
+import type { Answer, Fence, Settlement } from "../storage/settlement.ts";
 import { waitingSince } from "../storage/shared/claimed.ts";
 import type { Acknowledgement, AcknowledgementLimits, StorageTransaction } from "../storage/storage.ts";
 import { type Isolate, isolate } from "../util/async_context.ts";
@@ -37,10 +38,8 @@ export class Attempt {
   /** Set only while the outbox has observers. */
   timing: Timing | undefined;
 
-  // Fetcher
-  /** Monotonic time of the claim or the last renewal. */
+  // Lease renewer; see `Lease`
   renewedAt = 0;
-  /** Whether the row is leased for a task queue, where it waits unstarted. */
   isParked = false;
 
   // Scheduler
@@ -102,6 +101,20 @@ export class Attempt {
   /** The attempt's number, starting at 1. */
   get number(): number {
     return this.delivery.attempts + 1;
+  }
+
+  get fence(): Fence {
+    return this.delivery.fence;
+  }
+
+  /** Whether the receiver's transaction has locked the row. */
+  get isLocked(): boolean {
+    return this.context?.hasTransaction ?? false;
+  }
+
+  /** Ends the attempt because another worker may hold its row. */
+  onLost(): void {
+    this.interrupt({ kind: "lost", reason: new LeaseLost(this.delivery.receiverKey, this.fence.id) });
   }
 
   /** Whether the database holds this attempt's settlement. */

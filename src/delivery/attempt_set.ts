@@ -7,11 +7,12 @@ export type IndexField = "runningIndex" | "unfinishedIndex" | "leaseIndex" | "ti
  * A set of attempts backed by an array. With this much turnover V8 keeps replacing a `Set`'s table, and the discarded
  * tables retain finished attempts until a full garbage collection.
  */
-export class AttemptSet implements Iterable<Attempt> {
-  readonly #field: IndexField;
-  readonly #members: Attempt[] = [];
+export class AttemptSet<Field extends IndexField, Member extends Record<Field, number> = Attempt>
+  implements Iterable<Member> {
+  readonly #field: Field;
+  readonly #members: Member[] = [];
 
-  constructor(field: IndexField) {
+  constructor(field: Field) {
     this.#field = field;
   }
 
@@ -19,36 +20,40 @@ export class AttemptSet implements Iterable<Attempt> {
     return this.#members.length;
   }
 
-  has(attempt: Attempt): boolean {
+  has(attempt: Member): boolean {
     return attempt[this.#field] !== NOT_IN_SET;
   }
 
-  add(attempt: Attempt): void {
+  add(attempt: Member): void {
     if (this.has(attempt)) return;
-    attempt[this.#field] = this.#members.length;
+    this.#setIndex(attempt, this.#members.length);
     this.#members.push(attempt);
   }
 
   /** Returns whether the attempt was in the set. */
-  delete(attempt: Attempt): boolean {
+  delete(attempt: Member): boolean {
     const index = attempt[this.#field];
     if (index === NOT_IN_SET) return false;
     const last = this.#members.pop()!;
     if (last !== attempt) {
       this.#members[index] = last;
-      last[this.#field] = index;
+      this.#setIndex(last, index);
     }
-    attempt[this.#field] = NOT_IN_SET;
+    this.#setIndex(attempt, NOT_IN_SET);
     return true;
   }
 
   clear(): void {
-    for (const attempt of this.#members) attempt[this.#field] = NOT_IN_SET;
+    for (const attempt of this.#members) this.#setIndex(attempt, NOT_IN_SET);
     this.#members.length = 0;
   }
 
+  #setIndex(attempt: Record<Field, number>, index: number): void {
+    attempt[this.#field] = index;
+  }
+
   /** Iterates over a copy, so the caller may delete members. */
-  [Symbol.iterator](): Iterator<Attempt> {
+  [Symbol.iterator](): Iterator<Member> {
     return [...this.#members].values();
   }
 }

@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import type { TaskBackend } from "../../declaration/task.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Attempt, Interruption } from "../attempt.ts";
-import type { LeaseRenewer } from "../fetcher/lease_renewer.ts";
+import type { LeaseRenewer } from "../lease_renewer.ts";
 
 const log = logger(["delivery"]);
 

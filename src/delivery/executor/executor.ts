@@ -4,7 +4,7 @@ import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt.ts";
-import type { LeaseRenewer } from "../fetcher/lease_renewer.ts";
+import type { LeaseRenewer } from "../lease_renewer.ts";
 import { AttemptTimeouts } from "./attempt_timeouts.ts";
 import { DurableContext } from "./context.ts";
 import { decode } from "./decode.ts";

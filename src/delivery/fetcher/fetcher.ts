@@ -12,7 +12,7 @@ import { laneOf } from "../lanes.ts";
 import { Limiter, type LimiterHooks } from "../limits/limiter.ts";
 import { PauseCache } from "../pauses/pause_cache.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
-import { LeaseRenewer } from "./lease_renewer.ts";
+import { LeaseRenewer } from "../lease_renewer.ts";
 import { nextDue } from "./next_due.ts";
 import { claimHeads, orderedOf, partitionOrdered } from "./ordered_claims.ts";
 import { type Partition, TargetClaims } from "./target_claims.ts";
@@ -78,7 +78,7 @@ export class Fetcher {
       pauses: this.pauses,
       now: () => this.#now,
     });
-    this.leases = new LeaseRenewer(core);
+    this.leases = new LeaseRenewer((renewals) => core.storage.renew(renewals, core.clock.now()));
     this.limiter = !core.registry.hasLimits ? undefined : new Limiter(core, {
       ...hooks,
       within: options.within,

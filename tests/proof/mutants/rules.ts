@@ -97,11 +97,11 @@ export const ruleMutants: readonly Mutant[] = [
       ".",
     ],
   ]),
-  ...mutantsOf("src/delivery/fetcher/lease_renewer.ts", "tests/delivery/fetcher/lease_renewer.test.ts", [
+  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/delivery/lease_renewer.test.ts", [
     [
       "a lease that was not renewed is lost",
-      "      else this.#lost(attempt);\n",
-      "      else attempt.renewedAt = startedAt;\n",
+      "      else this.#lost(lease);\n",
+      "      else lease.renewedAt = startedAt;\n",
       ".",
     ],
     [
@@ -314,7 +314,7 @@ export const ruleMutants: readonly Mutant[] = [
       "dedupe key",
     ],
   ]),
-  ...mutantsOf("src/delivery/fetcher/lease_renewer.ts", "tests/delivery/fetcher/lease_renewer.test.ts", [
+  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/delivery/lease_renewer.test.ts", [
     [
       "enqueuing a task waits for a renewal in flight",
       "    await this.#renewing;\n",

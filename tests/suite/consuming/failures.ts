@@ -11,7 +11,7 @@ import {
   RetryAfter,
   retryParked,
 } from "../../../mod.ts";
-import { InboxLeaseRenewer } from "../../../src/consuming/worker.ts";
+import { InboxClaims } from "../../../src/consuming/worker.ts";
 import { boundConsumerOf } from "../../../src/consuming/consumer.ts";
 import { claimParked } from "../../../src/consuming/receive_message.ts";
 import { retry } from "../../../src/consuming/retry.ts";
@@ -61,7 +61,7 @@ export const failureCases: Cases = {
     await receiveMessage(consumer, message());
     fails = false;
     const bound = boundConsumerOf(consumer, "look into it");
-    const worker = { name: "late", claims: new InboxLeaseRenewer(bound), stop: undefined };
+    const worker = { name: "late", claims: new InboxClaims(bound), stop: undefined };
     await comeDue(given);
     const [late] = await claimParked(bound, worker, 1);
     await lapse(given);

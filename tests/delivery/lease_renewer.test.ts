@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { LeaseRenewer } from "../../../src/delivery/fetcher/lease_renewer.ts";
-import { LeaseLost } from "../../../src/errors.ts";
-import type { Renewal } from "../../../src/storage/storage.ts";
-import { FakeTime, turn } from "../../support/fake_time.ts";
-import { attemptOf, coreOf } from "../given.ts";
+import { LeaseRenewer } from "../../src/delivery/lease_renewer.ts";
+import { LeaseLost } from "../../src/errors.ts";
+import type { Renewal } from "../../src/storage/storage.ts";
+import { FakeTime, turn } from "../support/fake_time.ts";
+import { attemptOf, coreOf } from "./given.ts";
 
 /** A stub database that can lose chosen leases or fail on demand. */
 class Database {
@@ -39,7 +39,7 @@ class Database {
 function given(time: FakeTime, leaseSeconds = 60) {
   const database = new Database(time);
   const core = coreOf({ renew: database.renew }, { lease: { seconds: leaseSeconds } });
-  return { database, core, leases: new LeaseRenewer(core) };
+  return { database, core, leases: new LeaseRenewer(core.storage.renew) };
 }
 
 describe("leases", () => {
@@ -52,6 +52,19 @@ describe("leases", () => {
     assert.deepEqual(database.renewals[0], { at: 20_000, ids: ["1", "2"], leaseMs: [60_000, 60_000] });
     leases.close();
     assert.equal(time.timers, 0);
+  });
+
+  it("stay alive when one claim is held twice, as by a consumer's retry loop and its handler", async () => {
+    using time = new FakeTime();
+    const { core, leases } = given(time);
+    const attempts = [attemptOf(core, 1).attempt, attemptOf(core, 1).attempt];
+    leases.add(attempts, 0);
+    await time.pass(21_000);
+    assert.deepEqual(
+      attempts.map(({ interruption, renewedAt }) => [interruption, renewedAt]),
+      Array(2).fill([undefined, 20_000]),
+    );
+    leases.close();
   });
 
   it("for a task queue are parked together, after any renewal in flight", async () => {
@@ -150,7 +163,7 @@ describe("leases", () => {
     using time = new FakeTime();
     let answer = (_ids: Set<string>) => {};
     const core = coreOf({ renew: () => new Promise((resolve) => answer = resolve) });
-    const leases = new LeaseRenewer(core);
+    const leases = new LeaseRenewer(core.storage.renew);
     const { attempt, interruptions } = attemptOf(core, 1);
     leases.add([attempt], 0);
     await time.pass(20_000);
@@ -166,7 +179,7 @@ describe("leases", () => {
     const database = new Database(time);
     const long = coreOf({ renew: database.renew }, { lease: { seconds: 600 } });
     const short = coreOf({ renew: database.renew }, { lease: { seconds: 30 } });
-    const leases = new LeaseRenewer(long);
+    const leases = new LeaseRenewer(long.storage.renew);
     leases.add([attemptOf(long, 1).attempt], 0);
     leases.add([attemptOf(short, 2).attempt], 0);
     await time.pass(10_000);

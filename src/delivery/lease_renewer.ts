@@ -1,0 +1,159 @@
+import type { Fence } from "../storage/settlement.ts";
+import { claimKey, latestClaims } from "../storage/shared/settle.ts";
+import type { Renewal } from "../storage/storage.ts";
+import { errorType, logger } from "../util/log.ts";
+import { AttemptSet } from "./attempt_set.ts";
+
+const log = logger(["delivery"]);
+
+/** A claim on a delivery or on a consumer's message. */
+export interface Lease {
+  readonly fence: Fence;
+  readonly leaseMs: number;
+  /** Whether a transaction has locked the row, which protects the claim and makes renewals skip it. */
+  readonly isLocked: boolean;
+  /** Monotonic time of the claim or the last renewal. */
+  renewedAt: number;
+  /** Whether the row is leased for a task queue, where it waits unstarted. */
+  isParked: boolean;
+  leaseIndex: number;
+  /** Called when another worker may hold the row. */
+  onLost(): void;
+}
+
+/** Extends leases in the database, and returns the ids of those that are still held. */
+export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
+
+/**
+ * Renews claims every third of their lease until their handlers end. Renewal runs outside handlers' transactions, so a
+ * slow handler keeps its row while a crashed process loses it quickly.
+ */
+export class LeaseRenewer {
+  readonly #send: Renew;
+  readonly #held = new AttemptSet<"leaseIndex", Lease>("leaseIndex");
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #armedFor = Infinity;
+  #renewing: Promise<boolean> | undefined;
+  #failing = false;
+
+  constructor(send: Renew) {
+    this.#send = send;
+  }
+
+  /** Starts renewing claims made no earlier than the monotonic time `claimedAt`. */
+  add(leases: readonly Lease[], claimedAt: number): void {
+    for (const lease of leases) {
+      lease.renewedAt = claimedAt;
+      this.#held.add(lease);
+      const due = claimedAt + lease.leaseMs / 3;
+      if (due < this.#armedFor) this.#arm(due);
+    }
+  }
+
+  /** Stops renewing a claim. Its lease lapses unless an outcome is recorded. */
+  delete(lease: Lease): void {
+    this.#held.delete(lease);
+  }
+
+  /** Renews a nearly expired lease before its handler starts. A blocked event loop or an outage can delay renewals. */
+  async ensureLive(lease: Lease): Promise<void> {
+    if (!this.isLive(lease, performance.now())) await this.#renew();
+  }
+
+  /**
+   * Renews a claim as parked (not started) for a task queue. Concurrent calls share one renewal, and wait for a running
+   * one, whose row locks would make the claims appear lost.
+   *
+   * @returns whether this worker still holds the claim
+   * @throws {Error} if the renewal query fails
+   */
+  async park(lease: Lease): Promise<boolean> {
+    lease.isParked = true;
+    await this.#renewing;
+    if (!await this.#renew()) throw new Error("Cannot hand a delivery over: its lease could not be renewed");
+    return this.#held.has(lease);
+  }
+
+  /** Whether the handler can start without a renewal. */
+  isLive(lease: Lease, now: number): boolean {
+    return !this.#held.has(lease) || now - lease.renewedAt < lease.leaseMs * 0.8;
+  }
+
+  /** Stops renewing. */
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#armedFor = Infinity;
+    this.#held.clear();
+  }
+
+  #arm(due: number): void {
+    clearTimeout(this.#timer);
+    this.#armedFor = due;
+    this.#timer = setTimeout(() => void this.#onTimer(due), Math.max(0, due - performance.now()));
+  }
+
+  async #onTimer(due: number): Promise<void> {
+    this.#armedFor = Infinity;
+    const late = performance.now() - due;
+    for (const lease of this.#held) {
+      if (late < lease.leaseMs / 2) continue;
+      log.warn("the event loop was blocked for {late} ms, half of a lease: claims lapse when receivers do not yield", {
+        late: Math.round(late),
+      });
+      break;
+    }
+    await this.#renew();
+    let next = Infinity;
+    for (const { renewedAt, leaseMs } of this.#held) next = Math.min(next, renewedAt + leaseMs / 3);
+    if (next < this.#armedFor) this.#arm(Math.max(next, performance.now() + 100));
+  }
+
+  /** Resolves to whether the query succeeded. */
+  #renew(): Promise<boolean> {
+    this.#renewing ??= this.#renewAll().finally(() => this.#renewing = undefined);
+    return this.#renewing;
+  }
+
+  async #renewAll(): Promise<boolean> {
+    this.#endSuperseded();
+    const leases = [...this.#held];
+    if (leases.length === 0) return true;
+    const startedAt = performance.now();
+    let renewed: Set<string>;
+    try {
+      renewed = await this.#send(leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked })));
+    } catch (error) {
+      // Logged once per outage.
+      if (!this.#failing) {
+        log.warn("could not renew {count} leases ({error}); they are renewed as soon as the database answers", {
+          count: leases.length,
+          error: errorType(error),
+        });
+      }
+      this.#failing = true;
+      return false;
+    }
+    this.#failing = false;
+    for (const lease of leases) {
+      // The handler ended meanwhile, so the row may be settled rather than lost.
+      if (!this.#held.has(lease)) continue;
+      if (renewed.has(lease.fence.id) || lease.isLocked) lease.renewedAt = startedAt;
+      else this.#lost(lease);
+    }
+    return true;
+  }
+
+  /** Ends claims whose row this process claimed again. Renewal results are per row and would keep both alive. */
+  #endSuperseded(): void {
+    const claims = [...this.#held];
+    const latest = latestClaims(claims);
+    if (latest === claims) return;
+    const kept = new Set(latest.map(({ fence }) => claimKey(fence)));
+    for (const lease of claims) if (!kept.has(claimKey(lease.fence))) this.#lost(lease);
+  }
+
+  #lost(lease: Lease): void {
+    this.#held.delete(lease);
+    lease.onLost();
+  }
+}
