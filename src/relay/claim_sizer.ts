@@ -1,5 +1,7 @@
 /** A grown claim holds about as many rows as the relay delivers in this time, so that none waits long in its queue. */
 const CLAIM_SPAN_MS = 50;
+/** A single fast claim may only have filled idle slots. */
+const MAX_GROWTH = 4;
 
 /** Sizes a relay's claims from its delivery rate. Larger claims spread each query's fixed cost over more rows. */
 export class ClaimSizer {
@@ -14,10 +16,10 @@ export class ClaimSizer {
     this.#max = max;
   }
 
-  /** Called with each claim's number of rows and the monotonic time. The size at most doubles, and drops at once. */
+  /** Called with each claim's number of rows and the monotonic time. The size grows in steps, and drops at once. */
   onClaimed(rows: number, now: number): void {
     const rowsInSpan = Math.floor(rows * CLAIM_SPAN_MS / Math.max(now - this.#claimedAt, 1));
     this.#claimedAt = now;
-    this.size = Math.max(this.#min, Math.min(rowsInSpan, 2 * rows, this.#max));
+    this.size = Math.max(this.#min, Math.min(rowsInSpan, MAX_GROWTH * rows, this.#max));
   }
 }
