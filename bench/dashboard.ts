@@ -66,7 +66,8 @@ const PAGES: Record<string, string> = {
 function seed(isPostgres: boolean): string[] {
   const prefix = isPostgres ? "owed." : "owed_";
   const ms = `(${START_MS} + n * 10)`;
-  const at = isPostgres ? `to_timestamp(${ms} / 1000.0)` : `${ms} * 1000`;
+  const timeOf = (ms: string): string => isPostgres ? `to_timestamp(${ms} / 1000.0)` : `${ms} * 1000`;
+  const at = timeOf(ms);
   const id = isPostgres
     ? `(lpad(to_hex(${ms}), 12, '0') || '70008000000000000000')::uuid`
     : `printf('%08x-%04x-7000-8000-000000000000', ${ms} / 65536, ${ms} % 65536)`;
@@ -80,7 +81,7 @@ function seed(isPostgres: boolean): string[] {
     "id, event_id, receiver_key, target, target_digest, available_at, owed_since, attempts, max_attempts, lapses";
   const values = `n * 4 + k, ${id}, case k when 0 then 'hooks' else 'receiver-' || ((n * 3 + k) % 59) end,
     case k when 0 then name else '' end, case k when 0 then digest else ${isPostgres ? "null" : "x''"} end,
-    ${at}, ${at}, 1, 5, 0`;
+    case ${status} when 'failed' then ${timeOf(`(${ms} + 7200000)`)} else ${at} end, ${at}, 1, 5, 0`;
   const from = "s join t on i = n / 5 % 500 cross join r";
   const events =
     `${rows} insert into ${prefix}events (id, name, version, key, payload, occurred_at, recorded_at, correlation_id)

@@ -100,7 +100,7 @@ function workersOf(shape: Shape): { readonly workers: number; readonly batchSize
   if (shape.writes || shape.ordered || shape.targets || shape.measuresLatency) {
     return { workers: concurrency ?? 1, batchSize: batch };
   }
-  // The application's pool limits how many write at once.
+  // The handler limits how many write at once.
   if (shape.ownWrite) return { workers: 4, batchSize: 100 };
   if (concurrency !== undefined) return { workers: Math.ceil(concurrency / 10), batchSize: Math.min(concurrency, 10) };
   // pg-boss is fastest with large batches and several workers.
