@@ -7,7 +7,6 @@ import type { ResolvedSettings } from "./declaration/settings.ts";
 import type { Observers } from "./util/observers.ts";
 import type { Storage } from "./storage/storage.ts";
 import type { Liveness } from "./util/liveness.ts";
-import type { DeliveryState } from "./delivery/state.ts";
 import { otherCopyHint, thisCopy } from "./util/copies.ts";
 
 /** The internal state of an outbox, shared by all modules. */
@@ -18,8 +17,6 @@ export interface Core<Client = unknown> {
   /** Lanes whose receivers are served round-robin. */
   readonly fairLanes: ReadonlySet<string>;
   readonly clock: Clock;
-  /** State that this outbox's delivery pipelines share. */
-  readonly delivery: DeliveryState;
   /** The application and release under which receivers are announced. */
   readonly identity: { readonly app: string; readonly release: string };
   readonly observers: Observers;

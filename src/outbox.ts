@@ -21,7 +21,6 @@ import { LastSuccessRecorder } from "./maintenance/last_successes.ts";
 import { Observers } from "./util/observers.ts";
 import type { Storage } from "./storage/storage.ts";
 import { Liveness } from "./util/liveness.ts";
-import { DeliveryState } from "./delivery/state.ts";
 
 const OPTIONS = [
   "storage",
@@ -115,7 +114,6 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     clock,
     identity: { app, release },
     observers,
-    delivery: new DeliveryState({ storage, registry, clock, settings: resolved }, observers, resolved.orphanAfterMs),
     liveness: new Liveness(clock),
     logged: { missingPrivileges: "" },
     warnedEvents: new Set(),

@@ -14,6 +14,7 @@ import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
 import process from "node:process";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
@@ -161,7 +162,7 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {
     // Row-level security may be hiding the records, and migrating would not help then.
-    await coreOf(outbox, "check the database").delivery.databaseCheck.require();
+    await deliveryStateOf(coreOf(outbox, "check the database")).databaseCheck.require();
     throw new MigrationsMissing(storage, missing);
   }
 }

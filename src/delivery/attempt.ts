@@ -38,7 +38,7 @@ export class Attempt {
   /** Set only while the outbox has observers. */
   timing: Timing | undefined;
 
-  // Lease renewer; see `Lease`
+  // Lease renewer; see `HeldLease`
   renewedAt = 0;
   isParked = false;
 

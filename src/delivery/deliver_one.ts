@@ -6,6 +6,7 @@ import { logger } from "../util/log.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
+import { deliveryStateOf } from "./state.ts";
 
 const log = logger(["delivery"]);
 
@@ -55,7 +56,7 @@ async function deliver(
     throw new TypeError("Cannot deliver one: deliveryId must be a string of digits");
   }
   options.signal?.throwIfAborted();
-  if (!within) await core.delivery.databaseCheck.requireOnce();
+  if (!within) await deliveryStateOf(core).databaseCheck.requireOnce();
   const now = core.clock.now();
   using pipeline = new DeliveryPipeline(core, {
     worker: workerName(options.workerId),

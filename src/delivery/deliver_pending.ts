@@ -11,6 +11,7 @@ import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
 import { clampedConcurrency } from "./concurrency.ts";
+import { deliveryStateOf } from "./state.ts";
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
 
@@ -126,7 +127,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   const { lane, limit, once, stop } = request;
   requireLane(core, lane);
   // The check needs a connection, and the caller's transaction may hold the only one.
-  if (!within && !stop?.aborted) await core.delivery.databaseCheck.requireOnce();
+  if (!within && !stop?.aborted) await deliveryStateOf(core).databaseCheck.requireOnce();
   using pipeline = new DeliveryPipeline(core, {
     ...request,
     within,
@@ -178,7 +179,7 @@ function stopSignal(signal: AbortSignal | undefined, deadline: Duration | undefi
   return {
     signal: signal ? AbortSignal.any([signal, controller.signal]) : controller.signal,
     fits: (core) => {
-      const durations = core.delivery.trackDurations();
+      const durations = deliveryStateOf(core).trackDurations();
       return (key) => durations.expectedMs(key) <= endsAt - performance.now();
     },
     close: () => clearTimeout(timer),

@@ -6,6 +6,7 @@ import { isDeliveryId } from "../storage/shared/delivery_id.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
+import { deliveryStateOf } from "./state.ts";
 
 const log = logger(["delivery"]);
 
@@ -44,7 +45,7 @@ export async function deliverTask(
   const core = coreOf(outbox, "deliver a task");
   const { deliveryId, claimedBy, claimedAt } = checkedMessage(message);
   options.signal?.throwIfAborted();
-  await core.delivery.databaseCheck.requireOnce();
+  await deliveryStateOf(core).databaseCheck.requireOnce();
   const [row] = await core.storage.findDeliveries({ deliveryId });
   const receiver = row && core.registry.receivers.get(row.receiverKey);
   // Not an orphan, because the relay that enqueued it lists the receiver. Let the lease lapse.
@@ -57,7 +58,7 @@ export async function deliverTask(
   }
   const worker = workerName(options.workerId, "task-");
   // The relay has applied the global limits.
-  using _slot = receiver?.policy.limits === undefined ? null : await core.delivery.localSlots.acquire(
+  using _slot = receiver?.policy.limits === undefined ? null : await deliveryStateOf(core).localSlots.acquire(
     receiver,
     row!.target,
     options.signal ? AbortSignal.any([options.signal, core.closing]) : core.closing,

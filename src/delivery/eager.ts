@@ -4,6 +4,7 @@ import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./concurrency.ts";
+import { deliveryStateOf } from "./state.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
@@ -23,7 +24,7 @@ export async function claimEager(
 ): Promise<() => Promise<void>> {
   // Only order is at risk here: rows that this role cannot see are left to the relay.
   if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
-    await core.delivery.databaseCheck.requireOnce();
+    await deliveryStateOf(core).databaseCheck.requireOnce();
   }
   // Lowered first, or every commit would log the warning.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);
@@ -67,7 +68,9 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
 }
 
 /** Called when a delivery is left to the relay. Later ones must not keep taking the limit that it waits for. */
-function watchBacklog({ registry, clock, delivery }: Core, key: string): void {
+function watchBacklog(core: Core, key: string): void {
+  const { registry, clock } = core;
+  const delivery = deliveryStateOf(core);
   const { limits } = registry.receivers.get(key)!.policy;
   const periodMs = Math.max(BACKLOG_MS, limits?.rate?.perMs ?? 0, limits?.perTarget?.rate?.perMs ?? 0);
   delivery.eagerBacklogUntil.set(key, clock.monotonic() + BACKLOG_MS + periodMs);
@@ -75,7 +78,8 @@ function watchBacklog({ registry, clock, delivery }: Core, key: string): void {
 
 /** Omits receivers that recently reached a limit and still have a backlog, which constant firing would starve. */
 async function withoutBacklog(core: Core, keys: readonly string[]): Promise<readonly string[]> {
-  const { clock, storage, delivery: { eagerBacklogUntil } } = core;
+  const { clock, storage } = core;
+  const { eagerBacklogUntil } = deliveryStateOf(core);
   const watched = keys.filter((key) => (eagerBacklogUntil.get(key) ?? -Infinity) > clock.monotonic());
   if (watched.length === 0) return keys;
   // Clock skew only shifts the threshold.

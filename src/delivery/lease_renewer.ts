@@ -7,7 +7,7 @@ import { AttemptSet } from "./attempt_set.ts";
 const log = logger(["delivery"]);
 
 /** A claim on a delivery or on a consumer's message. */
-export interface Lease {
+export interface HeldLease {
   readonly fence: Fence;
   readonly leaseMs: number;
   /** Whether a transaction has locked the row, which protects the claim and makes renewals skip it. */
@@ -30,7 +30,7 @@ export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
  */
 export class LeaseRenewer {
   readonly #send: Renew;
-  readonly #held = new AttemptSet<"leaseIndex", Lease>("leaseIndex");
+  readonly #held = new AttemptSet<"leaseIndex", HeldLease>("leaseIndex");
   #timer: ReturnType<typeof setTimeout> | undefined;
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
@@ -41,7 +41,7 @@ export class LeaseRenewer {
   }
 
   /** Starts renewing claims made no earlier than the monotonic time `claimedAt`. */
-  add(leases: readonly Lease[], claimedAt: number): void {
+  add(leases: readonly HeldLease[], claimedAt: number): void {
     for (const lease of leases) {
       lease.renewedAt = claimedAt;
       this.#held.add(lease);
@@ -51,12 +51,12 @@ export class LeaseRenewer {
   }
 
   /** Stops renewing a claim. Its lease lapses unless an outcome is recorded. */
-  delete(lease: Lease): void {
+  delete(lease: HeldLease): void {
     this.#held.delete(lease);
   }
 
   /** Renews a nearly expired lease before its handler starts. A blocked event loop or an outage can delay renewals. */
-  async ensureLive(lease: Lease): Promise<void> {
+  async ensureLive(lease: HeldLease): Promise<void> {
     if (!this.isLive(lease, performance.now())) await this.#renew();
   }
 
@@ -67,7 +67,7 @@ export class LeaseRenewer {
    * @returns whether this worker still holds the claim
    * @throws {Error} if the renewal query fails
    */
-  async park(lease: Lease): Promise<boolean> {
+  async park(lease: HeldLease): Promise<boolean> {
     lease.isParked = true;
     await this.#renewing;
     if (!await this.#renew()) throw new Error("Cannot hand a delivery over: its lease could not be renewed");
@@ -75,7 +75,7 @@ export class LeaseRenewer {
   }
 
   /** Whether the handler can start without a renewal. */
-  isLive(lease: Lease, now: number): boolean {
+  isLive(lease: HeldLease, now: number): boolean {
     return !this.#held.has(lease) || now - lease.renewedAt < lease.leaseMs * 0.8;
   }
 
@@ -152,7 +152,7 @@ export class LeaseRenewer {
     for (const lease of claims) if (!kept.has(claimKey(lease.fence))) this.#lost(lease);
   }
 
-  #lost(lease: Lease): void {
+  #lost(lease: HeldLease): void {
     this.#held.delete(lease);
     lease.onLost();
   }

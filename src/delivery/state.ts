@@ -1,4 +1,4 @@
-import type { ResolvedSettings } from "../declaration/settings.ts";
+import type { Core } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import type { Clock } from "../util/clock.ts";
 import type { Observers } from "../util/observers.ts";
@@ -6,12 +6,21 @@ import { DatabaseCheck, needsOf } from "./database_check.ts";
 import { FairShare } from "./fetcher/fair_share.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
 import { LocalSlots } from "./limits/local_slots.ts";
-import { PauseCache, type PauseSource } from "./pauses/pause_cache.ts";
+import { PauseCache } from "./pauses/pause_cache.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
 
+const states = new WeakMap<Core, DeliveryState>();
+
+/** Returns the outbox's delivery state, which is created on first use. */
+export function deliveryStateOf(core: Core): DeliveryState {
+  let state = states.get(core);
+  if (state === undefined) states.set(core, state = new DeliveryState(core));
+  return state;
+}
+
 /** In-memory state that all pipelines of one outbox share. None of it needs to survive a restart. */
-export class DeliveryState {
+class DeliveryState {
   readonly fairShare: FairShare = new FairShare();
   readonly keyCursor: KeyCursor = new KeyCursor();
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
@@ -43,8 +52,8 @@ export class DeliveryState {
   readonly #observers: Observers;
   #durations: DurationEstimator | undefined;
 
-  constructor(source: PauseSource & { settings: ResolvedSettings }, observers: Observers, orphanAfterMs: number) {
-    const { clock } = source;
+  constructor(source: Core) {
+    const { clock, observers, settings: { orphanAfterMs } } = source;
     this.hasTargets = [...source.registry.receivers.values()].some(({ policy }) => policy.targets !== undefined);
     this.pauses = new PauseCache(source);
     this.databaseCheck = new DatabaseCheck(source.storage, needsOf(source));

@@ -9,6 +9,7 @@ import { metricsOf } from "./metrics.ts";
 import { type CreateHealthAppOptions, resolveCreateHealthAppOptions } from "./options.ts";
 import { checkLiveness, checkReadiness, findDatabaseProblem, type ProbeResult } from "./probes.ts";
 import { hasBearerToken } from "./token.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const log = logger(["http"]);
 // Privileges rarely change.
@@ -80,7 +81,7 @@ export function createHealthApp(outbox: Outbox, options: CreateHealthAppOptions 
   if (token === undefined) return app;
 
   // Start tracking now, so the first request can use durations measured by a relay.
-  core.delivery.trackDurations();
+  deliveryStateOf(core).trackDurations();
   app.all("/deliver", async (c) => {
     if (!hasBearerToken(c.req.header("authorization"), token)) {
       c.header("www-authenticate", "Bearer");

@@ -4,6 +4,7 @@ import { errorType } from "../util/log.ts";
 import type { MissingRight } from "../storage/operations.ts";
 import type { Migration } from "../storage/storage.ts";
 import { type CachedQuery, QueryTimeout } from "./cached_query.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 /** A probe's result and JSON response body. */
 export interface ProbeResult {
@@ -52,7 +53,9 @@ export async function checkReadiness(
     : { ok: false, body: { status: "unavailable", problem } };
 }
 
-function findPermanentError({ liveness, delivery: { databaseCheck } }: Core): string | undefined {
+function findPermanentError(core: Core): string | undefined {
+  const { liveness } = core;
+  const { databaseCheck } = deliveryStateOf(core);
   // Only a relay repeats the check, and so notices the repair.
   if (liveness.relays.length > 0 && databaseCheck.fatal) return databaseCheck.fatal.what;
   const loop = liveness.relays.flatMap(({ loops }) => loops).find(({ permanentError }) => permanentError);

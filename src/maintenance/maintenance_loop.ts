@@ -11,6 +11,7 @@ import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { STOP_TIMEOUT_MS } from "./pruner.ts";
 import { endStalled } from "./stalled_sessions.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const log = logger(["relay"]);
 
@@ -47,7 +48,7 @@ export async function runMaintenance(
       await core.announce();
       core.recordLastSuccessesIfDue();
       // Not awaited: a late announcement restarts the grace period of orphans.
-      if (!isFirst) trackInBackground(core.background, core.delivery.databaseCheck.refresh());
+      if (!isFirst) trackInBackground(core.background, deliveryStateOf(core).databaseCheck.refresh());
       await endStalled(core);
       await assignOrderKeys(core);
       const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;

@@ -9,6 +9,7 @@ import { type Duration, longDuration } from "../util/duration.ts";
 import { dateOf, type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
 import { requireTarget } from "./filters.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const MAX_REASON_LENGTH = 1_000;
 
@@ -313,7 +314,7 @@ async function update(
     const record = change(records.find((one) => isSame(subjectIn(one), subject)), nowMs);
     if (record === undefined || dryRun) return record;
     if (!await pauses.compareAndSet(record)) continue;
-    await core.delivery.pauses.reload();
+    await deliveryStateOf(core).pauses.reload();
     core.wake();
     return record;
   }

@@ -22,6 +22,7 @@ import type { ResolvedRunRelayOptions } from "./options.ts";
 import { PollBackoff } from "./poll_backoff.ts";
 import { StallMonitor } from "./stall_monitor.ts";
 import { completesWithin } from "../util/timeout.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const log = logger(["relay"]);
 
@@ -97,7 +98,7 @@ export class ClaimLoop {
 
   /** Handles a notification from the database: rows were written, or a pause was changed. */
   onNotified(): void {
-    this.#core.delivery.pauses.onNotified();
+    deliveryStateOf(this.#core).pauses.onNotified();
     this.wake();
   }
 
@@ -150,14 +151,15 @@ export class ClaimLoop {
 
   /** Why nothing may be claimed until an operator repairs the database. */
   get #blockedBy(): unknown {
-    const { fatal } = this.#core.delivery.databaseCheck;
+    const { fatal } = deliveryStateOf(this.#core).databaseCheck;
     // Deliveries whose outcomes cannot be recorded would run again after every lease.
     return fatal ? new Error(fatal.what) : this.pipeline.completer.rejections.blockedBy;
   }
 
   /** An outage may have been a move to a logical replica, whose sequences would reorder keys. */
   async #recheckDatabase(): Promise<void> {
-    const { registry, delivery: { databaseCheck } } = this.#core;
+    const { registry } = this.#core;
+    const { databaseCheck } = deliveryStateOf(this.#core);
     if (registry.orderedKeys.length === 0 && !databaseCheck.fatal) return;
     await completesWithin(databaseCheck.refresh(), CHECK_TIMEOUT_MS);
   }

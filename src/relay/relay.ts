@@ -10,6 +10,7 @@ import { ClaimLoop } from "./claim_loop.ts";
 import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOptions } from "./options.ts";
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 const log = logger(["relay"]);
 
@@ -45,7 +46,7 @@ export async function runRelay(outbox: Outbox, options: RunRelayOptions = {}): P
   // The check is background work too, so that `close()` does not end the pool under it.
   return await inBackground(core.background, async () => {
     const missing = await core.storage.pendingMigrations();
-    await core.delivery.databaseCheck.require();
+    await deliveryStateOf(core).databaseCheck.require();
     if (missing.length > 0) throw new MigrationsMissing(core.storage, missing);
     return await runUntilStopped(core, resolved);
   });

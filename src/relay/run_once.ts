@@ -6,6 +6,7 @@ import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverPending } from "../delivery/deliver_pending.ts";
 import { endStalled } from "../maintenance/stalled_sessions.ts";
 import { prune } from "../operations/prune.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 
 /** The result of one delivery and maintenance pass. */
 export interface RunOnceResult {
@@ -62,7 +63,7 @@ async function runPass(
     // `deliverPending` has already announced the receivers and handled orphans.
     const pruned = await pruneUntil(core, signal ? AbortSignal.any([signal, ends.signal]) : ends.signal);
     const dueMs = await nextDue(core);
-    const durations = core.delivery.trackDurations();
+    const durations = deliveryStateOf(core).trackDurations();
     return {
       counts: { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0, ...counts },
       upkeep: { pruned },

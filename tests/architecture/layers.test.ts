@@ -38,7 +38,6 @@ function folderOf(path: string): string {
 function mayImport(path: string, target: string): boolean {
   const [from, to] = [folderOf(path), folderOf(target)];
   if (from === to || to === "util" || allowed.get(from)?.includes(to)) return true;
-  if (from === "core.ts" && target === "src/delivery/state.ts") return true;
   return FOUNDATION.includes(to) && !/^(util|declaration|storage)/.test(from);
 }
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { AttemptSet } from "../../src/delivery/attempt_set.ts";
+import { AttemptSet, type IndexField } from "../../src/delivery/attempt_set.ts";
 import { attemptOf, coreOf } from "./given.ts";
 
 const core = coreOf({});
 const four = () => [1, 2, 3, 4].map((id) => attemptOf(core, id).attempt);
-const idsOf = (attempts: AttemptSet) => [...attempts].map(({ delivery }) => delivery.fence.id).sort();
+const idsOf = (attempts: AttemptSet<IndexField>) => [...attempts].map(({ delivery }) => delivery.fence.id).sort();
 
 describe("a set of attempts", () => {
   it("holds each attempt once and deletes in any order", () => {

@@ -10,7 +10,6 @@ import type { ClaimedDelivery } from "../../src/storage/records.ts";
 import { Observers } from "../../src/util/observers.ts";
 import type { Storage } from "../../src/storage/storage.ts";
 import { Liveness } from "../../src/util/liveness.ts";
-import { DeliveryState } from "../../src/delivery/state.ts";
 
 /** A core for unit tests, with only the given storage methods. */
 export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
@@ -27,7 +26,6 @@ export function coreOf(storage: Partial<Storage>, settings: Settings = {}, optio
     identity: { app: "app", release: "" },
     observers: new Observers(),
     liveness: new Liveness(systemClock),
-    delivery: new DeliveryState(source, new Observers(), resolveSettings(settings).orphanAfterMs),
     wake: () => {},
     eager: () => Promise.resolve(() => Promise.resolve()),
     announce: () => Promise.resolve(),

@@ -7,6 +7,7 @@ import { withDelayStart } from "../../storage/shared/delay_start.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { type Attempt, type AttemptBatch, type ReceiverTransaction, retryContextOf } from "../attempt.ts";
 import { withHistoryEntry } from "./attempt_history.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -56,7 +57,9 @@ async function commitOne(core: Core, attempt: Attempt): Promise<void> {
     await acknowledgement.abandon();
   } finally {
     context.ambient.transaction.open = false;
-    if (performance.now() - openedAt >= attempt.leaseMs / 2) core.delivery.longTransactions.add(context.receiverKey);
+    if (performance.now() - openedAt >= attempt.leaseMs / 2) {
+      deliveryStateOf(core).longTransactions.add(context.receiverKey);
+    }
   }
 }
 

@@ -9,6 +9,7 @@ import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isDestinationUnavailable, type RetryContext } from "../../retry/decide_settlement.ts";
 import type { Core } from "../../core.ts";
+import { deliveryStateOf } from "../state.ts";
 
 const log = logger(["delivery"]);
 
@@ -72,7 +73,7 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
   }
   if (status !== "failed" && status !== "dead") return;
   const retry = retryContextOf(core, attempt);
-  warnOfWait(attempt, retry, core.delivery.warnedOfDeferral);
+  warnOfWait(attempt, retry, deliveryStateOf(core).warnedOfDeferral);
   const thrown = thrownBy(outcome!);
   const settlement = attempt.settlement!;
   const failure = "failure" in settlement && settlement.failure;

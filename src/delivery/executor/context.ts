@@ -20,6 +20,7 @@ import type { AcknowledgementLimits, StorageTransaction } from "../../storage/st
 import type { Attempt, AttemptContext, ReceiverTransaction } from "../attempt.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
 import { openTransaction } from "./open_transaction.ts";
+import { deliveryStateOf } from "../state.ts";
 
 const log = logger(["receiver"]);
 
@@ -259,7 +260,8 @@ export class DurableContext implements AttemptContext, FiringSource {
   async #hold({ timeoutMs }: AcknowledgementLimits): Promise<ReceiverTransaction | null> {
     const { receiver, delivery: { fence } } = this.#attempt;
     // Ordered receivers cannot write the success first: within the transaction it would unblock the key's next row.
-    const writesSuccessFirst = !receiver?.policy.ordered && !this.core.delivery.longTransactions.has(this.receiverKey);
+    const writesSuccessFirst = !receiver?.policy.ordered &&
+      !deliveryStateOf(this.core).longTransactions.has(this.receiverKey);
     const limits = { timeoutMs, ...writesSuccessFirst && { success: successSettlement(this.core.settings) } };
     const acknowledge = () => this.core.storage.acknowledge(fence, limits, this.#within);
     return await openTransaction([this.#attempt], this.#within, acknowledge);

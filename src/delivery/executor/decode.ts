@@ -3,6 +3,7 @@ import { decodePayload } from "../../declaration/codec.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import { whyRemoved } from "../../storage/shared/erased.ts";
 import type { Attempt } from "../attempt.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /**
  * Sets the attempt's payload, or its outcome if the handler cannot run. Returns a promise only for an asynchronous
@@ -50,5 +51,5 @@ export function decode(core: Core, attempt: Attempt): void | Promise<void> {
 
 // The row needs another release. The handler does not run, so no attempt is counted.
 function markVersionSkew(core: Core, attempt: Attempt, kind: "undeclaredEvent" | "newerVersion"): void {
-  attempt.outcome = { kind, metForMs: core.delivery.versionSkew.observe(attempt.delivery) };
+  attempt.outcome = { kind, metForMs: deliveryStateOf(core).versionSkew.observe(attempt.delivery) };
 }

@@ -16,6 +16,7 @@ import { LeaseRenewer } from "../lease_renewer.ts";
 import { nextDue } from "./next_due.ts";
 import { claimHeads, orderedOf, partitionOrdered } from "./ordered_claims.ts";
 import { type Partition, TargetClaims } from "./target_claims.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /** Bounds the memory that one claim takes when payloads are large. */
 const MAX_CLAIM_BYTES = 4 * 1024 * 1024;
@@ -71,7 +72,7 @@ export class Fetcher {
     this.#core = core;
     this.#options = options;
     // A transaction may see outdated pauses, which must not reach other pipelines.
-    this.pauses = options.within ? new PauseCache(core, options.within) : core.delivery.pauses;
+    this.pauses = options.within ? new PauseCache(core, options.within) : deliveryStateOf(core).pauses;
     this.#targets = new TargetClaims(core, {
       ...options,
       gate: hooks.targets,
@@ -177,7 +178,7 @@ export class Fetcher {
   onSettled({ settlement, receiver, delivery }: Attempt): boolean {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
     if (!receiver?.policy.ordered) return false;
-    this.#core.delivery.keyCursor.hint(delivery.receiverKey, orderKeyOf(delivery.event, delivery.target));
+    deliveryStateOf(this.#core).keyCursor.hint(delivery.receiverKey, orderKeyOf(delivery.event, delivery.target));
     this.#targets.onKeyFreed(delivery);
     return true;
   }
@@ -218,7 +219,7 @@ export class Fetcher {
     const core = this.#core;
     if (core.fairLanes.size === 0) return this.#claim(keys, size);
     const isFair = (key: string): boolean => core.fairLanes.has(laneOf(core, key));
-    return core.delivery.fairShare.claim(keys, size, isFair, (group, share) => this.#claim(group, share));
+    return deliveryStateOf(core).fairShare.claim(keys, size, isFair, (group, share) => this.#claim(group, share));
   }
 
   async #claim(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
@@ -234,7 +235,7 @@ export class Fetcher {
   async #claimKinds({ whole, byTarget }: Partition, size: ClaimSize): Promise<ClaimedDelivery[]> {
     const { ordered, others: unordered } = partitionOrdered(this.#core, whole);
     const keysOf = { ordered, unordered, byTarget };
-    const turns = this.#core.delivery.claimKinds;
+    const turns = deliveryStateOf(this.#core).claimKinds;
     const kinds = turns.filter((kind) => keysOf[kind].length > 0);
     if (kinds.length > 1) turns.push(...turns.splice(turns.indexOf(kinds[0]!), 1));
     const rows: ClaimedDelivery[] = [];

@@ -4,6 +4,7 @@ import type { Instant } from "../../util/instant.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
 import { orderedOf, partitionOrdered } from "./ordered_claims.ts";
 import type { TargetClaims } from "./target_claims.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /** How often a receiver at its concurrency limit is checked for a slot that another worker has freed. */
 const SLOT_POLL_MS = 100;
@@ -24,7 +25,7 @@ export async function nextDue(
     waits.set(key, reason.limit === "rateLimit" ? reason.waitMs : SLOT_POLL_MS);
   }
   for (const key of keys) {
-    const pausedMs = core.delivery.pauses.remainingMs(key, now);
+    const pausedMs = deliveryStateOf(core).pauses.remainingMs(key, now);
     if (pausedMs > (waits.get(key) ?? 0)) waits.set(key, pausedMs);
   }
   let nearest = await nextDueIgnoringLimits(core, targets, keys.filter((key) => !waits.has(key)), now, positions);

@@ -5,6 +5,7 @@ import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { ClaimSize } from "../../storage/shared/claim_size.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import { leaseOf } from "../attempt.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /** The minimum number of keys that a claim scans per receiver. */
 const WINDOW = 128;
@@ -51,7 +52,7 @@ export async function claimHeads(
   within?: StorageTransaction,
 ): Promise<ClaimedDelivery[]> {
   if (keys.length === 0 || limit < 1) return [];
-  const cursor = core.delivery.keyCursor;
+  const cursor = deliveryStateOf(core).keyCursor;
   const hints = cursor.takeHints(keys.filter((key) => !cursor.isStalled(key)));
   const window = Math.max(WINDOW, limit);
   const startedAt = performance.now();
@@ -96,7 +97,9 @@ export function dependsOnSettlement({ registry }: Core, rows: readonly ClaimedDe
  * Gives ordering keys to rows written before their receiver became ordered, or by a release in which it is not. No claim
  * would find them otherwise. Throttled, because it reads all rows owed to ordered receivers.
  */
-export async function assignOrderKeys({ registry: { orderedKeys }, delivery, storage }: Core): Promise<void> {
+export async function assignOrderKeys(core: Core): Promise<void> {
+  const { registry: { orderedKeys }, storage } = core;
+  const delivery = deliveryStateOf(core);
   if (orderedKeys.length === 0 || performance.now() - delivery.orderKeysAssignedAt < ASSIGN_INTERVAL_MS) return;
   delivery.orderKeysAssignedAt = performance.now();
   let assigned = 1;

@@ -10,6 +10,7 @@ import { leaseOf } from "../attempt.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import { type FinderContext, TargetFinder } from "./target_finder.ts";
 import { MAX_CANDIDATES } from "./target_set.ts";
+import { deliveryStateOf } from "../state.ts";
 
 /** While claims find rows, one read of the recent rows serves this many of them, for at most this long. */
 const MAX_READ_USES = 4;
@@ -56,7 +57,7 @@ export class TargetClaims {
 
   /** Whether any receiver may need claims by target. */
   get isInUse(): boolean {
-    return this.#core.delivery.hasTargets || this.#options.pauses.hasTargets;
+    return deliveryStateOf(this.#core).hasTargets || this.#options.pauses.hasTargets;
   }
 
   /** If the storage cannot claim by target, a held target holds its whole receiver, which is then in neither list. */

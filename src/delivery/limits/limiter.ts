@@ -13,6 +13,7 @@ import { freeSlots, freeStarts, reachedLimit } from "./allowance.ts";
 import { IdleReceivers } from "./idle_receivers.ts";
 import { Ledger } from "./ledger.ts";
 import { readUsage } from "./reached_limits.ts";
+import { deliveryStateOf } from "../state.ts";
 
 const log = logger(["delivery"]);
 
@@ -94,7 +95,7 @@ export class Limiter {
     const { limited = [], others = [] } = Object.groupBy(keys, (key) => this.applies(key) ? "limited" : "others");
     if (limited.length === 0) return await claimUnlimited(others, limit);
     if (others.length === 0) return await this.claimLimited(limited, limit);
-    const state = this.#core.delivery;
+    const state = deliveryStateOf(this.#core);
     if (state.limitedFilledClaim) {
       state.limitedFilledClaim = false;
       const rows = await claimUnlimited(others, limit);
@@ -109,7 +110,7 @@ export class Limiter {
   async claimLimited(receivers: readonly string[], limit: number): Promise<ClaimedDelivery[]> {
     const keys = await this.#idle?.worthClaiming(receivers) ?? receivers;
     const usages = await readUsage(this.#core, keys, this.#options.now(), this.#options.within);
-    const { limitedClaimAt } = this.#core.delivery;
+    const { limitedClaimAt } = deliveryStateOf(this.#core);
     const rows: ClaimedDelivery[] = [];
     // The receiver that was served longest ago goes first.
     for (const key of keys.toSorted((a, b) => (limitedClaimAt.get(a) ?? 0) - (limitedClaimAt.get(b) ?? 0))) {
@@ -125,7 +126,7 @@ export class Limiter {
   async #claimAllowed(receiver: Receiver, room: number, usage: LimitUsage | undefined): Promise<ClaimedDelivery[]> {
     const { claimByIds } = this.#options;
     const limits = this.#limitsOf(receiver);
-    const local = this.#runsHere(receiver) ? this.#core.delivery.localSlots.free(receiver) : Infinity;
+    const local = this.#runsHere(receiver) ? deliveryStateOf(this.#core).localSlots.free(receiver) : Infinity;
     const allowed = Math.min(room, local, usage ? freeStarts(limits, usage) : Infinity);
     if (allowed <= 0) return [];
     const rows: ClaimedDelivery[] = [];
@@ -193,7 +194,8 @@ export class Limiter {
 
   /** The targets that were at a limit when last checked. */
   *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
-    const { delivery, clock, settings } = this.#core;
+    const { clock, settings } = this.#core;
+    const delivery = deliveryStateOf(this.#core);
     for (const full of delivery.localSlots.fullTargets()) yield { ...full, hold: "concurrency" };
     for (const [receiverKey, held] of this.#heldUntil) {
       for (const [target, until] of held) {
@@ -210,7 +212,7 @@ export class Limiter {
   }
 
   #localRoom(receiver: Receiver, target: string): number {
-    return this.#runsHere(receiver) ? this.#core.delivery.localSlots.freeForTarget(receiver, target) : Infinity;
+    return this.#runsHere(receiver) ? deliveryStateOf(this.#core).localSlots.freeForTarget(receiver, target) : Infinity;
   }
 
   /** Returns the claimed rows that may start, and releases the rest. Each returned row must reach `onFinished`. */
@@ -259,7 +261,7 @@ export class Limiter {
   /** Frees the row's local slot. Returns whether it had one. */
   onFinished(row: ClaimedDelivery): boolean {
     if (!this.#local.delete(row)) return false;
-    this.#core.delivery.localSlots.release(this.#receiver(row.receiverKey), row.target);
+    deliveryStateOf(this.#core).localSlots.release(this.#receiver(row.receiverKey), row.target);
     this.#heldUntil.get(row.receiverKey)?.delete(row.target);
     return true;
   }
@@ -281,7 +283,7 @@ export class Limiter {
   #acquireLocal(row: ClaimedDelivery): boolean {
     const receiver = this.#receiver(row.receiverKey);
     if (!this.#runsHere(receiver)) return true;
-    if (!this.#core.delivery.localSlots.tryAcquire(receiver, row.target)) return false;
+    if (!deliveryStateOf(this.#core).localSlots.tryAcquire(receiver, row.target)) return false;
     this.#local.add(row);
     return true;
   }

@@ -16,6 +16,7 @@ import type { Capacity, Fetcher } from "../fetcher/fetcher.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
 import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 import { completesWithin } from "../../util/timeout.ts";
+import { deliveryStateOf } from "../state.ts";
 
 const log = logger(["delivery"]);
 
@@ -242,7 +243,7 @@ export class Scheduler {
     }
 
     if (this.#admission.refusalOf(state, attempt.delivery.target)) return void this.#output.release(attempt, 0);
-    if (state.receiver?.policy.ordered && this.#core.delivery.orderingKeys.isBlocked(attempt.delivery)) {
+    if (state.receiver?.policy.ordered && deliveryStateOf(this.#core).orderingKeys.isBlocked(attempt.delivery)) {
       return void this.#output.release(attempt, this.#core.settings.pollMs);
     }
     attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery));
@@ -285,7 +286,7 @@ export class Scheduler {
   onExecuted(attempt: Attempt): void {
     const { outcome, running, interruption, receiver } = attempt;
     if (running && interruption && receiver?.policy.ordered) {
-      this.#core.delivery.orderingKeys.block(attempt.delivery, running, attempt.timeoutMs ?? attempt.leaseMs);
+      deliveryStateOf(this.#core).orderingKeys.block(attempt.delivery, running, attempt.timeoutMs ?? attempt.leaseMs);
     }
     if (!this.#options.breaker || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);

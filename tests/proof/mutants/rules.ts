@@ -112,8 +112,8 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "a claim that may have lapsed is renewed before its receiver starts",
-      "now - attempt.renewedAt < attempt.leaseMs * 0.8;",
-      "now - attempt.renewedAt < attempt.leaseMs * 80;",
+      "now - lease.renewedAt < lease.leaseMs * 0.8;",
+      "now - lease.renewedAt < lease.leaseMs * 80;",
       ".",
     ],
   ]),

@@ -6,6 +6,7 @@ import { turn } from "../../../support/fake_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { deliveryStateOf } from "../../../../src/delivery/state.ts";
 
 const token = "correct-horse-battery";
 const none = { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0 };
@@ -159,7 +160,7 @@ export const deliverRequestCases: Cases = {
   "skips deliveries not expected to finish in time": async (given) => {
     const outbox = given.outbox([onOrder("report"), onOrder("stock")]);
     await given.fire(outbox, order(1), order(2));
-    for (const _ of upTo(3)) coreOf(outbox, "inspect it").delivery.trackDurations().note("report", 60_000);
+    for (const _ of upTo(3)) deliveryStateOf(coreOf(outbox, "inspect it")).trackDurations().note("report", 60_000);
     const answer = await delivered(outbox, "?deadline=30s");
     assert.deepEqual(answer.counts, { ...none, succeeded: 2 });
     assert.deepEqual([answer.more, answer.tooSlow], [true, ["report"]]);
@@ -179,7 +180,7 @@ export const deliverRequestCases: Cases = {
     ]);
     await given.fire(outbox, ...upTo(20).map(order));
     await deliverPending(outbox, { limit: 1 });
-    coreOf(outbox, "inspect it").delivery.trackDurations().note("slow", 250);
+    deliveryStateOf(coreOf(outbox, "inspect it")).trackDurations().note("slow", 250);
     const answer = await delivered(outbox, "?deadline=3s", { concurrency: 1 });
     assert.equal(answer.more, true);
     assert.ok(answer.counts.succeeded >= 1 && answer.counts.succeeded <= 9, `${answer.counts.succeeded} in 2.4 s`);
