@@ -13,7 +13,10 @@ export type { ListedDelivery, ListedStatus };
 
 /** Options of {@linkcode listDeliveries}. All filters must match, and an empty list matches nothing. */
 export interface ListDeliveriesOptions {
-  /** Only deliveries in one of these statuses. `pending` excludes `scheduled`. */
+  /**
+   * Only deliveries in one of these statuses. `pending` excludes `scheduled`. Like the counts of failing deliveries,
+   * `failed` includes a retry that is running, which is listed as `claimed`.
+   */
   readonly statuses?: readonly ListedStatus[] | undefined;
   /** Only deliveries to these receivers, registered or not. */
   readonly receivers?: readonly string[] | undefined;

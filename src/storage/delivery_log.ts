@@ -36,7 +36,7 @@ export interface ListedDelivery {
 
 /** Filters on deliveries. All must match. */
 export interface DeliverySearch {
-  /** Only these statuses. */
+  /** Only these statuses. `failed` also matches a retry that is running. */
   readonly statuses?: readonly ListedStatus[] | undefined;
   /** Only these receivers. */
   readonly receiverKeys?: readonly string[] | undefined;

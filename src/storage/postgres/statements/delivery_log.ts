@@ -31,7 +31,8 @@ export function deliveryLogStatements({ owed, named }: Schema): DeliveryLogState
   const matches = (path: SearchPath, columns: string): string =>
     `(
   select ${columns} from ${sources[path]}
-  where ($3::text is null or ${status} = ${list(3)}) and ($4::text is null or d.receiver_key = ${list(4)})
+  where ($3::text is null or ${status} = ${list(3)} or d.stored_status = 'failed' and 'failed' = ${list(3)})
+    and ($4::text is null or d.receiver_key = ${list(4)})
     and ($5::text is null or d.target = $5::text) and ($7::text is null or d.event_id = $7::text::uuid)
     and (${path === "key"} or $6::text is null
       or (select e.key from ${owed}.events e where e.id = d.event_id) = $6::text)

@@ -38,7 +38,8 @@ export function deliveryLogStatements(
         and (?5 is null or target = ?5) and ${isOfReceiver}
         and (?11 is null or coalesce(completed_at, owed_since) >= ?11)
         and (?12 is null or coalesce(completed_at, owed_since) < ?12)
-        and (?3 is null or ${status} in ${list(3)}) and (?7 is null or event_id = ?7)
+        and (?3 is null or ${status} in ${list(3)} or status = 'failed' and 'failed' in ${list(3)})
+        and (?7 is null or event_id = ?7)
         and (?6 is null or (select e.key from ${events} e where e.id = d.event_id) = ?6)
       order by id desc limit ?1) d`;
 

@@ -9,10 +9,11 @@ import {
   type Outbox,
   PermanentFailure,
   receiver,
+  retryNow,
   showEvent,
 } from "../../../../mod.ts";
 import { fingerprintOf } from "../../../../src/operations/fingerprint.ts";
-import { LISTED_STATUSES } from "../../../../src/operations/list_deliveries.ts";
+import { LISTED_STATUSES, type ListedStatus } from "../../../../src/operations/list_deliveries.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 
@@ -89,6 +90,22 @@ export const listDeliveriesCases: Cases = {
       }
     }
     assert.deepEqual(await pages(outbox, { statuses: [] }), [[]]);
+  },
+
+  "counts a running retry as failed, like the other reads": async (given) => {
+    const outbox = given.outbox([failing("mail"), onOrder("stock", () => {}, { lane: "idle" })]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox, { lane: "default" });
+    await retryNow(outbox, { receivers: ["mail"] });
+    for (const key of ["mail", "stock"]) await given.steal(key);
+    const listed = async (...statuses: ListedStatus[]) =>
+      (await listDeliveries(outbox, { statuses })).deliveries.map((row) => `${row.receiverKey} ${row.status}`).sort();
+    assert.deepEqual(await listed("failed"), ["mail claimed"]);
+    assert.deepEqual(await listed("failed", "succeeded"), ["mail claimed"]);
+    assert.deepEqual(await listed("failed", "claimed"), ["mail claimed", "stock claimed"]);
+    assert.deepEqual(await listed("pending"), []);
+    const [queue] = await outbox.storage.samples!.queues(10, undefined, "mail");
+    assert.deepEqual([queue!.failing, queue!.running], [1, 1]);
   },
 
   "combines the filters by receiver, target, key, event and id": async (given) => {
