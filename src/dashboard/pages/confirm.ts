@@ -76,7 +76,8 @@ async function detailsOf(
   { count, messageIds = [], unreachable }: ActionResult,
 ): Promise<Content> {
   const payloads: Content[] = [];
-  for (const id of messageIds) {
+  // A storage wrapper may lack the history, and must still be able to discard.
+  for (const id of context.core.storage.operations.messageHistory ? messageIds : []) {
     const messages = await showMessage(context.outbox, id, { payload: true });
     const { payload } = messages.find(({ consumer }) => consumer === context.fields.consumer) ?? {};
     payloads.push(payload && section(["Message ", link(code(id), "message", { id })], payloadText(payload)));

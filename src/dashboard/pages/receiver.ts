@@ -25,6 +25,7 @@ import {
   eventLink,
   facts,
   link,
+  missingMember,
   muted,
   note,
   table,
@@ -51,7 +52,7 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   ]);
   if (!summary) throw new RequestError(404, `"${key}" is not a durable receiver here, and nothing is owed to it.`);
   // On Postgres the lookup scans recent successes again, so it is skipped if the chart has the answer.
-  const lastSuccess = activity.total.lastSuccessMs ?? await lastSuccessOf(core, key);
+  const lastSuccess = activity?.total.lastSuccessMs ?? await lastSuccessOf(core, key);
   const policy = core.registry.durableKeys.includes(key) ? core.registry.receivers.get(key)!.policy : undefined;
   const { owed, failing, scheduled, dead, pauses } = summary;
   const isPaused = (scope: string): boolean =>
@@ -100,12 +101,14 @@ export async function receiverPage(context: PageContext): Promise<Page> {
 }
 
 async function targetsCard({ outbox, core }: PageContext, receiver: string): Promise<Content> {
+  const hasTargets = Boolean(core.registry.receivers.get(receiver)?.policy.targets);
+  if (!core.storage.operations.deliveryLog) return hasTargets && missingMember("targets", "operations.deliveryLog");
   const { targets, total, areSuspensionsPartial } = await listTargets(outbox, {
     receivers: [receiver],
     conditions: NEEDS_ATTENTION,
     limit: MAX_TARGETS,
   });
-  if (total === 0 && !core.registry.receivers.get(receiver)?.policy.targets) return null;
+  if (total === 0 && !hasTargets) return null;
   const rows = targets.map(({ target, condition, owed, failing, dead }) => [
     link(target, "targets", { receiver, target }),
     badge(condition),

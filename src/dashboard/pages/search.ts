@@ -49,7 +49,8 @@ export async function resolveSearch({ outbox, core, fields }: PageContext): Prom
     if ((await causationTree(core, id)).roots.length > 0) return href("flow", { id });
     if ((await showMessage(outbox, id)).length > 0) return href("message", { id });
   }
-  if ((await listTargets(outbox, { target: text, limit: 1 })).total === 0) return href("events", { key: text });
+  const isTarget = core.storage.operations.deliveryLog && (await listTargets(outbox, { target: text, limit: 1 })).total;
+  if (!isTarget) return href("events", { key: text });
   // A customer's id is often both a target and a key.
   const { events } = await listEvents(outbox, { key: text, limit: 1 });
   return events.length > 0 ? href("events", { key: text, target: text }) : href("targets", { target: text });
@@ -90,10 +91,14 @@ async function results(context: PageContext): Promise<Content> {
 }
 
 /** Links to the delivery or target that a key may also name. */
-async function otherMeanings({ outbox, fields }: PageContext, key: string, hasEvents: boolean): Promise<Content[]> {
+async function otherMeanings(
+  { outbox, core, fields }: PageContext,
+  key: string,
+  hasEvents: boolean,
+): Promise<Content[]> {
   const isListedTarget = fields.target === key;
   // Finding a target that only has successes reads every delivery, so it is the last resort.
-  const isOtherTarget = !isListedTarget && !hasEvents &&
+  const isOtherTarget = !isListedTarget && !hasEvents && core.storage.operations.deliveryLog &&
     (await listDeliveries(outbox, { target: key, limit: 1 })).deliveries.length > 0;
   return [
     isDeliveryId(key) && await eventIdOfDelivery(outbox, key) && deliveryLink(key, `Go to delivery ${key}`),

@@ -1,6 +1,6 @@
 import { type ListedWorker, listWorkers } from "../../operations/workers.ts";
 import type { PageContext } from "../request.ts";
-import { badge, card, code, type Content, empty, muted, table, time } from "../ui/components.ts";
+import { badge, card, code, type Content, empty, missingMember, muted, table, time } from "../ui/components.ts";
 import type { Page } from "../ui/layout.ts";
 
 const COLUMNS = {
@@ -16,7 +16,9 @@ const COLUMNS = {
 /** The relays and consumers that send heartbeats, lost ones first. */
 export async function workersPage(context: PageContext): Promise<Page> {
   const workers = await listWorkers(context.outbox);
-  const body = workers === null
+  const body = !context.core.storage.heartbeats
+    ? missingMember("workers", "heartbeats")
+    : workers === null
     ? empty("The heartbeats cannot be read", "Run the migrations, and grant this role select on the table heartbeats.")
     : workers.length === 0
     ? empty("No heartbeats", "A worker appears five seconds after it starts. Releases up to 0.2.0 never do.")

@@ -2,7 +2,7 @@
 import { html } from "hono/html";
 import { type Activity, type Bucket, CHART_PERIODS, type ChartPeriod } from "../../operations/summaries/activity.ts";
 import { type Fields, type PageContext, RequestError } from "../request.ts";
-import { card, type Content, empty, type Html, link, muted, note, type Tone } from "./components.ts";
+import { card, type Content, empty, type Html, link, missingMember, muted, note, type Tone } from "./components.ts";
 import { formatCount, formatDuration, plural } from "./format.ts";
 
 const SERIES = [
@@ -25,7 +25,8 @@ export function chartPeriodOf({ fields: { period = "hour" } }: PageContext): Cha
 }
 
 /** Charts outcomes and latency, with links that show `page` for another period. */
-export function activityCharts(activity: Activity, page: string, fields: Fields = {}): Content {
+export function activityCharts(activity: Activity | null, page: string, fields: Fields = {}): Content {
+  if (!activity) return missingMember("charts", "samples.outcomes");
   const { period, total } = activity;
   const buckets = activity.buckets();
   const count = sum(volumeOf(total));

@@ -99,6 +99,11 @@ export function note(content: Content): Html {
   return html`<p class="note">${content}</p>`;
 }
 
+/** Stands in for content whose query is missing from a storage wrapper written for an earlier release. */
+export function missingMember(content: string, member: string): Html {
+  return note(`To see ${content}, forward ${member} in your storage wrapper.`);
+}
+
 /** Explains why a form was rejected. */
 export function problem(message: string): Html {
   return html`<p id="problem" class="banner bad" role="alert">${message}</p>`;

@@ -1,10 +1,12 @@
 import type { Core } from "../../core.ts";
-import type { ErrorCount, ErrorCounts } from "../../storage/samples.ts";
+import type { DeliverySample, ErrorCount, ErrorCounts } from "../../storage/samples.ts";
 import { fingerprintOf } from "../fingerprint.ts";
-import { requireQuery } from "./samples.ts";
+import { ALL_ROWS, requireSamples } from "./samples.ts";
 
 const MAX_GROUPS = 50;
 const MAX_EXAMPLES = 20;
+
+type FailureRow = Pick<DeliverySample, "id" | "status" | "atMs" | "error"> & Pick<ErrorCounts, "owner">;
 
 /** All deliveries or messages with the same owner, status and error fingerprint. */
 export interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
@@ -30,17 +32,37 @@ export interface ErrorGroups {
 
 /** Groups the failing, dead and orphaned deliveries of one receiver or all. */
 export async function deliveryErrors(core: Core, receiverKey?: string): Promise<ErrorGroups> {
-  return groupByFingerprint(await requireQuery(core, "deliveryErrors")(receiverKey ?? null));
+  const samples = requireSamples(core);
+  if (samples.deliveryErrors) return groupByFingerprint(await samples.deliveryErrors(receiverKey ?? null));
+  const rows = await samples.failures(receiverKey ?? null, ALL_ROWS, core.clock.now());
+  return groupByFingerprint(countRows(rows.map((row) => ({ ...row, owner: row.receiverKey }))));
 }
 
 /** Groups consumers' failing and dead messages. */
 export async function messageErrors(core: Core): Promise<ErrorGroups> {
-  return groupByFingerprint(await requireQuery(core, "messageErrors")());
+  return groupByFingerprint(await messageCounts(core));
 }
 
 /** Counts consumers' failing and dead messages. */
 export async function countFailedMessages(core: Core): Promise<number> {
-  return countOf((await requireQuery(core, "messageErrors")()).flatMap(({ errors }) => errors));
+  return countOf((await messageCounts(core)).flatMap(({ errors }) => errors));
+}
+
+async function messageCounts(core: Core): Promise<ErrorCounts[]> {
+  const samples = requireSamples(core);
+  if (samples.messageErrors) return await samples.messageErrors();
+  return countRows(
+    (await samples.messages(ALL_ROWS)).map((row) => ({ ...row, owner: row.consumer, id: row.messageId })),
+  );
+}
+
+/** Counts single rows, without targets. A storage wrapper written for release 0.2.0 lacks the counting queries. */
+function countRows(rows: readonly FailureRow[]): ErrorCounts[] {
+  return Array.from(Map.groupBy(rows, ({ owner, status }) => `${status} ${owner}`).values(), (own) => ({
+    owner: own[0]!.owner,
+    status: own[0]!.status as ErrorCounts["status"],
+    errors: own.map(({ error, atMs, id }) => [error, "", 1, atMs, atMs, id]),
+  }));
 }
 
 function groupByFingerprint(counts: readonly ErrorCounts[]): ErrorGroups {

@@ -3,9 +3,8 @@ import type { DeliverySample, QueueSample } from "../../storage/samples.ts";
 import { dateOf } from "../../util/instant.ts";
 import { BEHIND_AFTER_MS } from "../list_targets.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
-import { requireSamples } from "./samples.ts";
+import { ALL_ROWS, requireSamples } from "./samples.ts";
 
-const ALL_ROWS = 2 ** 31 - 1;
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
 
