@@ -115,6 +115,21 @@ for (const backend of ["postgres", "libsql"] as const) {
       assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 1 });
     });
 
+    it("calls a postponed delivery waiting, on its own page as in the list", async () => {
+      await using shop = await openShop(backend, [
+        receiver(Placed, "remind", () => {}, { due: { days: 1 } }),
+        receiver(Placed, "mail", () => {}),
+      ]);
+      await fire(shop.outbox, Placed({ id: "a" }));
+      const { storage } = shop.outbox;
+      const [claimed] = await storage.claim({ worker: "w", receivers: [{ key: "mail", leaseMs: 60_000 }], limit: 1 });
+      await storage.settle([{ fence: claimed!.fence, settlement: { kind: "postponed", delayMs: 3_600_000 } }]);
+      for (const [status, shown] of [["pending", "mail Waiting"], ["scheduled", "remind Scheduled"]] as const) {
+        const [id] = idsIn(await shop.read(`deliveries&status=${status}`));
+        assert.match(await shop.read(`delivery&id=${id}`), new RegExp(`Attempts ${shown} `));
+      }
+    });
+
     it("previews an erasure, and marks the erased event", async () => {
       await using shop = await openShop(backend, [hooks("up", "down")]);
       const [id, kept] = await fireAll(shop.outbox, orders("a", "b"));

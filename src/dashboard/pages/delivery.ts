@@ -61,7 +61,8 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
     actionButton(context, label, action, { receiver, delivery: id, ...origin });
   const isOwed = status === "pending" || status === "failed";
   const isDue = +delivery.availableAt <= context.nowMs;
-  const shownStatus = status === "pending" && !isDue ? "scheduled" : status;
+  // As in the lists, a delivery that a limit or pause postponed is waiting, not scheduled.
+  const shownStatus = status === "pending" && Number(delivery.dueAt) > context.nowMs ? "scheduled" : status;
   const actions = [
     hasPayload && context.core.registry.durableKeys.includes(receiver) && [
       isOwed && !isDue && offer("Retry now", "retry"),
