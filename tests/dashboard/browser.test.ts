@@ -180,7 +180,8 @@ describe("the dashboard in Chromium", () => {
     const live = page.getByRole("button", { name: "Live" });
     const refreshUntil = (isHeld: boolean) =>
       waitFor(async () => {
-        await page.clock.runFor(3000);
+        // A refresh that is in flight during a jump seems slow, and delays the next by up to five minutes.
+        await page.clock.fastForward(isHeld ? 300_000 : 3000);
         return (await live.getAttribute("title"))!.startsWith("Waiting") === isHeld;
       }, { what: "a refresh" });
     const key = page.getByLabel("Key");
@@ -202,6 +203,28 @@ describe("the dashboard in Chromium", () => {
     await press("Cancel 2 deliveries");
     await see("Cancelled 2 deliveries.");
     assert.deepEqual(await page.locator("tbody tr a code").allTextContents(), ["#2"]);
+  });
+
+  it("waits ten times as long as a slow refresh took", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    await page.clock.install({ time: 0 });
+    await page.clock.pauseAt(3_600_000);
+    await signIn(page, server.url);
+    await page.evaluate(`{
+      const original = fetch;
+      globalThis.held = [];
+      globalThis.fetch = (...args) => new Promise((resolve) => held.push(() => resolve(original(...args))));
+    }`);
+    const requestsAfter = (ms: number) => page.clock.runFor(ms).then(() => page.evaluate("held.length"));
+    assert.equal(await requestsAfter(3000), 1);
+    await fire(shop.outbox, Placed({ id: "a" }));
+    await page.clock.runFor(2000);
+    await page.evaluate("held[0]()");
+    await controlsOf(page).seeStat("Owed", "1");
+    assert.equal(await requestsAfter(19_900), 1);
+    assert.equal(await requestsAfter(200), 2);
   });
 
   it("keeps keyboard focus across a refresh, and warns when refreshing fails", async () => {

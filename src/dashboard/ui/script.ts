@@ -2,6 +2,7 @@
 export const SCRIPT = `
 const REFRESH_MS = 3000;
 const TIMEOUT_MS = 30000;
+const BACKOFF_FACTOR = 10;
 const byId = (id) => document.getElementById(id);
 const content = byId("content");
 const toggle = byId("live");
@@ -46,6 +47,7 @@ function replaceContent(next) {
 }
 
 async function refresh() {
+  const startedAt = performance.now();
   try {
     toggle.classList.toggle("held", isEditing());
     toggle.title = isEditing() ? "Waiting while you select or type" : "Refresh automatically";
@@ -57,7 +59,9 @@ async function refresh() {
   } catch {
     byId("stale").hidden = false;
   } finally {
-    setTimeout(refresh, REFRESH_MS);
+    // A slow page must not keep the database busy. The cap excludes time in which the computer slept.
+    const elapsedMs = Math.min(performance.now() - startedAt, TIMEOUT_MS);
+    setTimeout(refresh, Math.max(REFRESH_MS, elapsedMs * BACKOFF_FACTOR));
   }
 }
 
