@@ -8,8 +8,8 @@ export interface Batching {
   /** Maximum events per call, 1 to 1000. Default 100. */
   readonly max?: number;
   /**
-   * How long a partial batch waits for more events, unless other work needs its slot. Default: no wait. A relay claims
-   * `batchSize` rows at a time, so larger batches need `linger` to fill.
+   * How long a partial batch waits for more events, unless other work needs its slot. Default: no wait. A batch
+   * larger than a claim (see the setting `batchSize`) needs `linger` to fill.
    */
   readonly linger?: Duration;
 }

@@ -129,6 +129,8 @@ export class ClaimLoop {
             await this.#sleep(SETTLEMENT_WAIT_MS);
           }
         } catch (error) {
+          // A claim that failed because of its size would fail every time.
+          this.#sizer.reset();
           const isPermanent = rejectionScope(error) !== undefined || this.#blockedBy !== undefined;
           this.#heartbeat.permanentError = isPermanent ? errorType(error) : undefined;
           await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
@@ -194,7 +196,7 @@ export class ClaimLoop {
     const isFull = claim.rows.length >= Math.min(capacity.limit, this.#previousLimit) &&
       capacity.limit === this.#sizer.size;
     this.#previousLimit = isFull ? capacity.limit : Infinity;
-    this.#sizer.onClaimed(claim.rows.length, performance.now());
+    this.#sizer.onClaimed(claim.rows, scheduler, this.#core.clock.monotonic());
     if (mayPrefetch && isFull && !this.#wasLastClaimSlow && claim.rows.every(({ lapses }) => lapses === 0)) {
       await this.#prefetch(capacity);
     }

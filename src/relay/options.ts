@@ -15,7 +15,7 @@ export interface RunRelayOptions {
   readonly grace?: Duration;
   /** Maximum concurrent deliveries. Default: the outbox's setting. */
   readonly concurrency?: number;
-  /** Rows per claim. Default: the outbox's setting. */
+  /** Maximum rows per claim. Default: the outbox's setting; without one, 100 to 1000 as handlers keep up. */
   readonly batchSize?: number;
   /** The lanes to serve; null for all. Default `"default"`: every receiver that names no lane, and unknown ones. */
   readonly lane?: string | readonly string[] | null;

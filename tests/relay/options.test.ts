@@ -9,7 +9,7 @@ const resolve = (options: unknown) => resolveRunRelayOptions(core, options as Ru
 describe("the options of a relay", () => {
   it("default to the settings", () => {
     const { signal, worker, onReady, ...rest } = resolve({});
-    const sizes = { concurrency: 7, batchSize: 70, passes: Infinity };
+    const sizes = { concurrency: 7, batchSize: 70, maxBatchSize: 70, passes: Infinity };
     assert.deepEqual(rest, { graceMs: undefined, lane: "default", signals: false, ...sizes });
     assert.equal(signal.aborted, false);
     assert.match(worker, /^.+:\d+#[0-9a-f]{8}$/);
@@ -23,6 +23,11 @@ describe("the options of a relay", () => {
     assert.equal(options.graceMs, 30_000);
     assert.deepEqual([options.concurrency, options.batchSize, options.passes], [1000, 1, 3]);
     assert.match(resolve({ workerId: "relay-1" }).worker, /^relay-1#[0-9a-f]{8}$/);
+  });
+
+  it("let claims grow only without batchSize and passes", () => {
+    const maxOf = (options: RunRelayOptions) => resolveRunRelayOptions(coreOf({}, {}), options).maxBatchSize;
+    assert.deepEqual([maxOf({}), maxOf({ batchSize: 5 }), maxOf({ passes: 3 })], [1000, 5, 100]);
   });
 
   const notWhole = [0, -1, 2.5, NaN, "2", true, null];

@@ -38,7 +38,9 @@ const parser = command(
     batchSize: integerOption(
       "--batch-size",
       { min: 1, max: 1000 },
-      message`Deliveries per claim. Default: the outbox's setting (100). Not with ${optionName("--limit")}.`,
+      message`Maximum deliveries per claim. Default: the outbox's setting, or 100, which a relay raises to 1000 while receivers keep up. Not with ${
+        optionName("--limit")
+      }.`,
     ),
     passes: integerOption("--passes", { min: 1 }, message`Exit after N database polls.`),
     grace: durationOption(

@@ -80,6 +80,11 @@ export class Scheduler {
     return this.#admission.started;
   }
 
+  /** How many attempts are queued, running or being recorded. */
+  get unfinishedCount(): number {
+    return this.#unfinished.size;
+  }
+
   /** The targets that are suspended or at a limit. */
   *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
     for (const held of this.#admission.suspendedTargets()) yield { ...held, hold: "suspended" };
