@@ -13,7 +13,8 @@ import { plural } from "./ui/format.ts";
 
 const log = logger(["dashboard"]);
 
-const SELECTORS = ["receiver", "target", "lane", "consumer", "fingerprint", "delivery", "message", "key"];
+const DELIVERY_SELECTORS = ["receiver", "target", "delivery"];
+const MESSAGE_SELECTORS = ["consumer", "fingerprint", "message"];
 
 /** A paced action runs inside its request, which proxies commonly end after 30 seconds. */
 const MAX_PACED_SECONDS = 20;
@@ -46,8 +47,8 @@ export interface Action {
   readonly reason?: "required" | "optional";
   readonly hasDuration?: boolean;
   readonly hasRate?: boolean;
-  /** The fields that select its rows, if not the usual ones. */
-  readonly selectors?: readonly string[];
+  /** The fields that select its rows. Its preview and log entry show no others. */
+  readonly selectors: readonly string[];
   /** A bulk change passes `options` to its operation. */
   run(context: PageContext, options: RunOptions): Promise<ActionResult>;
 }
@@ -59,7 +60,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Brought forward",
     noun: "delivery",
     explanation: "Deliveries that wait for a retry become due now. Order, limits and pauses still apply.",
-    selectors: [...SELECTORS, "scheduled"],
+    selectors: [...DELIVERY_SELECTORS, "fingerprint", "scheduled"],
     hasRate: true,
     async run({ outbox, fields }, options) {
       const includeScheduled = fields.scheduled === "1";
@@ -73,6 +74,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation:
       "Dead deliveries become due now, with their attempts reset. A paused receiver holds them until resumed.",
     hasRate: true,
+    selectors: [...DELIVERY_SELECTORS, "fingerprint"],
     async run({ outbox, fields }, options) {
       return { count: (await requeueDead(outbox, pacedOptions(fields, options))).requeued };
     },
@@ -85,6 +87,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       "Waiting, retrying and scheduled deliveries will not run unless they are restored. Running ones are skipped.",
     isDestructive: true,
     reason: "required",
+    selectors: DELIVERY_SELECTORS,
     async run({ outbox, fields, actor }, options) {
       if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be cancelled by fingerprint.");
       if (!options.dryRun && !fields.reason) throw new RequestError(400, "Enter a reason.", "reason");
@@ -97,6 +100,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Restored",
     noun: "delivery",
     explanation: "Cancelled deliveries are owed again, unless their event was erased or deleted.",
+    selectors: DELIVERY_SELECTORS,
     run: (context, options) => replaySelected(context, { status: "cancelled", ...options }),
   },
   replayDeliveries: {
@@ -104,6 +108,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Replayed",
     noun: "delivery",
     explanation: "Deliveries that have ended are owed again. One that succeeded repeats its work.",
+    selectors: DELIVERY_SELECTORS,
     run: replaySelected,
   },
   pause: {
@@ -113,6 +118,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Running deliveries finish. The rest wait without spending attempts, and events are still recorded.",
     reason: "optional",
     hasDuration: true,
+    selectors: ["receiver", "lane"],
     async run(context, options) {
       const { receivers } = await pause(context.outbox, receiverOrLane(context.fields), pauseOptions(context, options));
       return { count: receivers.length };
@@ -123,6 +129,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Resumed",
     noun: "receiver",
     explanation: "Relays start on the backlog, unless another pause also covers it.",
+    selectors: ["receiver", "lane"],
     async run({ outbox, fields }, { dryRun = false }) {
       return { count: (await resume(outbox, receiverOrLane(fields), { dryRun })).resumed?.receivers.length ?? 0 };
     },
@@ -134,6 +141,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Its running deliveries finish, and the rest wait without spending attempts. Other targets continue.",
     reason: "optional",
     hasDuration: true,
+    selectors: ["receiver", "target"],
     async run(context, options) {
       const { owed } = await pause(context.outbox, targetOf(context.fields), pauseOptions(context, options));
       return { count: 1, counts: { Owed: owed } };
@@ -144,6 +152,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Resumed",
     noun: "target",
     explanation: "Relays start on the target's backlog, unless its receiver or lane is also paused.",
+    selectors: ["receiver", "target"],
     async run({ outbox, fields }, { dryRun = false }) {
       return { count: (await resume(outbox, targetOf(fields), { dryRun })).resumed ? 1 : 0 };
     },
@@ -154,6 +163,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "dead delivery",
     explanation: "The key's later deliveries run without the dead ones. To keep the order, requeue instead.",
     isDestructive: true,
+    selectors: ["receiver", "key"],
     async run({ outbox, fields }, { limit: _, ...options }) {
       const { passed } = await unblockKey(outbox, required(fields, "receiver"), required(fields, "key"), options);
       return { count: passed };
@@ -164,6 +174,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Requeued",
     noun: "message",
     explanation: "The consumer retries these dead messages with its current code.",
+    selectors: MESSAGE_SELECTORS,
     run: (context, options) => changeMessages("replay", context, options),
   },
   discard: {
@@ -172,6 +183,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "message",
     explanation: "These dead messages are deleted. This cannot be undone.",
     isDestructive: true,
+    selectors: MESSAGE_SELECTORS,
     run: (context, options) => changeMessages("discard", context, options),
   },
   erase: {
@@ -209,7 +221,7 @@ export async function perform(name: string, action: Action, context: PageContext
 }
 
 /** The fields that select what an action changes. */
-export function selectionOf({ selectors = SELECTORS }: Action, fields: Fields): Fields {
+export function selectionOf({ selectors }: Action, fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([name]) => selectors.includes(name)));
 }
 

@@ -190,6 +190,14 @@ describe("the dashboard's forms", () => {
     assert.match(await (await shop.get("deliveries&target=%22gone+%22")).text(), /value="&quot;gone &quot;"/);
   });
 
+  it("show no filter in a preview that the action does not apply", async () => {
+    await using shop = await openShop("libsql", [hooks("down")]);
+    await fireAll(shop.outbox, orders("order-a", "order-b"));
+    const preview = await shop.read("cancel&receiver=hooks&key=order-a&lane=slow");
+    assert.match(preview, /Cancel 2 deliveries\? .* receiver hooks Reason/);
+    assert.doesNotMatch(preview, /order-a|slow/);
+  });
+
   it("return only to the dashboard", async () => {
     await using shop = await openShop("libsql", [hooks("up")]);
     const response = await shop.post("pause&receiver=hooks&back=//other.test", "count=1");

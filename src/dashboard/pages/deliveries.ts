@@ -78,9 +78,10 @@ async function results(context: PageContext): Promise<Content> {
     limit: PAGE_SIZE,
   });
   const rows = deliveries.map((delivery) => rowOf(context, delivery));
-  const list = rows.length > 0
-    ? card("Results", table(COLUMNS, rows), !readOnly && toolbar())
-    : card("Results", empty("No deliveries found", "Pruned deliveries are not listed."));
+  const list = rows.length > 0 ? card("Results", table(COLUMNS, rows), !readOnly && toolbar()) : card(
+    "Results",
+    empty("No deliveries found", "Pruned deliveries, and successes with keepSettled: false, are not listed."),
+  );
   const goTo = (label: string, cursor: string | undefined): Html =>
     html`<a class="button" href="${currentUrl(context, { after: cursor })}">${label}</a>`;
   return [
