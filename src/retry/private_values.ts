@@ -43,11 +43,15 @@ function hiddenIn(value: unknown, redacted: unknown): string[] {
 /** Builds a mask that finds whole values in any letter case, also escaped for JSON or a URL, or truncated. */
 export function maskOf(values: readonly string[]): Mask {
   const spellings = values.map((value) => value.trim().toWellFormed()).filter(({ length }) => length >= MIN_LENGTH)
-    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1), encodeURIComponent(value)]);
+    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1), encodeURIComponent(value), formEncoded(value)]);
   const needles = [...new Set(spellings.map(foldCase))];
   // The members of a batch share one error.
   const results = new Map<string, string>();
   return (text) => results.get(text) ?? results.set(text, replaceAll(text, needles)).get(text)!;
+}
+
+function formEncoded(value: string): string {
+  return String(new URLSearchParams({ "": value })).slice(1);
 }
 
 function replaceAll(text: string, needles: readonly string[]): string {

@@ -8,6 +8,7 @@ const table: readonly (readonly [values: string[], text: string, becomes: string
   [[" A@B.Example "], "no mailbox a@b.example", "no mailbox [private]"],
   [["a@b.example"], "GET /users/a%40b.example", "GET /users/[private]"],
   [['say "hi"\nthen go'], String.raw`params: ["say \"hi\"\nthen go"]`, 'params: ["[private]"]'],
+  [["Ann O'Lee"], "GET /users?name=Ann+O%27Lee", "GET /users?name=[private]"],
   [["Ann"], "cannot greet Ann.", "cannot greet [private]."],
   [["123"], "cvv 123 of order 91234", "cvv [private] of order 91234"],
   [["4242424242424242"], "card4242424242424242x", "card[private]x"],
