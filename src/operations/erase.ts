@@ -109,10 +109,10 @@ function validate(options: EraseOptions): void {
     if (typeof value !== "string" || value === "" || value.includes("\0") || !value.isWellFormed()) {
       throw new TypeError(`Cannot ${OPERATION}: ${name} must be a non-empty string, without NUL or a lone surrogate`);
     }
-  }
-  // Consumers store a longer key in a shortened form, which it would not match.
-  if (options.key !== undefined && options.key.length > 255) {
-    throw new TypeError(`Cannot ${OPERATION}: key must have at most 255 characters; give it as the inbox stores it`);
+    // A longer value is stored in a shortened form, which it would not match.
+    if (value.length > 255) {
+      throw new TypeError(`Cannot ${OPERATION}: ${name} must have at most 255 characters; give it as it is stored`);
+    }
   }
   requireFlag(options.dryRun, OPERATION, "dryRun");
   requireCallable(options.onProgress, OPERATION, "onProgress");

@@ -1,4 +1,5 @@
 import type { Core } from "../core.ts";
+import type { StorageErasure } from "../storage/erasure.ts";
 import type { Instant } from "../util/instant.ts";
 import { logger } from "../util/log.ts";
 import { ErasureRun } from "./erase.ts";
@@ -7,8 +8,8 @@ import { BATCH_ROWS } from "./filters.ts";
 const log = logger(["relay"]);
 
 /**
- * Cleans up after events that were erased or deleted by hand. Each call reads one page of each search and continues
- * where the previous one stopped, so its cost does not depend on the size of the tables.
+ * Cleans up after events that were erased or deleted by hand. Each call processes one page of each search, and
+ * continues where the previous one stopped.
  */
 export class RemovedEventSweeper {
   readonly #core: Core;
@@ -38,8 +39,8 @@ export class RemovedEventSweeper {
 
   /** Cancels ordered deliveries that have no event. No claim reaches a dead one, and one in backoff holds its key. */
   async unblockKeys(): Promise<{ hasMore: boolean }> {
-    const { storage: { operations: { erasure } }, clock } = this.#core;
-    const { deliveries = 0, next = null } = await erasure?.cancelStranded(this.#ordered, clock.now()) ?? {};
+    const erasure = await this.#ifSeesAllEvents();
+    const { deliveries = 0, next = null } = await erasure?.cancelStranded(this.#ordered, this.#core.clock.now()) ?? {};
     this.#ordered = next;
     if (deliveries > 0) {
       log.warn("cancelled {deliveries} ordered deliveries whose events were deleted by hand", { deliveries });
@@ -55,10 +56,16 @@ export class RemovedEventSweeper {
   ): Promise<{ deliveries: number; hasMore: boolean }> {
     const below = firstIdAt((now === undefined ? Date.now() : Number(now / 1000n)) - retentionMs + 1);
     const request = { retentionMs, below, after: this.#expired, dryRun };
-    const { deliveries = 0, next = null } = await this.#core.storage.operations.erasure?.pruneStranded(request, now) ??
-      {};
+    const erasure = await this.#ifSeesAllEvents();
+    const { deliveries = 0, next = null } = await erasure?.pruneStranded(request, now) ?? {};
     this.#expired = next;
     return { deliveries, hasMore: next !== null };
+  }
+
+  /** A hidden event would be taken for a deleted one. */
+  async #ifSeesAllEvents(): Promise<StorageErasure | undefined> {
+    const { erasure } = this.#core.storage.operations;
+    return await erasure?.mayHideEvents?.() ? undefined : erasure;
   }
 }
 

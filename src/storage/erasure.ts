@@ -68,6 +68,8 @@ export interface StorageErasure {
   findRanks(key: string): Promise<string[]>;
   /** Removes these consumers' ranks for the key. Skips locked rows. */
   eraseRanks(key: string, consumers: readonly string[]): Promise<void>;
+  /** Whether row-level security applies, so that an event that is not found may still exist. Default: false. */
+  mayHideEvents?(): Promise<boolean>;
   /** Scans a page of ordered rows that are owed or dead, and cancels the idle ones that have no event. */
   cancelStranded(after: string | null, now?: Instant): Promise<StrandedPage>;
   /** Scans a page of deliveries by event id, and deletes the ended ones that have no event. */

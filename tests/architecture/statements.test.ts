@@ -58,7 +58,7 @@ const alone: Record<Backend, Record<string, string[]>> = {
       "withoutReplicaIdentity",
     ],
     "sequences that a copy can leave behind": ["sequences", "readSequence", "probeSequence"],
-    "row-level security": ["rowSecurity"],
+    "row-level security": ["rowSecurity", "mayHideEvents"],
     "a schema has no table of migrations until one is made": ["createMigrations"],
   },
   sqlite: {

@@ -1,13 +1,13 @@
 import type { Core } from "../../core.ts";
 import { decodePayload } from "../../declaration/codec.ts";
 import { listensTo } from "../../declaration/receiver.ts";
-import { whyRemoved } from "../../storage/shared/erased.ts";
+import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/shared/erased.ts";
 import type { Attempt } from "../attempt.ts";
 import { deliveryStateOf } from "../state.ts";
 
 /**
  * Sets the attempt's payload, or its outcome if the handler cannot run. Returns a promise only for an asynchronous
- * validator.
+ * validator or a missing event.
  */
 export function decode(core: Core, attempt: Attempt): void | Promise<void> {
   const { delivery, receiver } = attempt;
@@ -21,9 +21,10 @@ export function decode(core: Core, attempt: Attempt): void | Promise<void> {
   }
   const definition = core.registry.events.get(delivery.event.name);
   if (definition === undefined || !listensTo(receiver, definition)) {
-    const reason = whyRemoved(delivery.event);
-    if (reason === undefined) return markVersionSkew(core, attempt, "undeclaredEvent");
-    attempt.outcome = { kind: "removedEvent", reason };
+    // `deletedEvent` has an empty name.
+    if (delivery.event.name === "") return markMissingEvent(core, attempt);
+    if (!isErased(delivery.event)) return markVersionSkew(core, attempt, "undeclaredEvent");
+    attempt.outcome = { kind: "removedEvent", reason: ERASED_REASON };
     return;
   }
   const { name, version } = delivery.event;
@@ -47,6 +48,15 @@ export function decode(core: Core, attempt: Attempt): void | Promise<void> {
   } catch (error) {
     attempt.outcome = { kind: "undecodable", error };
   }
+}
+
+// An event that row-level security may be hiding is not known to be deleted, so its delivery waits.
+async function markMissingEvent(core: Core, attempt: Attempt): Promise<void> {
+  const mayExist = await core.storage.operations.erasure?.mayHideEvents?.().catch(() => true);
+  // The query may already have timed out.
+  if (attempt.outcome) return;
+  if (mayExist) markVersionSkew(core, attempt, "undeclaredEvent");
+  else attempt.outcome = { kind: "removedEvent", reason: DELETED_REASON };
 }
 
 // The row needs another release. The handler does not run, so no attempt is counted.

@@ -16,11 +16,12 @@ export function postgresErasure(connections: Connections<unknown>, statements: S
       for (const call of calls) results.push(await columnOf(run, call));
       return results;
     });
-  return erasureOf(statements, {
-    read: async (call) => (await write(call))[0]!,
-    scan: (call) => columnOf((statement, parameters) => connections.cold(WHAT, statement, parameters), call),
-    write,
-  });
+  const scan = (call: ErasureCall<Statement>): Promise<unknown[]> =>
+    columnOf((statement, parameters) => connections.cold(WHAT, statement, parameters), call);
+  return {
+    ...erasureOf(statements, { read: async (call) => (await write(call))[0]!, scan, write }),
+    mayHideEvents: async () => (await scan([statements.mayHideEvents]))[0] === "true",
+  };
 }
 
 async function columnOf(run: Run, [statement, ...args]: ErasureCall<Statement>): Promise<unknown[]> {

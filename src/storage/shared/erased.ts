@@ -7,6 +7,9 @@ import type { EventRecord } from "../records.ts";
 /** Appended to an erased event's name. */
 export const ERASED_SUFFIX = " (erased)";
 
+/** An erased event's payload. `fire` never writes the space, so an application's own name may end in the suffix. */
+export const ERASED_PAYLOAD = "null ";
+
 /** The retention of an erased event. It is pruned once the default retention has passed. */
 export const ERASED_SECONDS = -1;
 
@@ -24,11 +27,5 @@ export const DELETED_REASON = "The event was deleted from the events table";
 
 /** Whether the event was erased. */
 export function isErased({ name, payload }: Pick<EventRecord, "name" | "payload">): boolean {
-  return payload === "null" && name.endsWith(ERASED_SUFFIX);
-}
-
-/** Why a claimed row's event can never be delivered; undefined if it can. `deletedEvent` has an empty name. */
-export function whyRemoved(event: EventRecord): string | undefined {
-  if (event.name === "") return DELETED_REASON;
-  return isErased(event) ? ERASED_REASON : undefined;
+  return payload === ERASED_PAYLOAD && name.endsWith(ERASED_SUFFIX);
 }

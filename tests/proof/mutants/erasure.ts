@@ -20,6 +20,13 @@ export const erasureMutants: readonly Mutant[] = [
       "commits its work once, even if its lease",
     ],
     ["Postgres: an erasure clears a lapsed claim", "when d.completed_at is not null then", "when true then", LAPSED],
+    [
+      "Postgres: an erasure skips an event that it did not mark",
+      "${marked} and ${deliveryRemains}",
+      '${listed("uuid")} and ${deliveryRemains}',
+      "an event that commits meanwhile",
+      LOCKS,
+    ],
     ["Postgres: an erased event is marked", MARK, "delete_when", REOPENED],
     [
       "Postgres: an erasure stays open while a delivery remains",
@@ -44,8 +51,8 @@ export const erasureMutants: readonly Mutant[] = [
     ["SQLite: an erasure stays open while a delivery remains", "= e.id and ${remains}", "= e.id and false", RUNNING],
     ["SQLite: a leased row without an event is kept", "'dead') and ${isIdle}", "'dead') and ?2 is null", STRANDED],
   ]),
-  ...mutantsOf("src/storage/shared/erased.ts", SQLITE, [
-    ["a claim cancels a row of an erased event", "isErased(event) ? ERASED_REASON : undefined", "undefined", RUNNING],
+  ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
+    ["a claim cancels a row of an erased event", "!isErased(delivery.event)", "true", RUNNING],
   ]),
   ...mutantsOf("src/operations/erase.ts", POSTGRES, [
     ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createOutbox, erase } from "../../../mod.ts";
-import { dead } from "../../suite/storage/samples.ts";
+import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
@@ -32,6 +32,25 @@ for (const { version, url } of postgresUrls()) {
       });
       assert.deepEqual(await Promise.all(changes), [1, 1]);
       assert.deepEqual((await given.storage.findDeliveries({})).map(({ status }) => status), ["cancelled"]);
+    });
+
+    it("leaves the delivery of an event that commits meanwhile, and erases it on the next run", async () => {
+      await using given = await GivenSchema.migrated(url, "pg", 6);
+      const { storage } = given;
+      const [early] = await given.fire();
+      const late = anEvent();
+      const eraseBoth = () => storage.operations.erasure!.eraseEvents([early!.id, late.id]);
+      const { erasing } = await given.begin(async (client) => {
+        // Holds the erasure after it has taken the snapshot for marking events.
+        await given.say(client, `select 1 from ${given.table("events")} for no key update`);
+        const erasing = eraseBoth();
+        await lockWaiters(given, 1);
+        await storage.transaction((tx) => storage.append(tx, [late], [aDelivery(late)]));
+        return { erasing };
+      });
+      assert.equal(await erasing, 1);
+      assert.equal((await storage.findDeliveries({ eventId: late.id }))[0]!.status, "pending");
+      assert.equal(await eraseBoth(), 1);
     });
 
     it("reports a locked dead message or rank, and erases it on the next run", async () => {

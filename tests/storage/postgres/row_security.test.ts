@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { deliverOne, deliverPending, deliverTask, runConsumer, runRelay } from "../../../mod.ts";
+import { deliverOne, deliverPending, deliverTask, pruneEvents, runConsumer, runRelay } from "../../../mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
@@ -54,6 +54,21 @@ describe("row-level security", () => {
       assert.deepEqual(await deliverPending(relay), { succeeded: 1 });
     });
   }
+
+  it("a hidden event's deliveries are neither cancelled nor pruned", async () => {
+    await using shop = await Shop.migrated(url);
+    const relay = shop.open("relay");
+    await change(shop.open("owner"), "paid");
+    await deliverPending(relay);
+    await change(shop.open("owner"), "packed");
+    await shop.run(`${ENABLE}; ${policy(`using (${TENANT})`)}`);
+    const expired = { olderThan: { hours: 1 }, now: new Date(Date.now() + 2 * 3_600_000) };
+    assert.deepEqual(await pruneEvents(relay, expired), { events: 0, deliveries: 0 });
+    assert.equal((await deliverPending(relay)).cancelled, undefined);
+    await shop.repair(relay, "P002");
+    assert.deepEqual(await deliverPending(relay, { now: expired.now }), { succeeded: 1 });
+    assert.deepEqual(shop.seen, ["paid", "packed"]);
+  });
 
   for (const [name, connect] of Object.entries(drivers)) {
     it(`on every table stops every entry point until it is repaired, with ${name}`, async () => {

@@ -1,5 +1,6 @@
 import {
   DELETED_REASON,
+  ERASED_PAYLOAD,
   ERASED_REASON,
   ERASED_SECONDS,
   ERASED_SUFFIX,
@@ -8,12 +9,15 @@ import {
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS, type ErasureSql } from "../../shared/erasure.ts";
 import type { Statement } from "../drivers/client.ts";
+import { literal } from "../identifiers.ts";
 import { EXPIRY } from "./prune.ts";
 import { clock, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
 
 /** Statements that erase events and messages, and end deliveries without an event. */
-export type ErasureStatements = ErasureSql<Statement>;
+export interface ErasureStatements extends ErasureSql<Statement> {
+  readonly mayHideEvents: Statement;
+}
 
 /** The columns of `history` that identify nobody. */
 const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
@@ -130,8 +134,9 @@ with l as materialized (select e.id from ${owed}.events e where e.id = ${
         listed("uuid")
       } order by e.id for no key update)
 update ${owed}.events e set name = e.name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
-  payload = 'null', actor_label = null, scope = null, trace = null, correlation_id = null, causation_id = null,
-  dedupe_key = null, suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
+  payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
+  causation_id = null, dedupe_key = null,
+  suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
 where e.id = any(array(select id from l)) and not ${isErased}`,
     ),
 
@@ -221,6 +226,8 @@ where r.key = $1::text and r.consumer = any(array(
   select r.consumer from ${owed}.ranks r where r.key = $1::text and r.consumer = ${listed("text", 2)}
   for update skip locked))`,
     ),
+
+    mayHideEvents: named("may_hide_events", `select row_security_active(${literal(`${owed}.events`)})::text`),
 
     // Merges `deliveries_ordered` and `deliveries_blocking`.
     strandedInOrder: named(

@@ -1,5 +1,6 @@
 import {
   DELETED_REASON,
+  ERASED_PAYLOAD,
   ERASED_REASON,
   ERASED_SECONDS,
   ERASED_SUFFIX,
@@ -76,8 +77,8 @@ export function erasureStatements(tables: Tables): ErasureStatements {
 
     markErased: `
     update ${events} set name = name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
-      payload = 'null', actor_label = null, scope = null, trace = null, correlation_id = null, causation_id = null,
-      dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
+      payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
+      causation_id = null, dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
     where id in ${listed} and not ${isErased}`,
     // RETURNING sees only new values, so the previous statuses are read first.
     eraseUndelivered: `

@@ -8,6 +8,7 @@ import {
   erase,
   type Erased,
   type EraseOptions,
+  event,
   type Outbox,
   PermanentFailure,
   pruneEvents,
@@ -134,6 +135,19 @@ export const eraseCases: Cases = {
     assert.deepEqual(await pruneEvents(outbox, expired), { events: 1, deliveries: 7 });
   },
 
+  "an event whose own name ends like an erased one's is an ordinary event": async (given) => {
+    const Wiped = event<null>("disk.wiped (erased)");
+    const outbox = given.outbox([receiver(Wiped, "audit", () => {})]);
+    const [id] = await given.fire(outbox, Wiped(null));
+    const shown = (await showEvent(outbox, id!))!;
+    assert.deepEqual([shown.name, shown.isErased], ["disk.wiped (erased)", undefined]);
+    const olderRelease = given.outbox([receiver(Changed, "audit", () => {})]);
+    assert.equal((await deliverPending(olderRelease)).cancelled, undefined);
+    assert.equal((await backfill(given.outbox([receiver(Wiped, "new", () => {})]), "new")).added, 1);
+    assert.equal((await erase(outbox, { eventIds: [id!] })).cancelled, 2);
+    assert.equal((await showEvent(outbox, id!))!.isErased, true);
+  },
+
   "unblocks an ordered key behind a dead row": async (given) => {
     const seen: number[] = [];
     const crm = receiver(Changed, "crm", ({ step }) => {
@@ -186,7 +200,7 @@ export const eraseCases: Cases = {
   "rejects bad input without quoting it": async (given) => {
     const outbox = given.outbox([]);
     const bad = [{}, { key: "zoe", actor: "zoe" }, { key: "" }, { actor: "zoe\0" }, { eventIds: ["zoe"] }, { key: 1 }];
-    for (const options of bad) {
+    for (const options of [...bad, { key: "zoe".repeat(86) }, { actor: "zoe".repeat(86) }]) {
       await assert.rejects(erase(outbox, options as EraseOptions), {
         name: "TypeError",
         message: /^Cannot erase(?!.*zoe)/,
