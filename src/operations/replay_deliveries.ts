@@ -89,12 +89,17 @@ async function select(
 ): Promise<{ eventIds: string[]; chosen: ChosenTargets }> {
   const { receivers, target, deliveryIds, status, limit, signal } = options;
   const filter = { statuses: status === undefined ? SETTLED : [status], receivers, target, limit: BATCH_ROWS, signal };
+  const { registry } = coreOf(outbox, OPERATION);
+  // Rows that will be skipped must not use up the limit, or repeated calls would never get past them.
+  const counts = ({ eventName, receiverKey }: ListedDelivery): boolean =>
+    limit === undefined ||
+    registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
   const rows: Pick<ListedDelivery, "id" | "eventId" | "receiverKey" | "target">[] = [];
   for (const ids of deliveryIds === undefined ? [undefined] : batchesOf(deliveryIds)) {
     let after: string | undefined;
     do {
       const page = await listDeliveries(outbox, { ...filter, deliveryIds: ids, after });
-      for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries) {
+      for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts)) {
         const row = { id, eventId, receiverKey, target };
         if (isPreviewed(row, options, instantOf(completedAt!, "the completion time"))) rows.push(row);
       }

@@ -69,10 +69,16 @@ export class DeferralWatcher {
       const batch = unchecked.splice(0, IDS_PER_QUERY);
       const filter = { deliveryIds: batch.map(([id]) => id), includeScheduled: true, limit: batch.length };
       const waiting = new Set((await storage.operations.retryable!(filter, clock.now())).map(({ id }) => id));
-      for (const [id, deferral] of batch) {
-        // The delivery may have been deferred again during the query.
-        if (waiting.has(id) || isOver(deferral) || this.#deferrals.get(id) !== deferral) continue;
+      const stopped = batch.filter(([id]) => !waiting.has(id));
+      if (stopped.length === 0) continue;
+      const deliveryIds = stopped.map(([id]) => id);
+      const cancelled = await storage.operations.ended({ status: "cancelled", deliveryIds, limit: stopped.length });
+      for (const [id, deferral] of stopped) {
+        // The delivery may have been deferred again during the queries.
+        if (isOver(deferral) || this.#deferrals.get(id) !== deferral) continue;
         this.#deferrals.delete(id);
+        // Applications cancel routinely, and that does not lift the wait that the destination asked for.
+        if (cancelled.some((row) => row.id === id)) continue;
         deferral.breaker.endEarly(deferral.circuit);
         this.#onEnded();
       }

@@ -220,9 +220,14 @@ export const retryNowCases: Cases = {
     assert.deepEqual([seen.ordered, seen.bothacme, seen.bothbolt], [[1, 2], [1, 2], [1, 2]]);
   },
 
-  "ends a relay's suspension of the retried target only": async (given) => {
+  "ends a relay's suspension of the retried target only, not of a cancelled one": async (given) => {
     await endsSuspension(given, "target");
-    assert.deepEqual(await byTarget(given), ["acme succeeded", "acme succeeded", "bolt failed", "bolt pending"]);
+    assert.deepEqual((await byTarget(given)).slice(2), [
+      "bolt failed",
+      "bolt pending",
+      "cole cancelled",
+      "cole pending",
+    ]);
   },
 
   "ends a relay's suspension of a lane": (given) => endsSuspension(given, true),
@@ -281,6 +286,14 @@ export const retryNowCases: Cases = {
     }
   },
 
+  "replayDeliveries does not spend its limit on erased events": async (given) => {
+    const outbox = given.outbox([onOrder("mail")]);
+    const [erased] = await given.fire(outbox, order(1), order(2));
+    await cancelDeliveries(outbox, { receivers: ["mail"], reason: "a mistake" });
+    await erase(outbox, { eventIds: [erased!] });
+    assert.deepEqual(await replayDeliveries(outbox, { status: "cancelled", limit: 1 }), { reopened: 1 });
+  },
+
   "replayDeliveries requires a selection": async (given) => {
     const outbox = given.outbox([onOrder("mail")]);
     for (const options of [undefined, {}, { receivers: ["mail"], target: "acme" }]) {
@@ -321,7 +334,7 @@ export const retryNowCases: Cases = {
 /** Defers every target for an hour, fires behind the suspension, and retries `acme` through another outbox. */
 async function endsSuspension(given: Given, pauses: true | "target"): Promise<void> {
   let isThrottled = true;
-  const targets = pauses === "target" ? ["acme", "bolt"] : ["acme"];
+  const targets = pauses === "target" ? ["cole", "acme", "bolt"] : ["acme"];
   const hooks = onOrder("hooks", () => {
     if (isThrottled) throw new RetryAfter({ hours: 1 }, { counts: false, pauses });
   }, { targets: () => targets, giveUpAfter: { days: 1 } });
@@ -329,6 +342,7 @@ async function endsSuspension(given: Given, pauses: true | "target"): Promise<vo
   await using _relay = await given.relay(outbox);
   await given.fire(outbox, order(1));
   await untilStatus(given, "failed", targets.length);
+  await cancelDeliveries(outbox, { receivers: ["hooks"], target: "cole", reason: "not needed" });
   await given.fire(outbox, order(2));
   isThrottled = false;
   assert.deepEqual(await retryNow(given.outbox([hooks]), { target: "acme" }), { retried: 1 });
