@@ -71,6 +71,7 @@ describe("settings", () => {
   it("have the documented defaults", () => {
     assert.deepEqual(resolveSettings({}), {
       batchSize: 100,
+      maxBatchSize: 1000,
       concurrency: 10,
       leaseMs: 60_000,
       timeoutMs: 300_000,
