@@ -31,6 +31,8 @@ function pruning(given: Given, prune: (...args: Parameters<StorageOperations["pr
   const operations = new Proxy(given.storage.operations, {
     get: (target, verb) => {
       if (verb === "prune") return prune;
+      // Without the search for removed events, a sweep ends with its last batch.
+      if (verb === "erasure") return undefined;
       const value: unknown = Reflect.get(target, verb, target);
       return typeof value === "function" ? value.bind(target) : value;
     },
