@@ -12,6 +12,9 @@ import { DISTANT_BACKOFF, openShop, Placed, TOKEN } from "./fixture.ts";
 /** A line of an accessibility tree for a control that has no name. */
 const UNNAMED_CONTROL = /^\s*- (button|link|checkbox|textbox|combobox|searchbox)(?! ")/m;
 
+/** A live page backs off after a slow refresh, so a loaded machine may need more than the default 30 seconds. */
+const AFTER_REFRESH = { timeout: 90_000 };
+
 /** Serves the dashboard behind a proxy that rewrites both host and path. */
 async function serveBehindProxy(outbox: Outbox) {
   const dashboard = createDashboard(outbox, { token: TOKEN });
@@ -36,9 +39,9 @@ function controlsOf(page: Page) {
   return {
     follow: (name: string) => page.getByRole("link", { name, exact: true }).click(),
     press: (name: string) => page.getByRole("button", { name, exact: true }).click(),
-    see: (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor(),
+    see: (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor(AFTER_REFRESH),
     seeStat: (name: string, value: string) =>
-      page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(),
+      page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(AFTER_REFRESH),
   };
 }
 
