@@ -31,13 +31,15 @@ function pruning(given: Given, prune: (...args: Parameters<StorageOperations["pr
   const operations = new Proxy(given.storage.operations, {
     get: (target, verb) => {
       if (verb === "prune") return prune;
-      // Without the search for removed events, a sweep ends with its last batch.
+      // Without removed events and targets to clean up, a sweep ends with its last batch.
       if (verb === "erasure") return undefined;
       const value: unknown = Reflect.get(target, verb, target);
       return typeof value === "function" ? value.bind(target) : value;
     },
   });
-  return given.changed({ operations });
+  return new Proxy(given.changed({ operations }), {
+    get: (storage, member) => member === "targets" ? undefined : Reflect.get(storage, member),
+  });
 }
 
 async function paid(
