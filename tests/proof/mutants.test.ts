@@ -13,9 +13,10 @@ function candidateTitles(test: string): string[] {
   const text = readText(test);
   const suites = new Set(text.match(/suite\/\w+(?=\/(suite|topics)\.ts)/g));
   const shared = [...suites].flatMap((suite) => sourceFiles(`tests/${suite}`)).map((file) => file.text);
+  const imported = text.match(/suite\/storage\/postgres_\w+\.ts/g)?.map((path) => readText(`tests/${path}`)) ?? [];
   // Suites also name groups with bare keys, as in `claim: claimCases`.
   const title = /(?<=\b(?:it|test|describe)\(\s*["`]).*|(?<=")[^"\n]+(?=":)|\w+(?=: \w+Cases)/g;
-  return [text, ...shared].flatMap((source) => source.match(title) ?? []);
+  return [text, ...shared, ...imported].flatMap((source) => source.match(title) ?? []);
 }
 
 describe("the mutants", () => {

@@ -7,14 +7,14 @@ import { setImmediate } from "node:timers";
 import type { Begun, Client, Statement } from "../drivers/client.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { type Held, hold } from "../drivers/hold.ts";
-import { CommitUnanswered } from "../../shared/deadline.ts";
+import { CommitUnanswered, endsWithin } from "../../shared/deadline.ts";
 import type { Connections } from "./connections.ts";
 
 /**
  * One message, whose first error skips the rest. The SELECT fails in an aborted transaction, where COMMIT would report
  * no error. `COMMIT AND CHAIN` would carry over the access mode, even on a server that has become read-only.
  */
-const COMMIT_AND_BEGIN: Statement = {
+export const COMMIT_AND_BEGIN: Statement = {
   name: "owed_commit_and_begin",
   text: "select 1; commit; begin isolation level read committed",
 };
@@ -100,7 +100,14 @@ export class TransactionChains<Tx> {
     this.#hasJustCommitted = true;
     setImmediate(() => {
       this.#hasJustCommitted = false;
-      for (const { held } of this.#spares.splice(0)) void held.leave(true).catch(() => {});
+      for (const spare of this.#spares.splice(0)) void this.#end(spare);
     });
+  }
+
+  /** No delivery times this out, and an unresponsive connection would keep its place in the pool forever. */
+  async #end({ held, pool }: Chain<Tx>): Promise<void> {
+    if (await endsWithin(held.leave(true).catch(() => {}), this.#connections.deadlineMs)) return;
+    held.handle.cut?.();
+    this.#connections.lost(pool, true);
   }
 }
