@@ -24,6 +24,11 @@ describe("a process that dies, or loses its connection, between two statements",
       point: "before findEvents 1",
       fault: "cut",
     },
+    "a chained commit whose response is lost is not repeated": {
+      section: "chain",
+      point: "after commitAndBegin 1",
+      fault: "cut",
+    },
     "a message whose work has not begun has spent no attempt": {
       section: "consume",
       point: "before savepoint 1",

@@ -1,3 +1,4 @@
+import { COMMIT_AND_BEGIN } from "../../../src/storage/postgres/connection/transaction_chain.ts";
 import { claimStatements as claimOnPostgres } from "../../../src/storage/postgres/statements/claim.ts";
 import { orderedStatements as orderedOnPostgres } from "../../../src/storage/postgres/statements/claim_ordered.ts";
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
@@ -55,7 +56,12 @@ export function knownStatements(kind: Kind): KnownStatements {
 function onPostgres(): [object, object[]] {
   const schema = schemaOf("owed");
   return [
-    { ...statementsOf("owed"), takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
+    {
+      ...statementsOf("owed"),
+      takeRole: switchRole("none"),
+      giveRoleBack: RESTORE_ROLE,
+      commitAndBegin: COMMIT_AND_BEGIN,
+    },
     [
       fireOnPostgres,
       claimOnPostgres,
@@ -64,6 +70,7 @@ function onPostgres(): [object, object[]] {
       reopenOnPostgres,
       pruneOnPostgres,
       inboxOnPostgres,
+      () => ({ commitAndBegin: COMMIT_AND_BEGIN }),
     ]
       .map((of) => of(schema)),
   ];

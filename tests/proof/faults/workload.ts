@@ -29,7 +29,7 @@ import { Consumers } from "./messages.ts";
 
 export const LEASE_MS = 600;
 export const expectations: Expectations = {
-  transactional: ["stock", "flaky", "in-order", "in-batch", "long"],
+  transactional: ["stock", "flaky", "in-order", "in-batch", "long", "chained"],
   longestWaitMs: 1,
 };
 
@@ -43,6 +43,7 @@ const Eager = event<N>("faults.eager", { key: () => "one" });
 const Single = event<N>("faults.single");
 const Later = event<N>("faults.later");
 const Fanned = event<N>("faults.fanned");
+const Chained = event<N>("faults.chained");
 const Gathered = event<N>("faults.gathered");
 
 const OWED = new Map<typeof Happened, Owed>([
@@ -56,6 +57,7 @@ const OWED = new Map<typeof Happened, Owed>([
   [Later, ["later"]],
   [Fanned, ["fanned a", "fanned-in-order a"]],
   [Gathered, ["in-batch"]],
+  [Chained, ["chained"]],
 ]);
 
 /** The limit makes even a drain claim by target. */
@@ -119,6 +121,10 @@ export class Workload {
           await takeTime(150);
           await ledger.worked(client, ctx);
         }),
+        receiver(Chained, "chained", async (_, ctx) => {
+          const { client } = await ctx.transaction();
+          await ledger.worked(client, ctx);
+        }),
         receiver(Eager, "at-once", outside, { eager: true }),
         receiver(Eager, "at-once-in-order", outside, { eager: true, ordered: true }),
         receiver(Single, "single", outside, { lane: "single" }),
@@ -148,6 +154,8 @@ export class Workload {
       // Around each attempt, the publisher's included.
       aroundDelivery: async (ctx, next) => {
         if (ctx.receiverKey.startsWith("passing.")) return await next();
+        // A write to the ledger would come between one transaction and the next, and prevent chaining.
+        if (ctx.receiverKey === "chained" && !ways.storage.capabilities.singleWriter) await ctx.transaction();
         await ledger.began(ctx);
         this.#running.set(ctx.eventId, ctx);
         await next();
@@ -271,6 +279,11 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   async workLong(workload) {
     await workload.fire(Long, 1);
     await workload.deliver();
+  },
+  // On Postgres, the second commit begins the third transaction, and the third leaves a spare one.
+  async chain(workload) {
+    await workload.fire(Chained, 3);
+    await deliverPending(workload.outbox, { concurrency: 1 });
   },
   async take(workload) {
     await workload.fire(Handed, 1);
