@@ -18,6 +18,8 @@ rmSync("dist", { recursive: true, force: true });
 // Loading a file per source module would double the import time. Entry points share chunks, and so their state.
 runTool("esbuild", "esbuild", [
   ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", "--target=es2023"],
+  // The source is installed too, so the build needs no comments or indentation. Names are kept for stack traces.
+  ...["--minify-whitespace", "--line-limit=120"],
   // The application's tsconfig.json may be in a parent folder.
   ...["--outdir=dist", "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
   ...entryPoints,
@@ -62,7 +64,7 @@ function commandFor(name, executable) {
 /** esbuild names a class `_Name` if it refers to itself. `--keep-names` would add a call wherever a closure is named. */
 function restoreClassNames(path) {
   let text = readFileSync(path, "utf8");
-  for (const [, name] of text.matchAll(/^var (\w+) = class _\1\b/gm)) {
+  for (const [, name] of text.matchAll(/\b(\w+)\s*=\s*class\s+_\1\b/g)) {
     text = text.replace(new RegExp(`\\b_${name}\\b`, "g"), name);
   }
   writeFileSync(path, text);
