@@ -58,15 +58,15 @@ describe("typed input", () => {
   it("names the unknown command, wherever it is", () => {
     for (
       const line of [
-        "retry",
-        "retry ./app.ts",
-        "retry --json",
-        "retry --help",
-        "./app.ts retry",
-        "messages retry ./app.ts",
+        "rerun",
+        "rerun ./app.ts",
+        "rerun --json",
+        "rerun --help",
+        "./app.ts rerun",
+        "messages rerun ./app.ts",
       ]
     ) {
-      assert.throws(() => parse(line), /no command "retry"/, line);
+      assert.throws(() => parse(line), /no command "rerun"/, line);
     }
     assert.deepEqual(parse("help dead"), parse("dead --help"));
   });

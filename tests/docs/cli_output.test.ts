@@ -43,7 +43,7 @@ describe("documented JSON output", () => {
   let ran: Record<string, readonly string[]>;
   before(async () => {
     given = await shop(temporaryFile());
-    const [first] = await given.fire(3);
+    const [first, , third] = await given.fire(3);
     await given.command("run", "--limit", "2");
     await causedBy(first!, () => given.fire(1));
     const { storage } = given.outbox;
@@ -52,12 +52,23 @@ describe("documented JSON output", () => {
     await storage.settle(claimed.map(({ fence }) => ({ fence, settlement })));
     // Another application registers a receiver, which produces a finding.
     await storage.announce({ app: "app", release: "2", receivers: ["elsewhere"] });
+    const delivery = { receiverKey: "note", target: "acme", maxAttempts: 1, orderKey: null, dueAt: null };
+    const later = { ...delivery, eventId: third!, dueInMs: 3_600_000 };
+    await storage.reopen([{ eventId: third!, deliveries: [later] }]);
+    const report = { kind: "relay", host: "h", app: "", release: "", version: "1", slots: 1, busySlots: 0 };
+    const lists = { lanes: ["default"], receivers: [], running: [], waits: [], suspended: [], heldTargets: [] };
+    await storage.heartbeats!.write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
     const before = given.url.replace(/^file:/, "").replace(/\.db$/, "") + ".json";
     const { stdout } = await given.command("catalogue", "--json");
     await writeFile(before, stdout.replaceAll("cli.noted", "cli.gone"));
     ran = {
       "run": ["--once"],
       "status": [],
+      "workers": [],
+      "deliveries": ["--limit", "1"],
+      "targets": [],
+      "retry": ["--dry-run"],
+      "erase": ["--event-id", third!, "--dry-run"],
       "failed": [],
       "dead": [],
       "events": [],
