@@ -3,7 +3,8 @@ import { waitFor } from "../../tests/support/wait_for.ts";
 import type { Run } from "./run.ts";
 import type { Progress } from "./work_child.ts";
 
-const TIMEOUT_MS = 120_000;
+/** Long enough for 8 GB of payloads. */
+const TIMEOUT_MS = 600_000;
 
 /** Worker processes that connect first and then start together. Killed on disposal. */
 export class Workers implements AsyncDisposable {
