@@ -67,6 +67,7 @@ export const production: readonly Workload[] = [
     description: "jobs per second spread over 300 receivers, and as a share of the rate with one",
     labels: { receivers: "Jobs/s over 300 receivers", "receivers-share": "Share of the rate with one" },
     n: 15_000,
+    rounds: 3,
     async run(bench, name, n) {
       const one = await noOpRate(bench, name, n, {});
       const many = await noOpRate(bench, name, n, { receivers: 300, routed: true });
