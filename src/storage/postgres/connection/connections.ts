@@ -275,7 +275,7 @@ export class Connections<Tx> {
     this.#hung.add(statement, parameters);
   }
 
-  /** Whether nobody waits for one of the pool's connections. Unknown, so false, on a shared pool or behind a pooler. */
+  /** Whether the pool has a free connection. False on a shared pool or behind a pooler, whose other users are unseen. */
   isUncontended(pool: Client<Tx>): boolean {
     const isOwn = this.#relayPools !== null && this.prepare !== false && pool === this.#work && !this.#isClosed;
     return isOwn && this.#useOf(pool).all <= pool.max && !this.#isFull(pool);

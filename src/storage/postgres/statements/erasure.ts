@@ -19,7 +19,7 @@ export interface ErasureStatements extends ErasureSql<Statement> {
   readonly mayHideEvents: Statement;
 }
 
-/** The columns of `history` that identify nobody. */
+/** The columns of `history` that hold no personal data. */
 const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
     lapses, receiver_key, claimed_by`;
 
