@@ -1,0 +1,25 @@
+/** How MySQL's queries reach the database. */
+import type { SqlText } from "./sql.ts";
+
+/** A result row. Every value is text; see `columns`. */
+export type TextRow = readonly (string | null)[];
+
+/** Runs statements on a pool, where each commits by itself, or in a transaction at READ COMMITTED. */
+export interface MysqlSession {
+  /** Runs a select. */
+  query(statement: SqlText): Promise<TextRow[]>;
+  /** Runs a write, and returns the affected rows. For an update, the pool's flags decide whether unchanged rows count. */
+  execute(statement: SqlText): Promise<number>;
+  /**
+   * Runs work in this session's transaction, or else in a new one. A new one runs again after a deadlock, so `work` must
+   * have no effect outside the database.
+   */
+  atomically<R>(work: (tx: MysqlSession) => Promise<R>): Promise<R>;
+}
+
+/** Implements some of the shared `Queries`. */
+export type MysqlQueries<Group> = {
+  readonly [Name in keyof Group]: Group[Name] extends readonly unknown[]
+    ? (session: MysqlSession, ...args: Group[Name]) => Promise<readonly (readonly unknown[])[]>
+    : never;
+};
