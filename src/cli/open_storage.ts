@@ -7,7 +7,7 @@ import { isConnectionString } from "../storage/postgres/connection/connection_st
 import { MIN_CONNECTIONS } from "../storage/postgres/connection/pool_sizes.ts";
 import { postgresStorage } from "../storage/postgres/mod.ts";
 import type { Storage } from "../storage/storage.ts";
-import { DatabaseUnavailable } from "../storage/shared/unavailable.ts";
+import { DatabaseUnavailable } from "../storage/shared/errors.ts";
 import { DEFAULT_FILE, warnOfUnusedDatabase } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { postgresTarget } from "./postgres_client.ts";
@@ -15,7 +15,8 @@ import { withoutSecrets } from "./secrets.ts";
 
 import process from "node:process";
 
-const EXPECTED = "postgres://user@host/database, file:path.db, :memory:, libsql://host, http(s)://host or ws(s)://host";
+const EXPECTED = "postgres://user@host/database, mysql://user@host/database, file:path.db, :memory:, libsql://host, " +
+  "http(s)://host or ws(s)://host";
 
 /** A storage created by the CLI. */
 export interface OpenedStorage {
@@ -33,7 +34,7 @@ export interface OpenedStorage {
 /**
  * Opens the database that `DATABASE_URL` names, or a libSQL file in the working directory.
  *
- * @param probesTls whether it may connect, to learn if a Postgres server accepts optional TLS
+ * @param probesTls whether it may connect, to learn if the server accepts optional TLS
  * @throws {UsageError} for an unsupported URL; the message reveals only its scheme
  */
 export async function openStorage(
@@ -44,6 +45,7 @@ export async function openStorage(
   // Secret files end in a newline, and `docker --env-file` keeps quotes.
   const url = (configured || `file:${DEFAULT_FILE}`).trim().replace(/^(["'])(.*)\1$/, "$2");
   if (isConnectionString(url)) return await openPostgres(url, probesTls);
+  if (/^mysql2?:/i.test(url)) return await openMysql(url, probesTls);
   const path = pathOf(url);
   return {
     storage: await open(url),
@@ -65,6 +67,11 @@ async function open(url: string): Promise<Storage> {
     case "ws:":
     case "wss:":
       return await openLibsql(url);
+    case "mariadb:":
+      throw new UsageError(
+        "Cannot use DATABASE_URL: MariaDB is not supported, because it locks rows differently; if the server is " +
+          "MySQL 8.0.22 or later, begin the URL with mysql://",
+      );
   }
   const got = scheme === undefined ? "something that does not begin with a scheme" : `"${scheme}"`;
   throw new UsageError(`Cannot use DATABASE_URL: expected ${EXPECTED}, got ${got}`);
@@ -82,6 +89,18 @@ async function openPostgres(text: string, probesTls: boolean): Promise<OpenedSto
     isDefault: false,
     isNew: false,
   };
+}
+
+async function openMysql(url: string, probesTls: boolean): Promise<OpenedStorage> {
+  const [{ mysqlTarget }, { mysqlStorage }] = await Promise.all([
+    import("./mysql_client.ts"),
+    import("../storage/mysql/mod.ts"),
+  ]);
+  const { connect, address } = await mysqlTarget(url, probesTls);
+  const prefix = process.env.OWED_PREFIX;
+  const options = { address, ...prefix && { prefix }, ...connectionLimit() };
+  const storage = named("OWED_PREFIX", () => mysqlStorage(connect, options));
+  return { storage, address, migratesItself: false, isDefault: false, isNew: false };
 }
 
 function connectionLimit(): { maxConnections?: number } {
@@ -102,7 +121,7 @@ async function openLibsql(url: string): Promise<Storage> {
   const { createClient } = await import("@libsql/client").catch((cause) => {
     throw new Error(
       `Cannot open ${address}: @libsql/client does not load; install it with its optional dependencies, or set ` +
-        `DATABASE_URL to a Postgres database`,
+        `DATABASE_URL to a Postgres or MySQL database`,
       { cause },
     );
   });

@@ -6,7 +6,7 @@ import { integer, string, type ValueParser } from "@optique/core/valueparser";
 import { path } from "@optique/run/valueparser";
 import { type Duration, durationFromText } from "../util/duration.ts";
 import { parsePastTime } from "../util/instant.ts";
-import { isDeliveryId } from "../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../storage/shared/keys.ts";
 import { commandNames } from "./command_names.ts";
 
 /** The shared APP argument. Ids are rejected unless `isOther` accepts them for the command to interpret. */

@@ -1,4 +1,4 @@
-import { rejectionScope } from "../storage/shared/permanent_errors.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
 import { errorType, logger, type LogThrottle } from "../util/log.ts";
 
 const log = logger(["consuming"]);

@@ -2,7 +2,7 @@ import { coreOf, type Outbox } from "../core.ts";
 import type { TaskMessage } from "../declaration/task.ts";
 import { TaskRefused } from "../errors.ts";
 import { logger } from "../util/log.ts";
-import { isDeliveryId } from "../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../storage/shared/keys.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { DeliveryPipeline } from "./pipeline.ts";

@@ -4,7 +4,7 @@ import { show } from "../util/validation.ts";
 import { isolate } from "../util/async_context.ts";
 import { longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
-import { orderKeyOf } from "../storage/shared/order_key.ts";
+import { orderKeyOf } from "../storage/shared/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";

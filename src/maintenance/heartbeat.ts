@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import type { WorkerReport } from "../operations/workers.ts";
-import { rejectionScope } from "../storage/shared/permanent_errors.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";

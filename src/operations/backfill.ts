@@ -6,7 +6,7 @@ import { deliveriesOfStored } from "../firing/stored_deliveries.ts";
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
 import type { Reopening } from "../storage/records.ts";
 import { isErased } from "../storage/shared/erased.ts";
-import { eventLogOf } from "../storage/shared/event_log.ts";
+import { eventLogOf } from "../storage/sql/event_log.ts";
 import { logger } from "../util/log.ts";
 import { requireEventId } from "../util/uuid.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, requireName } from "../util/validation.ts";

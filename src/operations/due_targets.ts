@@ -3,7 +3,7 @@ import type { Core } from "../core.ts";
 import { isGlobal } from "../declaration/receiver_limits.ts";
 import { SWEEP_WINDOW, targetedOf } from "../delivery/fetcher/target_finder.ts";
 import { reachedLimit } from "../delivery/limits/allowance.ts";
-import { targetKey } from "../storage/shared/target_key.ts";
+import { targetKey } from "../storage/shared/keys.ts";
 import type { DueTarget } from "../storage/targets.ts";
 import type { Instant } from "../util/instant.ts";
 

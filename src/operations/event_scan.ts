@@ -1,7 +1,7 @@
 // Events are indexed neither by name nor by key nor by time, because every index slows `fire`. Searches read a range
 // of the primary key instead, bulk operations in bounded windows. Ids begin with the firing time, so a time range is a key range.
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
-import { ALL_EVENTS } from "../storage/shared/event_log.ts";
+import { ALL_EVENTS } from "../storage/sql/event_log.ts";
 import { type InstantLike, instantOf } from "../util/instant.ts";
 import { lowestIdAt, requireEventId } from "../util/uuid.ts";
 import { requireFlag } from "../util/validation.ts";

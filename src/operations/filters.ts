@@ -1,6 +1,6 @@
 import { requireInteger, show } from "../util/validation.ts";
 import { byId } from "../storage/shared/claimed.ts";
-import { isDeliveryId } from "../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../storage/shared/keys.ts";
 import { requireEventId } from "../util/uuid.ts";
 
 /** Rows per batch. Each batch is one transaction. */

@@ -1,8 +1,8 @@
 import { coreOf, type Outbox } from "../core.ts";
 import type { DeliverySearch, ListedDelivery, ListedStatus, StorageDeliveryLog } from "../storage/delivery_log.ts";
 import { byId } from "../storage/shared/claimed.ts";
-import { isDeliveryId } from "../storage/shared/delivery_id.ts";
-import { deliveryLogOf } from "../storage/shared/delivery_log.ts";
+import { isDeliveryId } from "../storage/shared/keys.ts";
+import { deliveryLogOf } from "../storage/sql/delivery_log.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { requireEventId } from "../util/uuid.ts";
 import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";

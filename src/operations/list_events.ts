@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../core.ts";
 import type { StorageEventLog } from "../storage/event_log.ts";
-import { eventLogOf } from "../storage/shared/event_log.ts";
+import { eventLogOf } from "../storage/sql/event_log.ts";
 import { dateOf } from "../util/instant.ts";
 import { isEventId } from "../util/uuid.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";

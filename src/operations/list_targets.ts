@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../core.ts";
 import type { TargetCounts, TargetRecord } from "../storage/delivery_log.ts";
-import { deliveryLogOf } from "../storage/shared/delivery_log.ts";
+import { deliveryLogOf } from "../storage/sql/delivery_log.ts";
 import { ERASED_TEXT } from "../storage/shared/erased.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { batchesOf, requireKeys, requireLimit, requireTarget } from "./filters.ts";

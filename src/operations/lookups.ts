@@ -1,6 +1,6 @@
 // Read-only queries that administrative interfaces use to resolve and check names and ids.
 import { coreOf, type Outbox } from "../core.ts";
-import { ALL_EVENTS, eventLogOf } from "../storage/shared/event_log.ts";
+import { ALL_EVENTS, eventLogOf } from "../storage/sql/event_log.ts";
 import { timeOfId } from "../util/uuid.ts";
 
 const RECENT_EVENTS = 100;

@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../core.ts";
 import { lanesOf, receiversOf } from "../delivery/lanes.ts";
 import { covers, isActive, periodsAfter } from "../delivery/pauses/periods.ts";
 import { MigrationsMissing } from "../errors.ts";
-import { targetKey } from "../storage/shared/target_key.ts";
+import { targetKey } from "../storage/shared/keys.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { PauseRecord, PauseSnapshot } from "../storage/pauses.ts";
 import { type Duration, longDuration } from "../util/duration.ts";

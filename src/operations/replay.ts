@@ -3,7 +3,7 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag } from "../util/validation.ts";
 import type { Progress } from "../util/progress.ts";
 import { logger } from "../util/log.ts";
-import { ALL_EVENTS, byWriteOrder, eventLogOf } from "../storage/shared/event_log.ts";
+import { ALL_EVENTS, byWriteOrder, eventLogOf } from "../storage/sql/event_log.ts";
 import type { EventHeader } from "../storage/event_log.ts";
 import type { NewDelivery } from "../storage/records.ts";
 import type { Reopening } from "../storage/storage.ts";

@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import { isDeliveryId } from "../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../storage/shared/keys.ts";
 import { isErased } from "../storage/shared/erased.ts";
 import { failedAttemptOf } from "./attempt_history.ts";
 import { type ShownDelivery, shownDelivery } from "./show.ts";

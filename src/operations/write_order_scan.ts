@@ -1,7 +1,7 @@
 // Events have no index in write order, and their ids can be arbitrarily far from it. This scan therefore reads the range
 // twice: once to find each page's earliest event, and again to merge the pages. Only overlapping pages are held at once.
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../storage/event_log.ts";
-import { ALL_EVENTS, byWriteOrder } from "../storage/shared/event_log.ts";
+import { ALL_EVENTS, byWriteOrder } from "../storage/sql/event_log.ts";
 import { timeOfId } from "../util/uuid.ts";
 import { type HeaderPage, type ScanLimits, scanPages } from "./event_scan.ts";
 

@@ -12,7 +12,7 @@ import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { Pruner } from "../maintenance/pruner.ts";
-import { rejectionScope } from "../storage/shared/permanent_errors.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopHeartbeat } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";

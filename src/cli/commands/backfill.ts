@@ -6,7 +6,7 @@ import { command, constant, option } from "@optique/core/primitives";
 import { coreOf, type Outbox } from "../../core.ts";
 import { backfill, type BackfillOptions, type BackfillProgress, eventNamesFor } from "../../operations/backfill.ts";
 import { oldestEventTime } from "../../operations/lookups.ts";
-import { ALL_EVENTS } from "../../storage/shared/event_log.ts";
+import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { timeOfId } from "../../util/uuid.ts";
 import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
 import { confirm, declined } from "../confirm.ts";

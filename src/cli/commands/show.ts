@@ -2,7 +2,7 @@ import { object, or } from "@optique/core/constructs";
 import { commandLine, message } from "@optique/core/message";
 import { argument, command, constant, option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
-import { isDeliveryId } from "../../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../../storage/shared/keys.ts";
 import { showMessage, type ShownMessage } from "../../operations/attempt_history.ts";
 import { eventIdOfDelivery } from "../../operations/lookups.ts";
 import { showEvent, type ShownEvent } from "../../operations/show.ts";

@@ -5,7 +5,7 @@ import { listEvents } from "../../operations/list_events.ts";
 import { listTargets } from "../../operations/list_targets.ts";
 import { eventIdOfDelivery, unknownIds } from "../../operations/lookups.ts";
 import { causationTree } from "../../operations/summaries/causation.ts";
-import { isDeliveryId } from "../../storage/shared/delivery_id.ts";
+import { isDeliveryId } from "../../storage/shared/keys.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
 import { currentUrl, href, type PageContext, readFilter } from "../request.ts";

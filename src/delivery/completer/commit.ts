@@ -3,7 +3,7 @@ import { DatabaseUnreachable, WorkFailed } from "../../errors.ts";
 import type { TxScope } from "../../firing/transaction.ts";
 import { decideSettlement } from "../../retry/decide_settlement.ts";
 import type { Settlement } from "../../storage/settlement.ts";
-import { withDelayStart } from "../../storage/shared/delay_start.ts";
+import { withDelayStart } from "../../storage/shared/settle.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { type Attempt, type AttemptBatch, type ReceiverTransaction, retryContextOf } from "../attempt.ts";
 import { withHistoryEntry } from "./attempt_history.ts";

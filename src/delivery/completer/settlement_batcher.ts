@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../../storage/settlement.ts";
-import { rejectionScope } from "../../storage/shared/permanent_errors.ts";
+import { rejectionScope } from "../../storage/shared/errors.ts";
 
 const log = logger(["delivery"]);
 const MAX_GROUP = 1000;

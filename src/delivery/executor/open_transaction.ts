@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import { TxScope } from "../../firing/transaction.ts";
-import { TooManyConnections } from "../../storage/shared/too_many_connections.ts";
+import { TooManyConnections } from "../../storage/shared/errors.ts";
 import type { Acknowledgement, Storage, StorageTransaction } from "../../storage/storage.ts";
 import type { Attempt, ReceiverTransaction } from "../attempt.ts";
 import { defaultReservedSlots } from "../admission/slot_pool.ts";

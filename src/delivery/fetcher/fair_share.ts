@@ -1,5 +1,5 @@
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claim_size.ts";
+import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
 
 /**
  * Splits a claim evenly between the receivers of fair lanes. Each receiver that had rows last time is queried by itself.

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claim_size.ts";
-import { orderKeyOf } from "../../storage/shared/order_key.ts";
+import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
+import { orderKeyOf } from "../../storage/shared/keys.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { Fence } from "../../storage/settlement.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";

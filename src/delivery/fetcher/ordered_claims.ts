@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { OrderedReceiver } from "../../storage/ordered.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import type { ClaimSize } from "../../storage/shared/claim_size.ts";
+import type { ClaimSize } from "../../storage/shared/claimed.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import { leaseOf } from "../attempt.ts";
 import { deliveryStateOf } from "../state.ts";

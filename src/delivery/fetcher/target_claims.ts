@@ -1,8 +1,7 @@
 import type { Core } from "../../core.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claim_size.ts";
-import { byClaimOrder } from "../../storage/shared/claimed.ts";
-import { orderKeyOf } from "../../storage/shared/order_key.ts";
+import { byClaimOrder, type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
+import { orderKeyOf } from "../../storage/shared/keys.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { TargetGate } from "../admission/target_gate.ts";

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import { byId } from "../../storage/shared/claimed.ts";
-import { UPCOMING_ROWS } from "../../storage/shared/targets.ts";
+import { UPCOMING_ROWS } from "../../storage/sql/targets.ts";
 import type { RecentDelivery, TargetedReceiver } from "../../storage/targets.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";

@@ -3,7 +3,7 @@ import type { Receiver } from "../../declaration/receiver.ts";
 import { hasGlobalLimits, isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
 import type { LimitUsage } from "../../storage/limits.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { targetKey } from "../../storage/shared/target_key.ts";
+import { targetKey } from "../../storage/shared/keys.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";

@@ -1,4 +1,4 @@
-import { orderKeyOf } from "../../storage/shared/order_key.ts";
+import { orderKeyOf } from "../../storage/shared/keys.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 
 /**

@@ -1,8 +1,7 @@
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId, targetDigest } from "../shared/keys.ts";
 import { byClaimOrder } from "../shared/claimed.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, ClaimRequest, Position, TakeRequest } from "../storage.ts";
-import { targetDigest } from "../shared/target_key.ts";
 import type { ClaimTargetsRequest } from "../targets.ts";
 import { claimedOf, padToFlush, stamp, stampOrNull } from "./rows.ts";
 import type { Parameter, Row, Statement } from "./drivers/client.ts";

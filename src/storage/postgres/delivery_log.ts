@@ -1,5 +1,5 @@
 import type { StorageDeliveryLog } from "../delivery_log.ts";
-import { deliveryLogOn } from "../shared/delivery_log.ts";
+import { deliveryLogOn } from "../sql/delivery_log.ts";
 import type { Connections } from "./connection/connections.ts";
 import { stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";

@@ -1,5 +1,5 @@
 import type { StorageErasure } from "../erasure.ts";
-import { type ErasureCall, erasureOf } from "../shared/erasure.ts";
+import { type ErasureCall, erasureOf } from "../sql/erasure.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run, Statement } from "./drivers/client.ts";
 import { stamp } from "./rows.ts";

@@ -1,5 +1,5 @@
 import type { StorageEventLog } from "../event_log.ts";
-import { eventHeaderOf, jsonOrNull } from "../shared/event_log.ts";
+import { eventHeaderOf, jsonOrNull } from "../sql/event_log.ts";
 import type { Status } from "../states.ts";
 import type { Connections } from "./connection/connections.ts";
 import { addMissing } from "./reopen.ts";

@@ -16,7 +16,7 @@ import type {
   SeenConsumer,
   StorageInbox,
 } from "../inbox.ts";
-import { columnsOfMessage } from "../shared/settle.ts";
+import { columnsOfMessage, failureJson } from "../shared/settle.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
@@ -38,7 +38,6 @@ import { fenceParameters } from "./settle.ts";
 import type { Statements } from "./statements/statements.ts";
 import { RESTORE_ROLE, switchRole } from "./statements/shared.ts";
 import { asPostgres } from "./transaction.ts";
-import { failureJson } from "../shared/failures.ts";
 
 /** The consumers' inbox on Postgres. */
 export class PostgresInbox implements StorageInbox {

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import { isError } from "../../util/realm.ts";
-import { expectedSchemaObjects } from "../shared/schema_objects.ts";
+import { expectedSchemaObjects } from "../shared/migrations.ts";
 import type { HeldSnapshot, Inspection } from "../operations.ts";
 import type { EventRecord } from "../records.ts";
 import type { Migration } from "../storage.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import type { Prunable, PruneBatch, PruneCandidate, PruneRequest } from "../operations.ts";
-import { type Choice, choose, stoppingText } from "../shared/prune_choice.ts";
+import { type Choice, choose, stoppingText } from "../sql/prune.ts";
 import type { Connections } from "./connection/connections.ts";
 import { stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";

@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId } from "../shared/keys.ts";
 import type { EndedFilter, EndedRecord, FailedFilter, FailedRecord } from "../operations.ts";
 import type { Parameter, Row, Session, Statement } from "./drivers/client.ts";
 import { instant, stamp, stampOrNull } from "./rows.ts";

@@ -6,7 +6,7 @@ import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import type { Statements } from "./statements/statements.ts";
 import { PostgresTransaction } from "./transaction.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
-import { DatabaseUnavailable } from "../shared/unavailable.ts";
+import { DatabaseUnavailable } from "../shared/errors.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
 import { codeOf, isReadOnly } from "./drivers/errors.ts";
 import { statementLimit } from "./statements/shared.ts";

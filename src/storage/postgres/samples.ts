@@ -1,5 +1,5 @@
 import type { StorageSamples } from "../samples.ts";
-import { samplesOf } from "../shared/samples.ts";
+import { samplesOf } from "../sql/samples.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Statement } from "./drivers/client.ts";
 import { stamp } from "./rows.ts";

@@ -1,8 +1,7 @@
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { delayStartOf } from "../shared/delay_start.ts";
-import { byClaim, columnsOf, isForgotten, oncePerRow } from "../shared/settle.ts";
+import { byClaim, columnsOf, delayStartOf, isForgotten, oncePerRow } from "../shared/settle.ts";
 import type { Renewal } from "../storage.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import { storable } from "./connection/encoding.ts";

@@ -1,6 +1,6 @@
 import { MigrationsMissing } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId } from "../shared/keys.ts";
 import { totalHealth } from "../shared/health.ts";
 import { byClaimOrder } from "../shared/claimed.ts";
 import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery, NewEvent } from "../records.ts";
@@ -26,7 +26,7 @@ import type {
   StorageTransaction,
   TakeRequest,
 } from "../storage.ts";
-import { DatabaseUnavailable } from "../shared/unavailable.ts";
+import { DatabaseUnavailable } from "../shared/errors.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import { deliveriesToReopen } from "../shared/reopen.ts";
 import { acknowledge, type Backend } from "./acknowledgement.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
-import { targetDigest } from "../shared/target_key.ts";
-import { recentDeliveryOf, recentReceiversText, sweptTargetsOf } from "../shared/targets.ts";
+import { targetDigest } from "../shared/keys.ts";
+import { recentDeliveryOf, recentReceiversText, sweptTargetsOf } from "../sql/targets.ts";
 import type { StorageTargets } from "../targets.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import { claimedFrom, claimTargetsOf } from "./claim.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import type { RetryableRecord, RetryFilter } from "../operations.ts";
-import { isDeliveryId } from "./delivery_id.ts";
+import { isDeliveryId } from "./keys.ts";
 
 /** The parameters of `retryable`. `Time` is the backend's encoding of an instant. */
 export function retryableParameters<Time>(

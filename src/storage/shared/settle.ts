@@ -1,7 +1,8 @@
 /** Prepares fences and settlements for the backends' statements. */
 import type { Instant } from "../../util/instant.ts";
+import type { NewFailure } from "../failures.ts";
+import type { Burial, DeadReason, InboxSettlement, Parking } from "../inbox.ts";
 import type { Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import type { DeadReason, InboxSettlement, Parking } from "../inbox.ts";
 
 /** A unique string for a claim. No two claims of a row share a timestamp. */
 export function claimKey({ id, claimedAt }: Fence): string {
@@ -154,4 +155,33 @@ export function columnsOfMessage(settlement: InboxSettlement): MessageColumns {
         reason: settlement.kind === "dead" ? settlement.reason : null,
       };
   }
+}
+
+/** Makes the settlement's delay count from a test clock's time, because a receiver's transaction takes no `now`. */
+export function withDelayStart(settlement: Settlement, now: Instant | undefined): Settlement {
+  return now !== undefined && "delayMs" in settlement ? { ...settlement, from: now } : settlement;
+}
+
+/** The time from which these settlements' delays count; undefined for the database's clock. */
+export function delayStartOf(settlements: readonly FencedSettlement[]): Instant | undefined {
+  for (const { settlement } of settlements) if ("from" in settlement) return settlement.from;
+  return undefined;
+}
+
+/** The most entries in a row's attempt history. */
+export const MAX_FAILURES = 10;
+
+/** The earliest entries are never dropped: they show how the trouble began. */
+export const FIRST_FAILURES_KEPT = 2;
+
+/**
+ * An assignment that changes nothing. Settlements need this column, so claims name it too: on a schema that lacks it,
+ * they fail before a handler has run. Unlike a version check, this costs no query and needs no migration records.
+ */
+export const REQUIRE_FAILURES_COLUMN = "failures = failures";
+
+/** The history entry that an outcome adds, as JSON. */
+export function failureJson(outcome: Settlement | InboxSettlement | Parking | Burial): string | null {
+  const { failure } = outcome as { readonly failure?: NewFailure };
+  return failure === undefined ? null : JSON.stringify(failure);
 }

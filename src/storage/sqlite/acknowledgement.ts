@@ -1,7 +1,6 @@
 import { WorkFailed } from "../../errors.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import { isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
-import { delayStartOf } from "../shared/delay_start.ts";
+import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
 import type { Statement } from "./drivers/client.ts";
 import type { Database, OwnTransaction } from "./connection/database.ts";

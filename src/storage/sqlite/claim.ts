@@ -1,9 +1,8 @@
 import type { Instant } from "../../util/instant.ts";
 import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claim_size.ts";
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { remainingAfter } from "../shared/claimed.ts";
+import { isDeliveryId, targetDigest } from "../shared/keys.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../storage.ts";
-import { targetDigest } from "../shared/target_key.ts";
 import type { ClaimTargetsRequest, TargetQuota } from "../targets.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";

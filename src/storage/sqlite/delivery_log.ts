@@ -1,5 +1,5 @@
 import type { StorageDeliveryLog } from "../delivery_log.ts";
-import { deliveryLogOn } from "../shared/delivery_log.ts";
+import { deliveryLogOn } from "../sql/delivery_log.ts";
 import type { Database } from "./connection/database.ts";
 
 /** The delivery log on SQLite. */

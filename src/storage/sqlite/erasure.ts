@@ -1,5 +1,5 @@
 import type { StorageErasure } from "../erasure.ts";
-import { type ErasureCall, erasureOf } from "../shared/erasure.ts";
+import { type ErasureCall, erasureOf } from "../sql/erasure.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 

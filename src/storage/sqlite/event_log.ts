@@ -1,5 +1,5 @@
 import type { StorageEventLog } from "../event_log.ts";
-import { eventHeaderOf, jsonOrNull } from "../shared/event_log.ts";
+import { eventHeaderOf, jsonOrNull } from "../sql/event_log.ts";
 import type { Status } from "../states.ts";
 import type { Database } from "./connection/database.ts";
 import { arrayOf } from "./rows.ts";

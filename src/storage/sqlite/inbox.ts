@@ -17,7 +17,7 @@ import type {
   SeenConsumer,
   StorageInbox,
 } from "../inbox.ts";
-import { columnsOfMessage } from "../shared/settle.ts";
+import { columnsOfMessage, failureJson } from "../shared/settle.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Row, Statement } from "./drivers/client.ts";
@@ -39,7 +39,6 @@ import {
 import { arrayOf } from "./rows.ts";
 import { SqliteTransaction } from "./transaction.ts";
 import { fencesText, idsText, microseconds } from "./values.ts";
-import { failureJson } from "../shared/failures.ts";
 
 /** The consumers' inbox on SQLite. */
 export class SqliteInbox implements StorageInbox {

@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import { expectedSchemaObjects } from "../shared/schema_objects.ts";
+import { expectedSchemaObjects } from "../shared/migrations.ts";
 import type { Inspection } from "../operations.ts";
 import type { EventRecord } from "../records.ts";
 import type { Value } from "./drivers/client.ts";

@@ -1,8 +1,8 @@
 import type { BlockedKeys, ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claim_size.ts";
+import { remainingAfter } from "../shared/claimed.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
-import { nextOrderKeys } from "../shared/targets.ts";
+import { nextOrderKeys } from "../sql/targets.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import {
   type ClaimableRow,

@@ -1,4 +1,4 @@
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId } from "../shared/keys.ts";
 import type { EndedFilter, EndedRecord } from "../operations.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import { jsonOf } from "./rows.ts";

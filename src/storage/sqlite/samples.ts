@@ -1,5 +1,5 @@
 import type { StorageSamples } from "../samples.ts";
-import { samplesOf } from "../shared/samples.ts";
+import { samplesOf } from "../sql/samples.ts";
 import type { Database } from "./connection/database.ts";
 
 /** `StorageSamples` on SQLite. */

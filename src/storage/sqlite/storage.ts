@@ -2,7 +2,7 @@ import type { Instant } from "../../util/instant.ts";
 import { QueryHandle } from "../shared/query_handle.ts";
 import { byClaimOrder } from "../shared/claimed.ts";
 import { NoAnswer } from "../shared/deadline.ts";
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId } from "../shared/keys.ts";
 import { totalHealth } from "../shared/health.ts";
 import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";

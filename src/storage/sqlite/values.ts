@@ -1,12 +1,10 @@
 /** Serializes batches into single JSON parameters. shapes.ts defines the field positions. */
-import { targetDigest } from "../shared/target_key.ts";
-import { isDeliveryId } from "../shared/delivery_id.ts";
+import { isDeliveryId, targetDigest } from "../shared/keys.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Fence, FencedSettlement } from "../settlement.ts";
-import { byClaim, columnsOf } from "../shared/settle.ts";
+import { byClaim, columnsOf, failureJson } from "../shared/settle.ts";
 import type { ClaimedReceiver, Renewal } from "../storage.ts";
 import { EVENT } from "./shapes.ts";
-import { failureJson } from "../shared/failures.ts";
 
 /** The parameter of `append`. */
 export function eventsText(events: readonly NewEvent[]): string {

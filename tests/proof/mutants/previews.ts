@@ -15,7 +15,7 @@ export const previewMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/unblock.ts", FORMS, [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
-  ...mutantsOf("src/storage/shared/prune_choice.ts", "tests/operations/preview.test.ts", [
+  ...mutantsOf("src/storage/sql/prune.ts", "tests/operations/preview.test.ts", [
     ["a confirmed prune keeps other events", " || only?.(id) === false", "", "events that expire later"],
   ]),
 ];

@@ -7,7 +7,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { candidatesOf, deleteChosen } from "../../../src/storage/postgres/prune.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { PostgresTransaction } from "../../../src/storage/postgres/transaction.ts";
-import { choose } from "../../../src/storage/shared/prune_choice.ts";
+import { choose } from "../../../src/storage/sql/prune.ts";
 import type { PruneArm } from "../../../src/storage/operations.ts";
 import { prune } from "../../../src/operations/prune.ts";
 import type { Storage } from "../../../src/storage/storage.ts";

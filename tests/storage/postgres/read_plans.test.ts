@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import type { Row } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { ALL_EVENTS } from "../../../src/storage/shared/event_log.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 
 interface Node {

@@ -5,7 +5,7 @@ import { claimTargetsOf, quotaParameters } from "../../../src/storage/postgres/c
 import { literal } from "../../../src/storage/postgres/identifiers.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { recentReceiversText } from "../../../src/storage/shared/targets.ts";
+import { recentReceiversText } from "../../../src/storage/sql/targets.ts";
 import { freshDatabase, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 

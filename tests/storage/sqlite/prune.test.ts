@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { PruneArm } from "../../../src/storage/operations.ts";
-import { choose } from "../../../src/storage/shared/prune_choice.ts";
+import { choose } from "../../../src/storage/sql/prune.ts";
 import { LocalLibsql } from "../../../src/storage/sqlite/drivers/libsql_local.ts";
 import { Database } from "../../../src/storage/sqlite/connection/database.ts";
 import { candidatesOf, deleteChosen } from "../../../src/storage/sqlite/prune.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { expectedSchemaObjects } from "../../../src/storage/shared/schema_objects.ts";
+import { expectedSchemaObjects } from "../../../src/storage/shared/migrations.ts";
 import { namesOf } from "../../../src/storage/sqlite/identifiers.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
 import { GivenFile } from "./given.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createOutbox, deliverPending, event, fire, MigrationsDiffer, receiver } from "../../../mod.ts";
-import { tableOfMigration } from "../../../src/storage/shared/migration_tables.ts";
+import { tableOfMigration } from "../../../src/storage/shared/migrations.ts";
 import type { Migration } from "../../../src/storage/storage.ts";
 import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";

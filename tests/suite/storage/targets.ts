@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { LimitRecord } from "../../../src/storage/limits.ts";
-import { orderKeyOf } from "../../../src/storage/shared/order_key.ts";
-import { targetKey } from "../../../src/storage/shared/target_key.ts";
+import { orderKeyOf, targetKey } from "../../../src/storage/shared/keys.ts";
 import type { ClaimedTargets, ClaimTargetsRequest, TargetQuota } from "../../../src/storage/targets.ts";
 import type { Cases, Given } from "./given.ts";
 import { range, released, succeeded } from "./samples.ts";

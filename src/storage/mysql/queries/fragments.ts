@@ -2,7 +2,7 @@
 import type { Instant } from "../../../util/instant.ts";
 import type { FailureRecord, NewFailure } from "../../failures.ts";
 import type { EventRecord } from "../../records.ts";
-import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/failures.ts";
+import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
 import type { MysqlSession, TextRow } from "../session.ts";
 import { columns, integers, raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
 import type { MysqlTables } from "../tables.ts";

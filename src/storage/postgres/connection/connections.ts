@@ -8,12 +8,11 @@ import { adaptClient, configureClient, type Factory, type Source } from "../driv
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
 import { isConnectionBroken, isConnectionLimit, isConnectionLoss, isReadOnly } from "../drivers/errors.ts";
-import { DatabaseUnavailable } from "../../shared/unavailable.ts";
+import { DatabaseUnavailable, TooManyConnections } from "../../shared/errors.ts";
 import { Failover } from "./failover.ts";
 import { HungSessions } from "./hung_sessions.ts";
 import { LimitedClient } from "./limited_client.ts";
 import { DEFAULT_CONNECTIONS, type PoolSizes, poolSizes } from "./pool_sizes.ts";
-import { TooManyConnections } from "../../shared/too_many_connections.ts";
 import { logNotice } from "../drivers/notices.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";

@@ -2,8 +2,14 @@ import { MigrationsDiffer } from "../../../errors.ts";
 import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { MIGRATION_DEADLINE_MS, withDeadline } from "../../shared/deadline.ts";
-import { MIGRATION_TABLES, tableOfMigration, withoutNewerAdditive } from "../../shared/migration_tables.ts";
-import { type ExistingSchema, isAlreadyApplied, requireOwnRecords } from "../../shared/unrecorded_migrations.ts";
+import {
+  type ExistingSchema,
+  isAlreadyApplied,
+  MIGRATION_TABLES,
+  requireOwnRecords,
+  tableOfMigration,
+  withoutNewerAdditive,
+} from "../../shared/migrations.ts";
 import type { Migration } from "../../storage.ts";
 import { type Connections, sessionOf } from "../connection/connections.ts";
 import type { Joined, Parameter, Session, Statement } from "../drivers/client.ts";

@@ -1,4 +1,4 @@
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import type { Statement } from "../drivers/client.ts";
 import {
   arraysIn,

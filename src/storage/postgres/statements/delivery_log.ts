@@ -1,4 +1,4 @@
-import type { DeliveryLogSql, SearchPath } from "../../shared/delivery_log.ts";
+import type { DeliveryLogSql, SearchPath } from "../../sql/delivery_log.ts";
 import type { Statement } from "../drivers/client.ts";
 import { clock, type Schema } from "./shared.ts";
 

@@ -1,4 +1,4 @@
-import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/failures.ts";
+import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
 import type { Statement } from "../drivers/client.ts";
 import type { Schema } from "./shared.ts";
 

@@ -1,7 +1,7 @@
 import type { PruneArm } from "../../operations.ts";
 import type { Statement } from "../drivers/client.ts";
 import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
-import { PARTLY_PRUNED_SECONDS } from "../../shared/prune_choice.ts";
+import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
 import { clock, isAbsent, isWhole, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
 

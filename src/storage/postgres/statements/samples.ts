@@ -1,4 +1,4 @@
-import { MESSAGE_EXAMPLES, type SampleStatements } from "../../shared/samples.ts";
+import { MESSAGE_EXAMPLES, type SampleStatements } from "../../sql/samples.ts";
 import type { Statement } from "../drivers/client.ts";
 import { clock, keysOf, type Schema } from "./shared.ts";
 

@@ -1,4 +1,4 @@
-import { type MigrationTable, perMigrationTable } from "../../shared/migration_tables.ts";
+import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
 import { padToFlush } from "../rows.ts";
 import type { Statement } from "../drivers/client.ts";
 import { type CancelStatements, cancelStatements } from "./cancel.ts";
@@ -20,7 +20,7 @@ import { type QueryStatements, queryStatements } from "./queries.ts";
 import { type MessageStatements, messageStatements } from "./messages.ts";
 import { type PruneStatements, pruneStatements } from "./prune.ts";
 import { type ReopenStatements, reopenStatements } from "./reopen.ts";
-import type { SampleStatements } from "../../shared/samples.ts";
+import type { SampleStatements } from "../../sql/samples.ts";
 import { sampleStatements } from "./samples.ts";
 import { type RequeueStatements, requeueStatements } from "./requeue.ts";
 import { type SettleStatements, settleStatements } from "./settle.ts";

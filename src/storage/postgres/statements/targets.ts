@@ -1,4 +1,4 @@
-import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../shared/targets.ts";
+import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { orderFragments } from "./claim_ordered.ts";

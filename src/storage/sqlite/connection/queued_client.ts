@@ -1,7 +1,7 @@
 import type { DatabaseLocation } from "../drivers/client.ts";
 import { clientOf, type LibsqlClient, type LibsqlStatement, type LibsqlTransaction } from "../drivers/libsql.ts";
 import { LocalLibsql } from "../drivers/libsql_local.ts";
-import { DatabaseUnavailable } from "../../shared/unavailable.ts";
+import { DatabaseUnavailable } from "../../shared/errors.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { ifSlow, retryWhileBusy } from "./retry.ts";
 import { type Leave, sharedByClient, sharedByFile, type WriteQueue } from "./write_queue.ts";

@@ -2,7 +2,7 @@ import { DatabaseUnreachable, MigrationsMissing, OutcomeUnknown } from "../../..
 import { isError } from "../../../util/realm.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import type { Migration } from "../../storage.ts";
-import { DatabaseUnavailable } from "../../shared/unavailable.ts";
+import { DatabaseUnavailable } from "../../shared/errors.ts";
 import type { DatabaseLocation } from "./client.ts";
 
 /** Details included in translated errors. */

@@ -1,12 +1,15 @@
-import { createHash } from "node:crypto";
-import { MigrationsDiffer } from "../../../errors.ts";
 import {
+  type AppliedMigration,
+  checksumOf,
+  type ExistingSchema,
+  isAlreadyApplied,
   MIGRATION_TABLES,
   type MigrationTable,
+  missingOf,
+  requireOwnRecords,
   tableOfMigration,
   withoutNewerAdditive,
-} from "../../shared/migration_tables.ts";
-import { type ExistingSchema, isAlreadyApplied, requireOwnRecords } from "../../shared/unrecorded_migrations.ts";
+} from "../../shared/migrations.ts";
 import type { Migration } from "../../storage.ts";
 import type { Names } from "../identifiers.ts";
 import { tables } from "./001_tables.ts";
@@ -49,11 +52,6 @@ export function migrationsFor(names: Names): readonly Migration[] {
   ];
 }
 
-/** Detects a migration that was edited after it was applied. */
-export function checksumOf(migration: Migration): string {
-  return createHash("sha256").update(migration.sql).digest("hex");
-}
-
 /** A script that applies and records the migrations after version `after`. Names and checksums need no escaping. */
 export function scriptOf(names: Names, migrations: readonly Migration[], after: number): string {
   const steps = migrations.filter(({ version }) => version > after).map((migration) =>
@@ -63,44 +61,6 @@ export function scriptOf(names: Names, migrations: readonly Migration[], after: 
     `'${migration.name}', '${checksumOf(migration)}', cast(round(unixepoch('subsec') * 1000) as integer) * 1000);\n`
   );
   return `begin immediate;\n${createMigrations(names)};\n\n${steps.join("\n")}\ncommit;\n`;
-}
-
-/** A row of the migrations table. */
-export interface AppliedMigration {
-  readonly version: number;
-  readonly name: string;
-  readonly checksum: string;
-}
-
-/**
- * Returns the migrations that have not been applied.
- *
- * @throws {MigrationsDiffer} when the database has one that this release does not know, or one whose text differs
- */
-export function missingOf(
-  migrations: readonly Migration[],
-  applied: readonly AppliedMigration[],
-  storage: string,
-): Migration[] {
-  const known = new Map(migrations.map((migration) => [migration.version, migration]));
-  for (const { version, name, checksum } of applied) {
-    const migration = known.get(version);
-    if (!migration) {
-      throw new MigrationsDiffer(
-        `Cannot use the ${storage} database: it has migration "${version} ${name}", which this release does not know; ` +
-          `use the release that applied it or a newer one`,
-        version > migrations.length,
-      );
-    }
-    if (migration.name !== name || checksumOf(migration) !== checksum) {
-      throw new MigrationsDiffer(
-        `Cannot use the ${storage} database: its migration "${version} ${name}" is not the "${version} ` +
-          `${migration.name}" of this release; restore the schema, or use the release that applied it`,
-      );
-    }
-  }
-  const done = new Set(applied.map(({ version }) => version));
-  return migrations.filter(({ version }) => !done.has(version));
 }
 
 /** Applies pending migrations. `open` holds the write lock, which serializes concurrent migrators. */

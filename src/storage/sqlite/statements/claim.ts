@@ -1,4 +1,4 @@
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { part, RECEIVER } from "../shapes.ts";
 import { EVENT_ROW, nowOr, type Tables, targetFragments } from "./shared.ts";
 

@@ -1,4 +1,4 @@
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import {
   candidateRow,
   isDue,
@@ -188,7 +188,7 @@ export function orderedStatements(tables: Tables): OrderedStatements {
     lacksOrder: `
     select 1 as row from json_each(?1) k cross join ${deliveries} x indexed by ${owedIndex}
     where x.completed_at is null and x.receiver_key = k.value and x.order_key is null limit 1`,
-    // ?1 JSON of receivers, ?2 limit. Must compute the same key as src/storage/shared/order_key.ts.
+    // ?1 JSON of receivers, ?2 limit. Must compute the same key as src/storage/shared/keys.ts.
     giveOrder: `
     update ${deliveries} as d not indexed set
       order_key = coalesce((select e.key from ${events} e where e.id = d.event_id), d.event_id) ||

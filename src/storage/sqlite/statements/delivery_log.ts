@@ -1,4 +1,4 @@
-import type { DeliveryLogSql, SearchPath } from "../../shared/delivery_log.ts";
+import type { DeliveryLogSql, SearchPath } from "../../sql/delivery_log.ts";
 import { HAS_ENDED, nowOr, type Tables } from "./shared.ts";
 
 /** Statements that search deliveries and count them by target. */

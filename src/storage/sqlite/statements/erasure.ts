@@ -7,7 +7,7 @@ import {
   ERASED_TEXT,
   ERASING_SECONDS,
 } from "../../shared/erased.ts";
-import { ERASURE_ROWS, type ErasureSql } from "../../shared/erasure.ts";
+import { ERASURE_ROWS, type ErasureSql } from "../../sql/erasure.ts";
 import { EXPIRY } from "./prune.ts";
 import { nowOr, type Tables } from "./shared.ts";
 

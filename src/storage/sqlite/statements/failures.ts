@@ -1,4 +1,4 @@
-import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/failures.ts";
+import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
 import type { Tables } from "./shared.ts";
 
 /** Statements that read the attempt history. */

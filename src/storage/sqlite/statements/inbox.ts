@@ -1,4 +1,4 @@
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/failures.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { FENCE, part } from "../shapes.ts";
 import { CLOCK, nowOr, type Tables } from "./shared.ts";
 import { appendFailure, firstFailure } from "./failures.ts";

@@ -1,6 +1,6 @@
 import type { PruneArm } from "../../operations.ts";
 import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
-import { PARTLY_PRUNED_SECONDS } from "../../shared/prune_choice.ts";
+import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
 import { nowOr, type Tables } from "./shared.ts";
 
 /** When an event's own retention ends. Must match the expression of the index `events_own_retention`. */

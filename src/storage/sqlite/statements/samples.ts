@@ -1,4 +1,4 @@
-import { MESSAGE_EXAMPLES, type SampleStatements } from "../../shared/samples.ts";
+import { MESSAGE_EXAMPLES, type SampleStatements } from "../../sql/samples.ts";
 import { HAS_ENDED, nowOr, type Tables } from "./shared.ts";
 
 /** The statements of `StorageSamples`. */

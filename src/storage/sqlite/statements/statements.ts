@@ -5,7 +5,7 @@
  * is rounded. Batches are one JSON parameter, because preparing statements dominates the cost. A null `now` parameter
  * selects the database clock.
  */
-import { type MigrationTable, perMigrationTable } from "../../shared/migration_tables.ts";
+import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
 import type { Names } from "../identifiers.ts";
 import { type CancelStatements, cancelStatements } from "./cancel.ts";
 import { type ClaimStatements, claimStatements } from "./claim.ts";
@@ -26,7 +26,7 @@ import { type QueryStatements, queryStatements } from "./queries.ts";
 import { type MessageStatements, messageStatements } from "./messages.ts";
 import { type PruneStatements, pruneStatements } from "./prune.ts";
 import { type ReopenStatements, reopenStatements } from "./reopen.ts";
-import type { SampleStatements } from "../../shared/samples.ts";
+import type { SampleStatements } from "../../sql/samples.ts";
 import { sampleStatements } from "./samples.ts";
 import { type RequeueStatements, requeueStatements } from "./requeue.ts";
 import { type SettleStatements, settleStatements } from "./settle.ts";

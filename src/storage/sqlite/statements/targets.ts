@@ -1,4 +1,4 @@
-import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../shared/targets.ts";
+import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { isDue, isFree } from "./claim.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";

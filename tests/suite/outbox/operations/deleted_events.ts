@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, erase, PermanentFailure, pruneEvents, receiver } from "../../../../mod.ts";
-import { ERASURE_ROWS } from "../../../../src/storage/shared/erasure.ts";
+import { ERASURE_ROWS } from "../../../../src/storage/sql/erasure.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
@@ -8,7 +8,8 @@ import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
 const REASON = "The event was deleted from the events table";
 
 async function deleteEvents({ database }: Given, key = "key-zoe"): Promise<void> {
-  await database.query(`delete from ${database.table("events")} where key = '${key}'`);
+  const events = database.table("events");
+  await database.query(`delete from ${events} where ${events}.key = '${key}'`);
 }
 
 export const deletedEventCases: Cases = {

@@ -21,7 +21,7 @@ import {
   showEvent,
 } from "../../../../mod.ts";
 import { Preview } from "../../../../src/operations/preview.ts";
-import { ERASURE_ROWS } from "../../../../src/storage/shared/erasure.ts";
+import { ERASURE_ROWS } from "../../../../src/storage/sql/erasure.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { again, billing, comeDue, states } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
@@ -225,7 +225,7 @@ export const eraseCases: Cases = {
       assert.deepEqual(await counts(outbox, ZOE), running);
       assert.deepEqual(await tracesOf(given, "zoe"), [
         "deliveries.order_key",
-        ...given.isSqlite ? [] : ["deliveries.running_key"],
+        ...given.dialect === "postgres" ? ["deliveries.running_key"] : [],
         "events.actor",
         "events.key",
       ]);
@@ -278,7 +278,7 @@ export const eraseCases: Cases = {
       limit: 1,
     });
     assert.equal((await erase(outbox, ZOE)).running, 1);
-    const past = given.isSqlite ? "1" : "now() - interval '1 hour'";
+    const past = given.hasIntegerTimes ? "1" : "now() - interval '1 hour'";
     await given.database.query(`update ${given.database.table("deliveries")} set leased_until = ${past}`);
     assert.deepEqual(await counts(outbox, ZOE), { ...NONE, events: 1, deliveries: 1, cancelled: 1 });
     const late = { fence: claimed!.fence, settlement: { kind: "retryAt", delayMs: 0, error: "zoe bounced" } } as const;

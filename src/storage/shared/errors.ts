@@ -1,4 +1,30 @@
-import { MigrationsMissing } from "../../errors.ts";
+/** Errors that all backends throw, and the classification of driver errors. */
+import { DatabaseUnreachable, MigrationsMissing } from "../../errors.ts";
+
+/**
+ * The database responds but is locked for too long, read-only, or full. Extends `DatabaseUnreachable` so that it counts
+ * as an outage, not a receiver failure.
+ */
+export class DatabaseUnavailable extends DatabaseUnreachable {
+  constructor(message: string, address: string, cause: unknown) {
+    super("", address, cause);
+    this.message = message;
+    // Recapture the stack, which still starts with the superclass's message.
+    Error.captureStackTrace?.(this, DatabaseUnavailable);
+  }
+}
+
+/** The server is at its connection limit, and no connection became free in time. Nothing was executed. */
+export class TooManyConnections extends DatabaseUnavailable {
+  constructor(what: string, address: string, cause: unknown) {
+    super(
+      `Cannot ${what}: the database at ${address} has too many connections (53300); raise its limit, or lower ` +
+        `maxConnections or the pool sizes of its clients`,
+      address,
+      cause,
+    );
+  }
+}
 
 /**
  * What the database rejected for a reason that waiting does not fix. A constraint or trigger rejects a `row`. A missing

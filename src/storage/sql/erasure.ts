@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import type { ErasureCounts, MessageReference, StorageErasure } from "../erasure.ts";
-import { ERASED_SECONDS, ERASING_SECONDS } from "./erased.ts";
+import { ERASED_SECONDS, ERASING_SECONDS } from "../shared/erased.ts";
 import { ALL_EVENTS } from "./event_log.ts";
 
 /** The most deliveries that one statement scans or changes. */

@@ -8,7 +8,7 @@ import type {
 } from "../delivery_log.ts";
 import { OWED } from "../states.ts";
 import type { Storage } from "../storage.ts";
-import { byId } from "./claimed.ts";
+import { byId } from "../shared/claimed.ts";
 import { jsonOrNull } from "./event_log.ts";
 
 /** Where a search finds its rows: by its most selective filter, among the statuses that it asks for, or everywhere. */

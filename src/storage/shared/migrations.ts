@@ -1,0 +1,159 @@
+/** How migrations are recorded, and compared with a database. */
+import { createHash } from "node:crypto";
+import { MigrationsDiffer } from "../../errors.ts";
+import { logger } from "../../util/log.ts";
+import type { Migration } from "../storage.ts";
+
+const log = logger(["storage"]);
+
+/**
+ * The tables that record applied migrations. A release refuses to start if `migrations` lists one that it does not know,
+ * but ignores unknown ones in `migrations_additive`, which 0.1.0 never reads. Older relays can therefore restart during
+ * a rolling deploy and after a rollback.
+ */
+export const MIGRATION_TABLES = ["migrations", "migrations_additive"] as const;
+
+export type MigrationTable = typeof MIGRATION_TABLES[number];
+
+/** Where a migration is recorded. One that older releases cannot run beside must go to `migrations`. */
+export function tableOfMigration(version: number): MigrationTable {
+  return version <= 2 ? "migrations" : "migrations_additive";
+}
+
+/** Omits the additive migrations of newer releases from a table's rows. */
+export function withoutNewerAdditive<Row extends { readonly version: number }>(
+  table: MigrationTable,
+  rows: Row[],
+  lastKnownVersion: number,
+): Row[] {
+  return table === "migrations" ? rows : rows.filter(({ version }) => version <= lastKnownVersion);
+}
+
+/** Builds one value, such as a statement, for each table. */
+export function perMigrationTable<T>(build: (table: MigrationTable) => T): Record<MigrationTable, T> {
+  return { migrations: build("migrations"), migrations_additive: build("migrations_additive") };
+}
+
+/** Detects a migration that was edited after it was applied. */
+export function checksumOf(migration: Migration): string {
+  return createHash("sha256").update(migration.sql).digest("hex");
+}
+
+/** A row of the migrations table. */
+export interface AppliedMigration {
+  readonly version: number;
+  readonly name: string;
+  readonly checksum: string;
+}
+
+/**
+ * Returns the migrations that have not been applied.
+ *
+ * @throws {MigrationsDiffer} when the database has one that this release does not know, or one whose text differs
+ */
+export function missingOf(
+  migrations: readonly Migration[],
+  applied: readonly AppliedMigration[],
+  storage: string,
+): Migration[] {
+  const known = new Map(migrations.map((migration) => [migration.version, migration]));
+  for (const { version, name, checksum } of applied) {
+    const migration = known.get(version);
+    if (!migration) {
+      throw new MigrationsDiffer(
+        `Cannot use the ${storage} database: it has migration "${version} ${name}", which this release does not know; ` +
+          `use the release that applied it or a newer one`,
+        version > migrations.length,
+      );
+    }
+    if (migration.name !== name || checksumOf(migration) !== checksum) {
+      throw new MigrationsDiffer(
+        `Cannot use the ${storage} database: its migration "${version} ${name}" is not the "${version} ` +
+          `${migration.name}" of this release; restore the schema, or use the release that applied it`,
+      );
+    }
+  }
+  const done = new Set(applied.map(({ version }) => version));
+  return migrations.filter(({ version }) => !done.has(version));
+}
+
+/**
+ * Parses migration SQL into the objects it creates: `table events`, `column events.id`, `index deliveries_owed`, `view
+ * every_delivery`. `checkOutbox` compares the list with the live schema.
+ *
+ * Expects one column per line, indented by two spaces. A test against a migrated database catches other formatting.
+ */
+export function expectedSchemaObjects(migrations: readonly { readonly sql: string }[]): string[] {
+  const sql = migrations.map((migration) => migration.sql).join("\n");
+  const all = (pattern: RegExp): string[][] => [...sql.matchAll(pattern)].map(([, ...groups]) => groups as string[]);
+  const tables = all(new RegExp(`create table ${NAME} \\(\n([\\s\\S]*?)\n\\)`, "g"));
+  const indexes = new Set(all(new RegExp(`create (?:unique )?index (?:if not exists )?${NAME} on`, "g")).flat());
+  for (const [index] of all(new RegExp(`alter index ${NAME} rename`, "g"))) indexes.delete(index!);
+  return [
+    ...tables.flatMap(([table, columns]) => [
+      `table ${table}`,
+      ...[...columns!.matchAll(COLUMN)].map(([, column]) => `column ${table}.${column}`),
+    ]),
+    ...all(new RegExp(`alter table ${NAME} add column (\\w+)`, "g")).map(([table, name]) => `column ${table}.${name}`),
+    ...[...indexes].map((index) => `index ${index}`),
+    ...all(new RegExp(`create view ${NAME} as`, "g")).map(([view]) => `view ${view}`),
+  ];
+}
+
+// With or without a schema, quoted or not.
+const NAME = '(?:"(?:[^"]|"")*"\\.)?"?(\\w+)"?';
+const COLUMN = /^ {2}(?!(?:constraint|primary|unique|check|foreign)\b)([a-z_]+) /gm;
+
+/** The objects of a database, named as by `expectedSchemaObjects`. */
+export interface ExistingSchema {
+  /** Completes "Cannot migrate ...". */
+  readonly label: string;
+  /** The storage option that moves the outbox's tables out of the application's way. */
+  readonly option: "schema" | "prefix";
+  readonly objects: ReadonlySet<string>;
+}
+
+/**
+ * Whether a pending migration has already run and only lost its record, as after a schema-only dump or a test helper
+ * that empties every table. A migration that creates no new object cannot be recognised, so it must be safe to repeat.
+ * So must one that says `if not exists`, whose objects may have been created beforehand.
+ *
+ * @param required the objects that must exist, if the backend knows of more than the SQL names
+ * @throws {MigrationsDiffer} if only some of its objects exist
+ */
+export function isAlreadyApplied(
+  migration: Migration,
+  existing: ExistingSchema,
+  required: readonly string[] = expectedSchemaObjects([migration]),
+): boolean {
+  const { version, name } = migration;
+  const found = expectedSchemaObjects([migration]).find((object) => existing.objects.has(object));
+  if (found === undefined || migration.sql.includes("create index if not exists")) return false;
+  const missing = required.filter((object) => !existing.objects.has(object));
+  if (missing.length > 0) {
+    const more = missing.length > 3 ? ` and ${missing.length - 3} more` : "";
+    throw new MigrationsDiffer(
+      `Cannot migrate ${existing.label}: migration ${version} "${name}" is not recorded, and the database has its ` +
+        `${found} but lacks ${missing.slice(0, 3).join(", ")}${more}. After a partial restore, create what is ` +
+        `missing from "relay migrate --print" and migrate again. If the ${found} is not the outbox's, ${
+          moveAway(existing)
+        }`,
+    );
+  }
+  log.info("the objects of migration {version} {name} already exist; recording it as applied", { version, name });
+  return true;
+}
+
+/** @throws {MigrationsDiffer} if the table of migration records belongs to another tool */
+export function requireOwnRecords(table: string, existing: ExistingSchema): void {
+  const column = ["version", "name", "checksum"].find((name) => !existing.objects.has(`column ${table}.${name}`));
+  if (column === undefined || !existing.objects.has(`table ${table}`)) return;
+  throw new MigrationsDiffer(
+    `Cannot migrate ${existing.label}: the table ${table} has no column ${column}, so it is not the outbox's; ` +
+      moveAway(existing),
+  );
+}
+
+function moveAway({ option }: ExistingSchema): string {
+  return `give the storage another "${option}" option`;
+}
