@@ -9,6 +9,16 @@ export function isDeliveryId(text: string): boolean {
   return /^\d{1,19}$/.test(text) && BigInt(text) <= MAX_ID;
 }
 
+/** Drops duplicates and malformed ids, which match no row and would fail a cast. */
+export function validIds(ids: readonly string[]): string[] {
+  return [...new Set(ids.filter(isDeliveryId).map((id) => id.replace(/^0+(?=\d)/, "")))];
+}
+
+/** The id as a page cursor. A malformed one sorts after every row. */
+export function idCursor(id: string): string {
+  return isDeliveryId(id) ? id : String(MAX_ID);
+}
+
 /** A target's `target_digest` in hexadecimal; empty for a row without a target. */
 export function targetDigest(target: string): string {
   return target === "" ? "" : createHash("sha256").update(target).digest("hex");

@@ -1,6 +1,9 @@
-import type { Instant } from "../../util/instant.ts";
 import type { EventHeader, EventRange, StorageEventLog } from "../event_log.ts";
+import { validIds } from "../shared/keys.ts";
+import type { Status } from "../states.ts";
 import type { Storage } from "../storage.ts";
+import { textOrNull } from "./rows.ts";
+import type { Columns, Runner } from "./runner.ts";
 
 /** The range of all events, oldest first. */
 export const ALL_EVENTS: EventRange = {
@@ -17,21 +20,41 @@ export function eventLogOf({ operations }: Storage, operation: string): StorageE
   );
 }
 
-/** Encodes an optional list as a parameter. */
-export function jsonOrNull(list: readonly string[] | undefined): string | null {
-  return list === undefined ? null : JSON.stringify(list);
+/** Implements the reads of `StorageEventLog`. */
+export function eventLogOn(runner: Runner): Omit<StorageEventLog, "addMissing"> {
+  const [find, count] = [runner.on("find events"), runner.on("count deliveries")];
+  return {
+    async windowEnd({ above, below, order }, size) {
+      return (await find.values("windowEnd", above, below, size - 1, order)).map(String);
+    },
+    async correlatedIds(correlationId, limit) {
+      return (await find.values("correlatedIds", correlationId, limit)).map(String);
+    },
+    async headers({ above, below, order }, { ids, names, key, correlationId, occurredSince, occurredUntil }, limit) {
+      const filters = [ids, names, key, correlationId, occurredSince, occurredUntil] as const;
+      const rows = await find.rows("eventHeaders", above, below, ...filters, limit, order);
+      return rows.map((row) => headerOf(row, runner));
+    },
+    async backlog(receiverKey, limit, now) {
+      return Number((await count.values("countBacklog", receiverKey, limit, now))[0]);
+    },
+    async countByStatus({ receiverKeys, target, eventIds, eventName, deliveryIds }, now) {
+      const ids = deliveryIds && validIds(deliveryIds);
+      const rows = await count.rows("countByStatus", receiverKeys, eventIds, eventName, ids, now, target);
+      return rows.map(([status, deliveries]) => [status as Status, Number(deliveries)]);
+    },
+  };
 }
 
-/** Decodes a row of `eventHeaders`. */
-export function eventHeaderOf(row: readonly unknown[], instant: (column: unknown) => Instant): EventHeader {
+function headerOf(row: Columns, runner: Runner): EventHeader {
   const [id, name, version, key, occurredAt, recordedAt, isSuppressed, position] = row;
   return {
     id: String(id),
     name: String(name),
     version: Number(version),
-    key: key === null ? null : String(key),
-    occurredAt: instant(occurredAt),
-    recordedAt: instant(recordedAt),
+    key: textOrNull(key),
+    occurredAt: runner.instant(occurredAt),
+    recordedAt: runner.instant(recordedAt),
     isSuppressed: Number(isSuppressed) === 1,
     ...position !== undefined && { position: BigInt(String(position)) },
   };

@@ -45,8 +45,3 @@ export function choose(
   const next = candidates.length === 0 ? null : cursorAfter(candidates.length - 1);
   return { ids, part: null, next, nextIfNoneDeleted: next };
 }
-
-/** Encodes `stopping` as a statement parameter. */
-export function stoppingText(stopping: PruneRequest["stopping"]): string | null {
-  return stopping && JSON.stringify(stopping);
-}

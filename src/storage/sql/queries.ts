@@ -238,17 +238,25 @@ export interface RelayQueries {
   countTarget: [now: Now, receiver: string, digest: string];
 }
 
-type Message = [consumer: string, messageId: string, topic: string, version: Optional<number>, key: Optional<string>];
+/** The fields of `InboxMessage`. */
+export type MessageArguments = [
+  consumer: string,
+  messageId: string,
+  topic: string,
+  version: Optional<number>,
+  key: Optional<string>,
+];
 
 /** The body is in hexadecimal, and the headers are JSON text. */
-type WholeMessage = [...Message, body: string, headers: string];
+export type WholeMessage = [...MessageArguments, body: string, headers: string];
 
 type Held = [id: string, claimedBy: string, claimedAt: Instant];
 
 /** One of the two is set. */
-type Wait = [delayMs: Optional<number>, until: Optional<Instant>];
+export type WaitArguments = [delayMs: Optional<number>, until: Optional<Instant>];
 
-type MessagePage = [
+/** The fields of `MessageFilter`. */
+export type MessagePage = [
   consumers: Optional<List>,
   messageIds: Optional<List>,
   since: Optional<Instant>,
@@ -269,7 +277,7 @@ export interface InboxQueries {
     ...WholeMessage,
     attempts: number,
     maxAttempts: number,
-    ...Wait,
+    ...WaitArguments,
     error: Optional<string>,
     now: Now,
     failure: Optional<string>,
@@ -289,7 +297,7 @@ export interface InboxQueries {
     ...Held,
     status: string,
     attempts: number,
-    ...Wait,
+    ...WaitArguments,
     error: Optional<string>,
     reason: Optional<string>,
     now: Now,

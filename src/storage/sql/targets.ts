@@ -1,5 +1,7 @@
-/** The constants and JSON formats that both backends' target statements share. */
-import type { ClaimTargetsRequest, RecentDelivery, StorageTargets, SweptTargets } from "../targets.ts";
+import { targetDigest } from "../shared/keys.ts";
+import type { ClaimTargetsRequest, StorageTargets } from "../targets.ts";
+import { parsed } from "./rows.ts";
+import type { Runner } from "./runner.ts";
 
 /** How many rows that are not due yet `recent` returns per receiver. */
 export const UPCOMING_ROWS = 16;
@@ -15,19 +17,42 @@ export function recentReceiversText(receivers: Parameters<StorageTargets["recent
   return JSON.stringify(receivers.map((r) => ({ k: r.key, o: r.isOrdered, b: r.blocksOnDead, ms: r.lookbackMs })));
 }
 
-/** Parses a row of `recentTargets`. */
-export function recentDeliveryOf(json: unknown): RecentDelivery {
-  const [id, receiverKey, target, orderKey, availableAt, isDue, waitMs] = JSON.parse(String(json));
-  return { id, receiverKey, target, orderKey, availableAt: BigInt(availableAt), isDue: Boolean(isDue), waitMs };
-}
+type RecentRow = [string, string, string, string | null, string, boolean | 0 | 1, number];
 
-/** Parses the rows of `sweepTargets`: an array per due target, and the cursor as a string if the window was full. */
-export function sweptTargetsOf(rows: readonly unknown[]): SweptTargets {
-  const values = rows.map((json): string | [string, string, boolean | 0 | 1] => JSON.parse(String(json)));
+/** A due target, or the cursor if the window was full. */
+type SweptRow = [target: string, availableAt: string, hasMore: boolean | 0 | 1] | string;
+
+/** Implements the reads of `StorageTargets`. */
+export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune"> {
+  const what = "find due targets";
+  let isIndexed = false;
   return {
-    targets: values.filter((value) => typeof value !== "string")
-      .map(([target, at, hasMore]) => ({ target, availableAt: BigInt(at), hasMore: Boolean(hasMore) })),
-    next: values.find((value) => typeof value === "string") ?? null,
+    async isIndexed(within) {
+      return isIndexed ||= (await runner.on(what, within).values("hasTargetIndexes")).length > 0;
+    },
+    async recent(receivers, window, now, within) {
+      const rows = runner.on(what, within).values("recentTargets", now, recentReceiversText(receivers), window);
+      return (await parsed<RecentRow>(rows)).map(([id, receiverKey, target, orderKey, at, isDue, waitMs]) => (
+        { id, receiverKey, target, orderKey, availableAt: BigInt(at), isDue: Boolean(isDue), waitMs }
+      ));
+    },
+    async sweep({ key, isOrdered, blocksOnDead }, after, window, now, within) {
+      const on = runner.on(what, within);
+      const rows = await parsed<SweptRow>(on.values("sweepTargets", now, key, after, window, isOrdered, blocksOnDead));
+      return {
+        targets: rows.filter((row) => typeof row !== "string")
+          .map(([target, at, hasMore]) => ({ target, availableAt: BigInt(at), hasMore: Boolean(hasMore) })),
+        next: rows.find((row) => typeof row === "string") ?? null,
+      };
+    },
+    async firstUntargeted(receiverKey, now, within) {
+      const [at] = await runner.on("find deliveries without a target", within).values("firstUntargeted", now, receiverKey);
+      return at === undefined ? null : BigInt(String(at));
+    },
+    async count(receiverKey, target, now) {
+      const [row] = await runner.on("count deliveries").rows("countTarget", now, receiverKey, targetDigest(target));
+      return { owed: Number(row![0]), claimed: Number(row![1]) };
+    },
   };
 }
 
