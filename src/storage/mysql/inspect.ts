@@ -1,0 +1,21 @@
+import type { Migration } from "../storage.ts";
+import { existingObjects, objectsCreatedBy } from "./migrations/schema_objects.ts";
+import { isDenied } from "./privileges.ts";
+import type { MysqlSession } from "./session.ts";
+import type { MysqlTables } from "./tables.ts";
+
+/** Lists the tables, columns and indexes that the migrations create and the database lacks. */
+export async function missingObjects(
+  session: MysqlSession,
+  tables: MysqlTables,
+  migrations: readonly Migration[],
+): Promise<string[]> {
+  const existing = await existingObjects(session, tables);
+  const missing: string[] = [];
+  for (const [table, parts] of objectsCreatedBy(migrations.map(({ sql }) => sql).join(""))) {
+    const absent = parts.filter((part) => !existing.has(part));
+    // The catalogue hides what this user has no privilege on.
+    if (absent.length > 0 && !await isDenied(session, table, "select")) missing.push(...absent);
+  }
+  return missing;
+}

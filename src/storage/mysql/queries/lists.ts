@@ -1,0 +1,77 @@
+/**
+ * Finds rows from lists of any length. A join probes an index once for each value, where a long `in` list would exceed
+ * the optimizer's memory and scan the table.
+ */
+import { isDeliveryId } from "../../shared/keys.ts";
+import type { List, Optional } from "../../sql/queries.ts";
+import type { MysqlSession } from "../session.ts";
+import { raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
+import type { MysqlTables } from "../tables.ts";
+
+/** How many rows one statement writes. */
+const ROWS_PER_WRITE = 1000;
+
+/** The distinct strings of a list, in order, as the table `v (item)`. */
+export function textList(values: List): SqlText {
+  return sql`json_table(${JSON.stringify([...new Set(values)])}, '$[*]'
+    columns (item varchar(320) character set utf8mb4 collate utf8mb4_0900_bin path '$')) v`;
+}
+
+/** The events `e` with these ids. */
+export function listedEvents({ events }: MysqlTables, ids: List): SqlText {
+  return sql`${textList(ids)} straight_join ${events} e force index (primary) on e.id = v.item`;
+}
+
+/** The deliveries `d` with these ids. A malformed id matches none. */
+export function listedDeliveries({ deliveries }: MysqlTables, ids: List): SqlText {
+  const distinct = new Set(ids.filter(isDeliveryId).map(BigInt));
+  return sql`json_table(${`[${[...distinct]}]`}, '$[*]' columns (item bigint path '$')) v
+    straight_join ${deliveries} d force index (primary) on d.id = v.item`;
+}
+
+/** The deliveries `d` of these events. */
+export function deliveriesOfEvents({ deliveries }: MysqlTables, eventIds: List): SqlText {
+  return sql`${textList(eventIds)} straight_join ${deliveries} d force index (event) on d.event_id = v.item`;
+}
+
+/** The filters that operators select deliveries with. */
+export interface MysqlSelection {
+  readonly receivers: Optional<List>;
+  readonly eventIds: Optional<List>;
+  readonly eventName: Optional<string>;
+  readonly ids: Optional<List>;
+  readonly target: Optional<string>;
+}
+
+/** The `from` and `where` of the selected deliveries `d`. Without either list of ids, only owed ones match. */
+export function selected(tables: MysqlTables, { receivers, eventIds, eventName, ids, target }: MysqlSelection): SqlText {
+  let source = sql`${tables.deliveries} d force index (queue) where d.phase = 'owed'`;
+  if (ids) source = sql`${listedDeliveries(tables, ids)} where ${eventIds ? sql`d.event_id in (${eventIds})` : true}`;
+  else if (eventIds) source = sql`${deliveriesOfEvents(tables, eventIds)} where true`;
+  return sql`${source} and ${receivers ? sql`d.receiver_key in (${receivers})` : true}
+    and ${typeof target === "string" ? sql`d.target = ${target}` : true}
+    and ${typeof eventName === "string" ? sql`${eventNameOf(tables)} = ${eventName}` : true}`;
+}
+
+/** The name of the event of delivery `d`, or null if it was deleted by hand. */
+export function eventNameOf({ events }: MysqlTables): SqlText {
+  return sql`(select e.name from ${events} e where e.id = d.event_id)`;
+}
+
+/** Splits rows into statements of a bounded size. */
+export function* batchesOf<T>(rows: readonly T[]): Generator<T[]> {
+  for (let start = 0; start < rows.length; start += ROWS_PER_WRITE) yield rows.slice(start, start + ROWS_PER_WRITE);
+}
+
+/** Deletes rows by their primary key, whose columns are `key`. Locks no other row. */
+export async function deleteRows(
+  tx: MysqlSession,
+  table: SqlText,
+  key: string,
+  rows: readonly (readonly SqlValue[])[],
+): Promise<void> {
+  for (const batch of batchesOf(rows)) {
+    await tx.execute(sql`delete t from ${valuesTable(`v (${key})`, batch)}
+      straight_join ${table} t force index (primary) using (${raw(key)})`);
+  }
+}

@@ -1,0 +1,180 @@
+import type { Instant } from "../../../util/instant.ts";
+import type { OperationQueries } from "../../sql/queries.ts";
+import { countPrunable } from "../prune.ts";
+import { countReopen } from "../reopen.ts";
+import type { MysqlQueries } from "../session.ts";
+import { clock, columns, raw, sql, type SqlText, when } from "../sql.ts";
+import { rememberSuccess } from "../successes.ts";
+import type { MysqlTables } from "../tables.ts";
+import { EVENT_COLUMNS, isFree, updateRows } from "./fragments.ts";
+import { batchesOf, eventNameOf, listedDeliveries, listedEvents, selected, textList } from "./lists.ts";
+import { inFiringOrder } from "./outbox.ts";
+
+const IN_QUEUE_ORDER = raw("order by d.receiver_key, d.queue_at, d.id");
+
+/** Whether row `d` waits for its time. The lease excludes rows that were claimed early or parked with a task backend. */
+export function isWaiting(now: SqlText): SqlText {
+  return sql`d.phase = 'owed' and d.queue_at > ${now} and ${isFree(now)}`;
+}
+
+/** The queries of `StorageOperations`. */
+export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQueries> {
+  const { events, deliveries, inbox, successes } = tables;
+  const queue = sql`${deliveries} d force index (queue)`;
+  const record = (time: string): SqlText =>
+    columns("d.id", "d.event_id", eventNameOf(tables), "d.receiver_key", "d.target", "d.attempts", time, "d.last_error");
+  // The `queue_at` of a row that ended without success is 0.
+  const ended = (source: SqlText, [status, receiver, id, limit]: OperationQueries["ended"], only?: string | null) =>
+    sql`select ${record("d.completed_at")} from ${source}
+      where d.phase = ${status} and ${isAfter(receiver, 0n, id)} and ${isOf(only)} ${IN_QUEUE_ORDER} limit ${limit}`;
+  // A fan-out's order keys are the key, `#` and a digest. `$` is the character after `#`.
+  const blocking = (receiver: string, key: string): SqlText =>
+    sql`${deliveries} d force index (ordered) where d.order_phase = 'blocking' and d.receiver_key = ${receiver}
+      and (d.order_key = ${key} or d.order_key > ${`${key}#`} and d.order_key < ${`${key}$`})
+      and d.order_key = concat(${key}, if(d.target_digest = '', '', '#'), d.target_digest)`;
+
+  return {
+    ended: (session, ...page) => session.query(ended(queue, page)),
+    endedOf: (session, status, receiver, id, limit, only) =>
+      session.query(ended(queue, [status, receiver, id, limit], only)),
+    endedNamed: (session, status, receiver, id, limit, only, ids) =>
+      session.query(ended(listedDeliveries(tables, ids), [status, receiver, id, limit], only)),
+
+    failed: (session, receiver, availableAt, id, limit, only) =>
+      session.query(sql`select ${record("d.available_at")} from ${queue}
+        where d.phase = 'owed' and d.status = 'failed' and ${isAfter(receiver, availableAt, id)} and ${isOf(only)}
+        ${IN_QUEUE_ORDER} limit ${limit}`),
+
+    async retryable(session, now, receiver, availableAt, id, limit, only, target, ids, includeScheduled) {
+      const changedAt = "greatest(coalesce(d.claimed_at, 0), d.owed_since)";
+      const rows = await session.query(sql`
+        select ${columns("d.id", "d.receiver_key", "d.available_at", changedAt, "d.last_error")}
+        from ${ids ? listedDeliveries(tables, ids) : queue}
+        where ${isWaiting(clock(now))} and ${isAfter(receiver, availableAt, id)} and ${isOf(only)}
+          and ${when(target, (target) => sql`d.target = ${target}`)}
+          and (${includeScheduled} or coalesce(d.due_at <= ${clock(now)}, true))
+        ${IN_QUEUE_ORDER} limit ${limit}`);
+      return rows.map((row) => [JSON.stringify(row)]);
+    },
+
+    cancellable: (session, now, after, limit, receivers, eventIds, eventName, ids, owedAt, target) =>
+      session.query(sql`select ${columns("d.id")} from ${selected(tables, { receivers, eventIds, eventName, ids, target })}
+        and d.completed_at is null and ${isFree(clock(now))} and ${when(after, (id) => sql`d.id > ${BigInt(id)}`)}
+        and ${when(owedAt, (at) => sql`d.owed_since <= ${at}`)} order by d.id limit ${limit}`),
+
+    async countReopen(session, wanted) {
+      const { reopened, added } = await countReopen(session, tables, wanted);
+      return [[reopened, added]];
+    },
+
+    countPrunable: (session, ...args) => session.query(countPrunable(tables, ...args)),
+
+    // Sorts by the whole index; see `candidateOf`.
+    async lastSuccesses(session, receivers, now) {
+      const rows = await session.query(sql`select ${columns("null", clock(now), "null")}
+        union all
+        select ${
+        columns(
+          "v.item",
+          sql`(select d.queue_at from ${queue} where d.phase = 'succeeded' and d.receiver_key = v.item
+            order by d.phase desc, d.receiver_key desc, d.queue_at desc limit 1)`,
+          sql`(select s.last_succeeded_at from ${successes} s where s.receiver_key = v.item)`,
+        )
+      } from ${textList(receivers)}`);
+      return rows.map(([key, stored, remembered]) => {
+        const isStoredLater = !remembered || !!stored && BigInt(stored) > BigInt(remembered);
+        return [key, isStoredLater ? stored : remembered];
+      });
+    },
+
+    async rememberSuccess(session, receiver, now) {
+      await rememberSuccess(session, tables, receiver, clock(now));
+      return [];
+    },
+
+    // Names the event's key: the order key without the digest that stands for a target.
+    async blocked(session, receivers, named) {
+      const key = "if(d.target_digest = '', d.order_key, left(d.order_key, char_length(d.order_key) - 65))";
+      const rows = await session.query(sql`select ${columns("w.receiver_key", "w.total", key)} from (
+        select b.receiver_key, b.id, count(*) over (partition by b.receiver_key) as total,
+          row_number() over (partition by b.receiver_key order by b.order_key) as position
+        from (
+          select z.receiver_key, z.order_key, min(z.id) as id from ${deliveries} z force index (ordered)
+          where z.order_phase = 'blocking' and z.receiver_key in (${receivers}) group by z.receiver_key, z.order_key) b
+        where (select 1 from ${deliveries} o force index (ordered) where o.order_phase = 'owed'
+          and o.receiver_key = b.receiver_key and o.order_key = b.order_key and o.id > b.id limit 1) is not null) w
+      straight_join ${deliveries} d force index (primary) on d.id = w.id
+      where w.position <= ${Math.max(named, 1)} order by w.receiver_key, w.position`);
+      return [...Map.groupBy(rows, ([receiver]) => receiver)].map(([receiver, keys]) => {
+        const first = new Set(keys.slice(0, named).map(([, , key]) => key));
+        return [receiver, keys[0]![1], JSON.stringify([...first])];
+      });
+    },
+
+    blocking: (session, receiver, key) =>
+      session.query(sql`select ${columns("d.id", "d.completed_at")} from ${blocking(receiver, key)}`),
+
+    // Waits for locks, which only brief transactions hold on dead rows.
+    unblock: (session, receiver, key, now, ids) =>
+      session.atomically(async (tx) => {
+        const only = ids && new Set(ids.map(BigInt));
+        const found = await tx.query(sql`select ${columns("d.id")} from ${blocking(receiver, key)} order by d.id`);
+        const wanted = found.map(([id]) => id!).filter((id) => only?.has(BigInt(id)) ?? true);
+        const rows = await tx.query(sql`select ${columns("d.id")} from ${listedDeliveries(tables, wanted)}
+          where d.order_phase = 'blocking' for update of d`);
+        for (const batch of batchesOf(rows)) {
+          await updateRows(tx, deliveries, batch.map(([id]) => id!), sql`d.passed_at = ${clock(now)}`);
+        }
+        return rows;
+      }),
+
+    async messageHistory(session, messageId) {
+      const rows = await session.query(sql`
+        select ${columns("d.consumer", "d.topic", "d.status", "d.attempts", "d.last_error", "d.failures")}
+        from ${inbox} d force index (message) where d.message_id = ${messageId} order by d.consumer`);
+      return rows.map(([consumer, topic, status, attempts, lastError, history]) => {
+        const failures = JSON.parse(history ?? "[]");
+        return [JSON.stringify({ consumer, topic: topic ?? "", status, attempts: Number(attempts), lastError, failures })];
+      });
+    },
+
+    async causedBy(session, eventId, limit) {
+      return inFiringOrder(
+        await session.query(sql`select ${EVENT_COLUMNS} from (
+          select c.id from ${events} c force index (causation) where c.causation_id = ${eventId}
+          order by c.recorded_at, c.id limit ${limit}) p straight_join ${events} e force index (primary) on e.id = p.id`),
+      );
+    },
+
+    // `name` is not indexed, so a rare name can scan the whole table.
+    latestEvents: (session, name, limit) =>
+      session.query(sql`select ${EVENT_COLUMNS} from ${events} e force index (primary)
+        where ${when(name, (name) => sql`e.name = ${name}`)} order by e.id desc limit ${limit}`),
+
+    async unknownEvents(session, ids) {
+      const known = new Set((await session.query(sql`select ${columns("e.id")} from ${listedEvents(tables, ids)}`)).flat());
+      return ids.filter((id) => !known.has(id)).map((id) => [id]);
+    },
+
+    async unknownDeliveries(session, ids) {
+      const rows = await session.query(sql`select ${columns("d.id")} from ${listedDeliveries(tables, ids)}`);
+      const known = new Set(rows.map(([id]) => BigInt(id!)));
+      return ids.filter((id) => !known.has(BigInt(id))).map((id) => [id]);
+    },
+
+    owing: (session) =>
+      session.query(sql`select ${columns("d.receiver_key", "e.name", "count(*)")}
+        from ${queue} left join ${events} e force index (primary) on e.id = d.event_id
+        where d.phase = 'owed' group by d.receiver_key, e.name order by d.receiver_key, e.name`),
+  };
+}
+
+/** Whether row `d` follows a position in the index `queue`. */
+function isAfter(receiver: string, at: Instant, id: string): SqlText {
+  return sql`(d.receiver_key = ${receiver} and (d.queue_at = ${at} and d.id > ${BigInt(id)} or d.queue_at > ${at})
+    or d.receiver_key > ${receiver})`;
+}
+
+function isOf(receiver: string | null | undefined): SqlText {
+  return when(receiver, (key) => sql`d.receiver_key = ${key}`);
+}

@@ -1,0 +1,179 @@
+// Administrative queries must not read unrelated rows, nor wait for an application's transaction.
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { createPool } from "mysql2/promise";
+import type { LimitRecord } from "../../../src/storage/limits.ts";
+import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import type { PruneArm } from "../../../src/storage/operations.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { request } from "../../suite/storage/prune.ts";
+import { aDelivery, range } from "../../suite/storage/samples.ts";
+import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
+
+const MANY = 10_000;
+const MAX_READS = 500;
+const NOW = BigInt(Date.now()) * 1000n;
+const ARMS: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+
+const eventId = (n: number): string => `00000000-0000-7000-8000-${String(n).padStart(12, "0")}`;
+
+/** Adds events numbered from `first`, each with one delivery of the same number. */
+async function insert(
+  { query }: MysqlDatabase,
+  first: number,
+  count: number,
+  { status, receiver = "mail" }: { status: string; receiver?: string },
+): Promise<void> {
+  const numbers = JSON.stringify(Array.from({ length: count }, (_, n) => first + n));
+  const source = `json_table('${numbers}', '$[*]' columns (n int path '$')) j`;
+  const id = "concat('00000000-0000-7000-8000-', lpad(n, 12, '0'))";
+  const completedAt = status === "pending" || status === "failed" ? "null" : NOW;
+  await query(`insert into owed_events (id, name, version, payload, occurred_at, recorded_at)
+    select ${id}, 'orders.placed', 1, '{}', ${NOW}, ${NOW} from ${source}`);
+  await query(`insert into owed_deliveries (id, event_id, receiver_key, target, target_digest, order_key, status,
+      max_attempts, available_at, owed_since, completed_at)
+    select n, ${id}, '${receiver}', '', '', concat('key', n % 5), '${status}', 5, ${NOW}, ${NOW}, ${completedAt}
+    from ${source}`);
+}
+
+type Calls = Record<string, (storage: Storage) => Promise<unknown>>;
+
+const [DEAD, FAILED] = [String(MANY + 1), String(MANY + 11)];
+const replay = [{ eventId: eventId(7), deliveries: [aDelivery({ id: eventId(7) }, { receiverKey: "mail" })] }];
+
+/** These read no more than they return. */
+const BOUNDED: Calls = {
+  findEvents: (storage) => storage.findEvents({ ids: [eventId(5), eventId(6)] }),
+  "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: eventId(5) }),
+  "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "5" }),
+  strangers: (storage) => storage.strangers([], 0),
+  ended: ({ operations }) => operations.ended({ status: "dead", limit: 5 }),
+  "ended of a receiver": ({ operations }) => operations.ended({ status: "dead", receiverKey: "mail", limit: 5 }),
+  "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
+  "failed of a receiver": ({ operations }) => operations.failed({ receiverKey: "mail", limit: 5 }),
+  "retryable near the end": ({ operations }) => {
+    const after = { receiverKey: "stock", availableAt: NOW, id: String(3 * MANY - 20) };
+    return operations.retryable!({ includeScheduled: true, after, limit: 5 }, NOW - 1n);
+  },
+  "cancellable by receiver": ({ operations }) => operations.cancellable({ receiverKeys: ["mail"], limit: 5 }),
+  "cancellable by event": ({ operations }) => operations.cancellable({ eventIds: [eventId(5)], limit: 5 }),
+  lastSuccesses: ({ operations }) => operations.lastSuccesses(["mail", "stock", "other"]),
+  blocked: ({ operations }) => operations.blocked(["mail", "stock"], 3),
+  blocking: ({ operations }) => operations.blocking!("mail", "key1"),
+  causedBy: ({ operations }) => operations.causedBy(eventId(5), 5),
+  latestEvents: ({ operations }) => operations.latestEvents(5),
+  unknownEvents: ({ operations }) => operations.unknownEvents([eventId(5), eventId(0)]),
+  unknownDeliveries: ({ operations }) => operations.unknownDeliveries(["5", "0"]),
+  failuresOfEvent: ({ operations }) => operations.failuresOfEvent!(eventId(5)),
+  countReopen: ({ operations }) => operations.countReopen(replay),
+  "countPrunable of nothing": ({ operations }) => operations.countPrunable(86_400_000, null),
+  "countPrunable up to a limit": ({ operations }) => operations.countPrunable(1, 5, NOW + 10_000n),
+  windowEnd: ({ operations }) => operations.eventLog!.windowEnd(ALL_EVENTS, 5),
+  headers: ({ operations }) => operations.eventLog!.headers({ ...ALL_EVENTS, order: "desc" }, {}, 5),
+  "headers by id": ({ operations }) => operations.eventLog!.headers(ALL_EVENTS, { ids: [eventId(MANY)] }, 5),
+  backlog: ({ operations }) => operations.eventLog!.backlog("stock", 5),
+  predecessor: ({ backlog }) => backlog!.predecessor(String(3 * MANY - 1), true),
+  ...Object.fromEntries(ARMS.map((arm) => [
+    `pruneCandidates, ${arm}`,
+    ({ operations }: Storage) => {
+      const after = `${NOW} ${eventId(MANY / 2)}`;
+      return operations.pruneCandidates!(request(arm, { retentionMs: 1, maxEvents: 5, after }), NOW + 10_000n);
+    },
+  ])),
+  prune: ({ operations }) => operations.prune(request("ordinary", { retentionMs: 1, maxEvents: 3 }), NOW + 10_000n),
+  reopen: (storage) => storage.reopen(replay),
+  unblock: ({ operations }) => operations.unblock("mail", "key2"),
+  requeue: ({ operations }) => operations.requeue([DEAD]),
+  retry: ({ operations }) => operations.retry!([{ id: FAILED, availableAt: NOW }], NOW - 1n),
+  cancel: ({ operations }) => operations.cancel([FAILED], "not wanted"),
+};
+
+/** These read every owed row. */
+const OF_THE_BACKLOG: Calls = {
+  health: (storage) => storage.health(),
+  failed: ({ operations }) => operations.failed({ limit: 100 }),
+  "cancellable by name": ({ operations }) => operations.cancellable({ eventName: "orders.placed", limit: 5 }),
+  countByStatus: ({ operations }) => operations.eventLog!.countByStatus({ eventName: "orders.placed" }),
+  claimed: ({ backlog }) => backlog!.claimed(["mail", "stock"]),
+  giveOrder: (storage) => storage.giveOrder(["mail"]),
+  releaseUnknown: (storage) => storage.releaseUnknown("worker", []),
+};
+
+/** Runs the calls on one connection, and returns those that read too many rows. */
+async function costly(database: MysqlDatabase, calls: Calls): Promise<string[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const pool = cleanup.adopt(createPool({ uri: database.url, connectionLimit: 1 }), (pool) => pool.end());
+  const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
+  const reads = async (): Promise<number> =>
+    rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce((sum, { Value }) => sum + Number(Value), 0);
+  await storage.pendingMigrations();
+  const overhead = -await reads() + await reads();
+  const found: string[] = [];
+  for (const [name, call] of Object.entries(calls)) {
+    const before = await reads();
+    await call(storage);
+    const count = await reads() - before - overhead;
+    assert.ok(count > 0, `${name} was not counted`);
+    if (count > MAX_READS) found.push(`${name}: ${count}`);
+  }
+  return found;
+}
+
+describe("the cost of administrative queries, MySQL", () => {
+  for (const statistics of ["current", "those of empty tables"]) {
+    it(`does not grow with unrelated rows when the statistics are ${statistics}`, async () => {
+      await using database = await freshMysqlDatabase();
+      const storage = mysqlStorage(database.pool);
+      await storage.migrate();
+      await storage.close();
+      for (const table of ["events", "deliveries"]) await database.query(`alter table owed_${table} stats_auto_recalc = 0`);
+      const analyze = () => statistics === "current" && database.query("analyze table owed_events, owed_deliveries");
+      await insert(database, 1, MANY, { status: "succeeded" });
+      await insert(database, MANY + 1, 10, { status: "dead" });
+      await insert(database, MANY + 11, 10, { status: "failed" });
+      await analyze();
+      assert.deepEqual(await costly(database, OF_THE_BACKLOG), []);
+      await insert(database, 2 * MANY, MANY, { status: "pending", receiver: "stock" });
+      await analyze();
+      assert.deepEqual(await costly(database, BOUNDED), []);
+    });
+  }
+});
+
+describe("limit records, MySQL", () => {
+  const record = (receiverKey: string, version = 0): LimitRecord => ({ receiverKey, version, holders: [], starts: [] });
+
+  it("a write loses at once to an open transaction, and harms neither", async () => {
+    await using database = await freshMysqlDatabase();
+    await using cleanup = new AsyncDisposableStack();
+    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    await storage.migrate();
+    const limits = storage.limits!;
+    await limits.compareAndSet(record("stored"));
+    const held = [record("stored", 1), record("new")];
+    await storage.transaction(async (first) => {
+      for (const one of held) assert.equal(await limits.compareAndSet(one, first), true);
+      assert.deepEqual(await limits.compareAndSetAll!([...held, record("a")]), new Set(["a"]));
+      await storage.transaction(async (second) => {
+        assert.deepEqual(await limits.compareAndSetAll!([...held, record("b")], second), new Set(["b"]));
+        assert.equal(await limits.compareAndSet(record("b"), first), false);
+      });
+    });
+    const versions = (await limits.read(["stored", "new", "a", "b"])).map(({ version }) => Math.min(version, 9));
+    assert.deepEqual(versions, [2, 1, 9, 9]);
+    assert.deepEqual(await database.query("select 1 from owed_locks"), []);
+  });
+
+  it("at most one of many concurrent writers creates a record, and none fails", async () => {
+    await using database = await freshMysqlDatabase();
+    await using cleanup = new AsyncDisposableStack();
+    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    await storage.migrate();
+    for (const key of range(20).map(String)) {
+      const write = () => storage.limits!.compareAndSet(record(key));
+      const written = [...await Promise.all(range(5).map(write)), await write()];
+      assert.equal(written.filter(Boolean).length, 1);
+    }
+  });
+});
