@@ -8,6 +8,8 @@ export type TextRow = readonly (string | null)[];
 export interface MysqlSession {
   /** Runs a select. */
   query(statement: SqlText): Promise<TextRow[]>;
+  /** Like `query`, but returns null on the error with this number, which then does not fail the transaction. */
+  tryQuery(statement: SqlText, errno: number): Promise<TextRow[] | null>;
   /** Runs a write, and returns the affected rows. For an update, the pool's flags decide whether unchanged rows count. */
   execute(statement: SqlText): Promise<number>;
   /**
@@ -23,3 +25,17 @@ export type MysqlQueries<Group> = {
     ? (session: MysqlSession, ...args: Group[Name]) => Promise<readonly (readonly unknown[])[]>
     : never;
 };
+
+/** Sends a statement. Resolves to null if it fails with the error number `tolerated`. */
+export type SendStatement = (text: string, options: { isWrite?: boolean; tolerated?: number }) => Promise<unknown>;
+
+/** A session whose statements all go to `send`, and which therefore opens no transaction of its own. */
+export function sessionOver(send: SendStatement): MysqlSession {
+  const session: MysqlSession = {
+    query: ({ text }) => send(text, {}) as Promise<TextRow[]>,
+    tryQuery: ({ text }, tolerated) => send(text, { tolerated }) as Promise<TextRow[] | null>,
+    execute: async ({ text }) => (await send(text, { isWrite: true }) as { readonly affectedRows: number }).affectedRows,
+    atomically: (work) => work(session),
+  };
+  return session;
+}

@@ -17,8 +17,8 @@ export class SqlText {
 /** An array becomes a list separated by commas, or `null` if it is empty. */
 export type SqlValue = SqlText | string | number | bigint | boolean | Uint8Array | null | undefined | readonly SqlValue[];
 
-/** Printable ASCII without the backslash, whose meaning depends on the SQL mode. */
-const PLAIN_TEXT = /^[ -[\]-~]*$/;
+/** Text in which neither an SQL mode nor a pool's `queryFormat` sees anything special. */
+const PLAIN_TEXT = /^[\w .#-]*$/;
 
 /** Escapes each value of a template. */
 export function sql(parts: TemplateStringsArray, ...values: readonly SqlValue[]): SqlText {
@@ -40,7 +40,7 @@ export function joinSql(fragments: readonly SqlText[], keyword: string): SqlText
 function literal(value: SqlValue): string {
   if (value === null || value === undefined) return "null";
   if (typeof value === "string") {
-    return PLAIN_TEXT.test(value) ? `_utf8mb4'${value.replaceAll("'", "''")}'` : `_utf8mb4 ${hexadecimal(value)}`;
+    return PLAIN_TEXT.test(value) ? `_utf8mb4'${value}'` : `_utf8mb4 ${hexadecimal(value)}`;
   }
   if (typeof value !== "object") return String(value);
   if (value instanceof SqlText) return value.text;
@@ -86,4 +86,9 @@ export function when<T>(filter: T | null | undefined, condition: (filter: T) => 
 /** A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `v (id, n)`. */
 export function valuesTable(name: string, rows: readonly (readonly SqlValue[])[]): SqlText {
   return sql`(values ${rows.map((row) => sql`row(${row})`)}) ${raw(name)}`;
+}
+
+/** Runs several selects, each with its own order and limit, as one statement. */
+export function unionAll(selects: readonly SqlText[]): SqlText {
+  return selects.length === 1 ? selects[0]! : joinSql(selects.map((select) => sql`(${select})`), "union all");
 }

@@ -1,7 +1,7 @@
 /** Finds the statements in an SQL text that begin or end a transaction. */
 
 /** The dialects differ in how they quote names and whether comments nest. */
-export type Dialect = "postgres" | "sqlite";
+export type Dialect = "postgres" | "sqlite" | "mysql";
 
 /** A statement that begins or ends a transaction. `COMMIT AND CHAIN` does both. */
 export interface Boundary {
@@ -14,10 +14,19 @@ export interface Boundary {
 /** A cheap pre-check that lets most texts skip the scan. */
 const CANDIDATE = /(?:^|[;\r\n]|\*\/)[^\S\r\n]*(?:begin|start|commit|end|abort|prepare|rollback)\b/i;
 
+/** MySQL commits the open transaction before it runs one of these, even if the statement then fails. */
+const IMPLICIT_COMMIT = new RegExp(
+  "^(?:(?:create|drop)\\s+(?!temporary\\b|prepare\\b)\\w+|lock\\s+tables?|set\\s+password|" +
+    "(?:alter|truncate|rename|grant|revoke|analyze|optimize|repair|check|flush|install|uninstall)\\b)",
+  "i",
+);
+const COMMIT_CANDIDATE =
+  /\b(?:create|drop|lock|password|alter|truncate|rename|grant|revoke|analyze|optimize|repair|check|flush|(?:un)?install)\b/i;
+
 const COMMAND = /^(?:begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback)\b/i;
 
 /** What may follow a command. Anything else, as in `begin desc`, is a fragment of another statement. */
-const OPTIONS = /^\s*(?:$|[?\0]|(?:work|transaction|and|isolation|read|not|deferr\w+|immediate|exclusive)\b)/i;
+const OPTIONS = /^\s*(?:$|[?\0]|(?:work|transaction|and|isolation|read|not?|with|release|deferr\w+|immediate|exclusive)\b)/i;
 
 /** Opens an unquoted body of statements, whose END is not the transaction's. */
 const BODIES: readonly RegExp[] = [
@@ -29,6 +38,8 @@ const BODIES: readonly RegExp[] = [
 const OPENERS: Record<Dialect, RegExp> = {
   postgres: /--|\/\*|['"]|(?<![\w$\x80-\uffff])(?:e'|\$(?!\d)[\w\x80-\uffff]*\$)/gi,
   sqlite: /--|\/\*|['"`[]/g,
+  // The server runs the content of a comment that starts with `/*!`.
+  mysql: /--(?=\s)|#|\/\*(?!!)|['"`]/g,
 };
 
 /** The first command in an SQL text that begins or ends a transaction, if any. */
@@ -40,7 +51,7 @@ export function boundaryIn(text: string, dialect: Dialect = "postgres"): string 
 export function boundariesIn(text: string, dialect: Dialect = "postgres"): Boundary[] {
   if (!CANDIDATE.test(text)) return [];
   const found: Boundary[] = [];
-  const statements = withoutQuoted(text, dialect).split(";").map((part) => part.trim()).filter(Boolean);
+  const statements = statementsIn(text, dialect);
   let isInBody = false;
   for (const [index, statement] of statements.entries()) {
     if (isInBody) {
@@ -60,6 +71,18 @@ export function boundariesIn(text: string, dialect: Dialect = "postgres"): Bound
   return found;
 }
 
+/** The first command in a text that makes MySQL commit implicitly, such as DDL. */
+export function implicitCommitIn(text: string): string | undefined {
+  if (!COMMIT_CANDIDATE.test(text)) return undefined;
+  return statementsIn(text, "mysql").map((one) => IMPLICIT_COMMIT.exec(one)?.[0]).find(Boolean);
+}
+
+function statementsIn(text: string, dialect: Dialect): string[] {
+  const bare = withoutQuoted(text, dialect);
+  const statements = (dialect === "mysql" ? bare.replaceAll(/\/\*!\d*|\*\//g, " ") : bare).split(";");
+  return statements.map((part) => part.trim()).filter(Boolean);
+}
+
 /** Replaces comments with a space, and strings and quoted names with `?`. */
 function withoutQuoted(text: string, dialect: Dialect): string {
   let result = "";
@@ -67,14 +90,23 @@ function withoutQuoted(text: string, dialect: Dialect): string {
     const match = search(OPENERS[dialect], text, position);
     if (match === null) return result + text.slice(position);
     const [opener] = match;
-    result += text.slice(position, match.index) + (opener === "--" || opener === "/*" ? " " : " ? ");
+    result += text.slice(position, match.index) + (opener === "--" || opener === "#" || opener === "/*" ? " " : " ? ");
     position = endOfQuoted(text, opener, match.index + opener.length, dialect);
   }
 }
 
 /** Loops over delimiters, because one pattern for a whole literal overflows the stack on megabytes of text. */
 function endOfQuoted(text: string, opener: string, start: number, dialect: Dialect): number {
-  if (opener === "--") return search(dialect === "postgres" ? /[\r\n]/g : /\n/g, text, start)?.index ?? text.length;
+  if (opener === "--" || opener === "#") {
+    return search(dialect === "postgres" ? /[\r\n]/g : /\n/g, text, start)?.index ?? text.length;
+  }
+  if (dialect === "mysql" && (opener === "'" || opener === '"')) {
+    const delimiters = /\\[^]|['"]/g;
+    for (let match = search(delimiters, text, start); match !== null; match = delimiters.exec(text)) {
+      if (match[0] === opener) return delimiters.lastIndex;
+    }
+    return text.length;
+  }
   if (opener === "/*" || opener.toLowerCase() === "e'") {
     const delimiters = opener !== "/*" ? /\\[^]|''?/g : dialect === "postgres" ? /\/\*|\*\//g : /\*\//g;
     let depth = 1;

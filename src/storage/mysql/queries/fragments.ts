@@ -93,9 +93,11 @@ export async function updateRows(
   table: SqlText,
   ids: readonly string[],
   assignments: SqlText,
+  condition: SqlText = raw("true"),
 ): Promise<void> {
   if (ids.length === 0) return;
-  await tx.execute(sql`update ${table} d force index (primary) set ${assignments} where d.id in (${integers(ids)})`);
+  await tx.execute(sql`update ${table} d force index (primary) set ${assignments}
+    where d.id in (${integers(ids)}) and ${condition}`);
 }
 
 /** Writes each locked row's own values. All rows must have the same columns, among them `id`. */
@@ -103,12 +105,13 @@ export async function writeRows(
   tx: MysqlSession,
   table: SqlText,
   rows: readonly ({ readonly id: bigint } & Readonly<Record<string, SqlValue>>)[],
+  condition: SqlText = raw("true"),
 ): Promise<void> {
   if (rows.length === 0) return;
   const names = Object.keys(rows[0]!);
   const assignments = names.filter((name) => name !== "id").map((name) => raw(`d.${name} = v.${name}`));
   await tx.execute(sql`update ${valuesTable(`v (${names})`, rows.map(Object.values))}
-    straight_join ${table} d force index (primary) on d.id = v.id set ${assignments}`);
+    straight_join ${table} d force index (primary) on d.id = v.id set ${assignments} where ${condition}`);
 }
 
 /**
@@ -122,4 +125,9 @@ export function withFailure(stored: string | null, failure: NewFailure | undefin
   if (failure.outcome === "deferred" && last?.outcome === "deferred") history.pop();
   else if (history.length >= MAX_FAILURES) history.splice(FIRST_FAILURES_KEPT, 1);
   return JSON.stringify([...history, { ...failure, sequence: (last?.sequence ?? 0) + 1, at: Number(now / 1000n) }]);
+}
+
+/** The `from` and `where` of a receiver's owed rows `d`. Their claim order is `d.queue_at, d.id`. */
+export function owedTo({ deliveries }: MysqlTables, receiver: SqlValue): SqlText {
+  return sql`${deliveries} d force index (queue) where d.phase = 'owed' and d.receiver_key = ${receiver}`;
 }

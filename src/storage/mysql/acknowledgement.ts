@@ -1,0 +1,195 @@
+import { WorkFailed } from "../../errors.ts";
+import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
+import { endsWithin } from "../shared/deadline.ts";
+import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
+import type { Connections } from "./connection/connections.ts";
+import { isReadOnly } from "./connection/errors.ts";
+import type { XaTransaction } from "./connection/xa_transaction.ts";
+import { updateRows } from "./queries/fragments.ts";
+import { isHeldBy, lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
+import { columns, DATABASE_CLOCK, sql } from "./sql.ts";
+import { type MysqlSavepoint, MysqlTransaction } from "./transaction.ts";
+
+const OPENING = "open a receiver's transaction";
+const ENDED = "Cannot use the receiver's transaction: its receiver has returned; await what is done in it";
+
+/** How long each step of ending a hung transaction may take: the rollback, and killing its session. */
+const ABORT_STEP_TIMEOUT_MS = 500;
+
+/**
+ * Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost.
+ *
+ * For a single delivery with a live lease, the success is written first and commits with the receiver's work. Otherwise
+ * the rows are locked and the receiver runs in a savepoint. Rolling that back keeps the locks, so no other worker can
+ * claim the rows before the failure is recorded.
+ */
+export async function acknowledge<Tx>(
+  connections: Connections,
+  fences: readonly Fence[],
+  { timeoutMs, success }: AcknowledgementLimits,
+  within: MysqlTransaction<Tx> | undefined,
+): Promise<Acknowledgement<Tx> | null> {
+  const { tables } = connections;
+  const own = within === undefined ? await connections.begin(OPENING, timeoutMs) : undefined;
+  const outer = within ?? new MysqlTransaction<Tx>(connections, own!, {});
+  const session = outer.sessionFor(OPENING);
+  let opened: Acknowledgement<Tx> | null = null;
+  try {
+    if (own !== undefined && fences.length === 1 && success !== undefined) {
+      const isLive = sql`${isHeldBy(fences[0]!)} and d.leased_until > ${DATABASE_CLOCK} and d.lapses = 0`;
+      const ahead = isForgotten({ settlement: success })
+        ? sql`delete d from ${tables.deliveries} d force index (primary) where ${isLive}`
+        : sql`update ${tables.deliveries} d force index (primary) set ${successAssignments(undefined)} where ${isLive}`;
+      if (await session.execute(ahead) > 0) return opened = new MysqlAcknowledgement(connections, fences, outer, own);
+    }
+    if (!await lockClaims(session, tables, fences)) return null;
+    return opened = new MysqlAcknowledgement(connections, fences, outer, own, await outer.beginSavepoint(fences));
+  } finally {
+    if (opened === null && own !== undefined) {
+      await own.rollback();
+      connections.ended();
+    }
+  }
+}
+
+class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
+  readonly tx: MysqlTransaction<Tx>;
+  readonly #connections: Connections;
+  readonly #fences: readonly Fence[];
+  readonly #outer: MysqlTransaction<Tx>;
+  /** Undefined inside a caller's transaction. */
+  readonly #own: XaTransaction | undefined;
+  /** Undefined if the success was written first. */
+  readonly #savepoint: MysqlSavepoint<Tx> | undefined;
+  readonly #openedAt = performance.now();
+  #isOver = false;
+  #isAbandoned = false;
+
+  constructor(
+    connections: Connections,
+    fences: readonly Fence[],
+    outer: MysqlTransaction<Tx>,
+    own: XaTransaction | undefined,
+    savepoint?: MysqlSavepoint<Tx>,
+  ) {
+    this.#connections = connections;
+    this.#fences = fences;
+    this.#outer = outer;
+    this.#own = own;
+    this.#savepoint = savepoint;
+    this.tx = savepoint?.tx ?? new MysqlTransaction(connections, own!, { outer, acknowledged: fences });
+  }
+
+  async finish(settlement: Settlement): Promise<Answer> {
+    return (await this.finishAll([settlement]))[0]!;
+  }
+
+  async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
+    const fenced = this.#fences.map((fence, index) => ({ fence, settlement: settlements[index]! }));
+    await this.tx.close(ENDED);
+    if (this.#isOver) return this.#lost();
+    try {
+      // An outage is not the receiver's failure, and must not use up an attempt.
+      if (this.#own?.lostWith !== undefined) throw this.#own.lostWith;
+      if (!settlements.some(({ kind }) => kind === "succeeded")) return await this.#recordFailures(fenced);
+      const failure = this.#savepoint ? this.#savepoint.failure() : this.tx.failure;
+      if (failure) throw new WorkFailed(failure.cause);
+      return await this.#commit(fenced);
+    } catch (error) {
+      if (error instanceof WorkFailed) throw error;
+      const wasAbandoned = this.#isAbandoned;
+      await this.abandon();
+      if (wasAbandoned && this.#own?.lostWith === undefined) return this.#lost();
+      throw await this.#connections.translateError("commit a receiver's transaction", error);
+    }
+  }
+
+  async abandon(): Promise<void> {
+    this.tx.refuse(ENDED);
+    if (this.#isOver) return;
+    this.#isAbandoned = true;
+    this.#end();
+    const own = this.#own;
+    if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
+    this.#outer.refuse(ENDED);
+    if (await endsWithin(own.rollback(), ABORT_STEP_TIMEOUT_MS)) return;
+    await endsWithin(this.#killSession(own).catch(() => {}), ABORT_STEP_TIMEOUT_MS);
+    own.cut();
+  }
+
+  /** Commits the work with the settlements. */
+  async #commit(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
+    if (this.#savepoint === undefined) {
+      if (!isForgotten(fenced[0]!) && needsFreshTimestamp(this.#openedAt)) {
+        const { deliveries } = this.#connections.tables;
+        await updateRows(this.#outer.session, deliveries, [fenced[0]!.fence.id], sql`d.completed_at = ${DATABASE_CLOCK}`);
+      }
+    } else if ((await this.#settle(fenced)).some((answer) => answer !== "applied")) {
+      // The rows were locked, so the receiver itself must have changed one.
+      await this.abandon();
+      return this.#lost();
+    }
+    if (this.#own === undefined) await this.#savepoint!.release();
+    else await this.#commitOwn();
+    this.#end();
+    return fenced.map(() => "applied");
+  }
+
+  /** Rolls the work back and records the outcomes: under the row locks if they remain, or else under the lease. */
+  async #recordFailures(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
+    const own = this.#own;
+    // A deadlock has removed the savepoint with the rest of the transaction.
+    const isLocked = await this.#savepoint?.undo().then(() => true, () => false);
+    if (isLocked) {
+      const answers = await this.#settle(fenced);
+      if (own !== undefined) await this.#commitOwn();
+      this.#end();
+      return answers;
+    }
+    if (own === undefined) throw this.#outer.failure?.cause ?? new TypeError(ENDED);
+    const cause = own.failure?.cause;
+    if (isReadOnly(cause)) throw cause;
+    await own.rollback();
+    if (this.#isAbandoned) return this.#lost();
+    this.#end();
+    const session = this.#connections.session("settle", "relay");
+    return await settle(session, this.#connections.tables, fenced, delayStartOf(fenced));
+  }
+
+  async #settle(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
+    const { session, isCurrent } = this.#outer;
+    const answers = await settleIn(session, this.#connections.tables, fenced, delayStartOf(fenced), {
+      waits: true,
+      isCurrent,
+    });
+    await this.#outer.requireCurrent("settle");
+    return answers;
+  }
+
+  async #commitOwn(): Promise<void> {
+    if (this.#isAbandoned) throw new TypeError(ENDED);
+    await this.#own!.commit();
+  }
+
+  /**
+   * The server keeps running a statement, and locking its rows, after the client disconnects. After a failover the same
+   * id can name another session, so this kills only a busy one of our own account.
+   */
+  async #killSession({ connection: { threadId } }: XaTransaction): Promise<void> {
+    const session = this.#connections.session("end a hung session", "relay");
+    const busy = await session.query(sql`select ${columns("id")} from information_schema.processlist
+      where id = ${threadId} and id <> connection_id() and command <> 'Sleep' and db = database()
+        and user = substring_index(user(), '@', 1)`);
+    if (busy.length > 0) await session.query(sql`kill ${threadId}`);
+  }
+
+  #end(): void {
+    if (!this.#isOver && this.#own !== undefined) this.#connections.ended();
+    this.#isOver = true;
+  }
+
+  #lost(): Answer[] {
+    return this.#fences.map(() => "lost");
+  }
+}

@@ -1,0 +1,122 @@
+/** The parts of mysql2 that this backend uses. It works on the callback API, which the promise API wraps. */
+import { errorMonitor } from "node:events";
+import { errnoOf } from "./errors.ts";
+
+type Callback = (error: unknown, result?: unknown) => void;
+
+/** A callback connection. It runs statements in the order of the calls. */
+export interface DriverConnection {
+  query(...args: unknown[]): unknown;
+  execute(...args: unknown[]): unknown;
+  promise(): unknown;
+  on(event: string | symbol, listener: (error: unknown) => void): unknown;
+  destroy(): void;
+  release?(): void;
+  readonly threadId: number;
+  readonly stream?: { destroy(error: Error): void };
+}
+
+/** A callback pool. */
+export interface DriverPool {
+  getConnection(callback: (error: unknown, connection: DriverConnection) => void): void;
+  end(callback: Callback): void;
+  readonly config: {
+    readonly connectionLimit: number;
+    readonly connectionConfig: {
+      readonly host?: string;
+      readonly port?: number;
+      readonly socketPath?: string;
+      readonly database?: string;
+    };
+  };
+}
+
+/** The server's reply to a statement without rows. */
+export interface WriteResult {
+  readonly affectedRows: number;
+  readonly serverStatus: number;
+}
+
+/** Returns the callback pool of a mysql2 pool. */
+export function driverPoolOf(value: unknown): DriverPool | undefined {
+  const given = value as (Partial<DriverPool> & { readonly pool?: Partial<DriverPool> }) | null | undefined;
+  const pool = given?.pool ?? given;
+  return typeof pool?.getConnection === "function" && pool.config?.connectionConfig ? pool as DriverPool : undefined;
+}
+
+/** Returns the callback connection of a mysql2 connection. */
+export function driverConnectionOf(value: unknown): DriverConnection | undefined {
+  const given = value as { readonly connection?: unknown } | null | undefined;
+  const connection = (given?.connection ?? given) as Partial<Record<string, unknown>> | null | undefined;
+  const isConnection = ["query", "execute", "promise", "rollback"].every((name) =>
+    typeof connection?.[name] === "function"
+  );
+  return isConnection ? connection as unknown as DriverConnection : undefined;
+}
+
+const asText = (field: { string(encoding: string): string | null }): string | null => field.string("utf8");
+
+/**
+ * Queues a statement synchronously, overriding the pool's options that would change its text or rows.
+ *
+ * @param tolerated an error number for which the result is null
+ * @param onEnd is called before the outcome of any later statement is reported
+ */
+export function sendStatement(
+  connection: DriverConnection,
+  text: string,
+  tolerated?: number,
+  onEnd?: (error: unknown) => void,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const options = { sql: text, rowsAsArray: true, nestTables: false, namedPlaceholders: false, typeCast: asText };
+    connection.query(options, (error: unknown, result: unknown) => {
+      if (tolerated !== undefined && errnoOf(error) === tolerated) return resolve(null);
+      onEnd?.(error);
+      if (!error) return resolve(result);
+      // The driver attaches the statement, which contains payloads and would reach logs.
+      delete (error as { sql?: string }).sql;
+      reject(error);
+    });
+  });
+}
+
+/** Whether a reply says that no transaction is open. Replies with rows say nothing. */
+export function isOutsideTransaction(result: unknown): boolean {
+  const status = (result as Partial<WriteResult> | undefined)?.serverStatus;
+  return status !== undefined && (status & 1) === 0;
+}
+
+/** The SQL in the arguments of `query` or `execute`. */
+export function statementTextOf([statement]: readonly unknown[]): string {
+  return String((statement as { readonly sql?: unknown } | undefined)?.sql ?? statement);
+}
+
+/** Calls `query` or `execute` with the application's arguments, and reports the outcome before the application sees it. */
+export function callObserved(call: (...args: unknown[]) => unknown, args: readonly unknown[], onEnd: Callback): unknown {
+  const index = args.findLastIndex((argument) => typeof argument === "function");
+  if (index >= 0) {
+    const callback = args[index] as (...results: unknown[]) => void;
+    return call(...args.with(index, (error: unknown, ...results: unknown[]) => {
+      onEnd(error, results[0]);
+      callback(error, ...results);
+    }));
+  }
+  // Without a callback, the command is an event emitter or a stream's source.
+  const command = call(...args) as Pick<DriverConnection, "on">;
+  let hasEnded = false;
+  const end = (error: unknown): void => {
+    if (!hasEnded) onEnd(error);
+    hasEnded = true;
+  };
+  command.on(errorMonitor, end);
+  command.on("end", () => end(null));
+  return command;
+}
+
+/** Closes the socket and fails the waiting statements. `destroy` alone would leave them waiting for the server. */
+export function cutConnection(connection: DriverConnection): void {
+  connection.on("error", () => {});
+  connection.stream?.destroy(new Error("The outbox closed this connection"));
+  connection.destroy();
+}

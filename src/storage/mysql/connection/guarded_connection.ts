@@ -1,0 +1,76 @@
+import { boundaryIn } from "../../shared/boundaries.ts";
+import { callObserved, type DriverConnection, statementTextOf } from "./driver.ts";
+import type { XaTransaction } from "./xa_transaction.ts";
+
+/** Methods that end the session or hand the connection to another user. */
+const RESERVED: ReadonlySet<PropertyKey> = new Set(
+  ["release", "end", "destroy", "close", "reset", "changeUser", Symbol.dispose, Symbol.asyncDispose],
+);
+
+/** Methods that must call the guard, and not the connection under it. */
+const INDIRECT: ReadonlySet<PropertyKey> = new Set(["beginTransaction", "commit", "rollback", "promise"]);
+
+/**
+ * Wraps a transaction's connection for the application. Reports each statement's outcome, and throws once the
+ * transaction has ended, when the connection may already serve another one.
+ *
+ * @param refusal returns the message to throw, or null while the connection may be used
+ */
+export function guardConnection(tx: XaTransaction, refusal: () => string | null): DriverConnection {
+  const { connection } = tx;
+
+  function requireUsable(text: string): void {
+    const message = refusal();
+    if (message !== null) throw new TypeError(message);
+    const command = boundaryIn(text, "mysql");
+    if (command !== undefined) throw reserved(`run "${command}" in`);
+  }
+
+  const observed = (method: "query" | "execute") => (...args: unknown[]): unknown => {
+    const text = statementTextOf(args);
+    requireUsable(text);
+    tx.running++;
+    const onEnd = (error: unknown): void => {
+      tx.running--;
+      if (tx.observe(text, error)) tx.hadForeignSavepoints = true;
+    };
+    try {
+      return callObserved((...all) => connection[method](...all), args, onEnd);
+    } catch (error) {
+      // The driver rejected the values. The change is missing, as after any other failure.
+      onEnd(error);
+      throw error;
+    }
+  };
+  const query = observed("query");
+  const execute = observed("execute");
+
+  // A prepared statement would run on the connection under the guard.
+  function prepare(statement: unknown, callback: (error: unknown, prepared?: object) => void): unknown {
+    requireUsable(statementTextOf([statement]));
+    return Reflect.get(connection, "prepare").call(connection, statement, (error: unknown, prepared: object) => {
+      if (error) return callback(error);
+      callback(null, Object.assign(Object.create(prepared), { execute: execute.bind(null, statement) }));
+    });
+  }
+
+  return new Proxy(connection, {
+    get(target, property) {
+      if (property === "query") return query;
+      if (property === "execute") return execute;
+      if (property === "prepare") return prepare;
+      const value: unknown = Reflect.get(target, property);
+      if (typeof value !== "function" || property === "constructor" || INDIRECT.has(property)) return value;
+      if (!RESERVED.has(property)) return value.bind(target);
+      return () => {
+        throw reserved(`call ${String(property)}() on`);
+      };
+    },
+  });
+}
+
+function reserved(action: string): TypeError {
+  return new TypeError(
+    `Cannot ${action} this transaction: the outbox begins and ends it; undo a part of it with a savepoint`,
+  );
+}

@@ -1,0 +1,75 @@
+import { randomBytes } from "node:crypto";
+import { KEY_SLOT } from "../queries/fragments.ts";
+import type { SendStatement } from "../session.ts";
+import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
+import type { Connections } from "./connections.ts";
+import { type DriverConnection, sendStatement } from "./driver.ts";
+import { type WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
+
+/** A joined transaction ended before a write, which therefore did nothing. */
+export function transactionEnded(what: string): TypeError {
+  return new TypeError(
+    `Cannot ${what}: the joined transaction is not open; it was committed, or rolled back as by a deadlock, or never ` +
+      `begun. Await the call before the commit, and run the whole transaction again after a deadlock`,
+  );
+}
+
+/**
+ * A transaction that the application opened. Two checks keep a write from landing outside it:
+ *
+ * - The watch sees each statement that ends it, at the time when that is queued. Nothing is sent after one.
+ * - A deadlock can roll it back after a write was queued. So joining inserts a marker row, which any rollback removes,
+ *   and each write depends on that row.
+ */
+export class JoinedTransaction {
+  /** Whether the marker still exists. */
+  readonly isCurrent: SqlText;
+  /** Resolves once the marker is written. Nothing may be sent before. */
+  readonly ready: Promise<void>;
+  #connection: DriverConnection | undefined;
+  #watched: WatchedTransaction | undefined;
+
+  constructor(connections: Connections, connection: DriverConnection | Promise<DriverConnection>) {
+    const { locks } = connections.tables;
+    const marker = randomBytes(32);
+    this.isCurrent = sql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
+    const mark = async (joined: DriverConnection): Promise<void> => {
+      this.#connection = joined;
+      this.#watched = watchTransaction(joined);
+      const insert = sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
+      // The reply tells the watch whether a transaction is open.
+      const results = await Promise.allSettled([connections.verify(joined, false), sendStatement(joined, insert.text)]);
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    };
+    // Synchronously if possible, so that the marker precedes the application's next statement.
+    this.ready = connection instanceof Promise ? connection.then(mark) : mark(connection);
+    this.ready.catch(() => {});
+  }
+
+  get isOpen(): boolean {
+    return !this.#watched?.hasEnded;
+  }
+
+  get hadForeignSavepoints(): boolean {
+    return this.#watched?.hadSavepoints ?? false;
+  }
+
+  /** Queues a statement synchronously, unless the transaction is ending. */
+  send(what: string, text: string, { isWrite = false, tolerated }: Parameters<SendStatement>[1]): Promise<unknown> {
+    const watched = this.#watched!;
+    if (watched.isEnding) return Promise.reject(transactionEnded(what));
+    watched.hasWritten ||= isWrite;
+    return sendStatement(this.#connection!, text, tolerated);
+  }
+
+  /**
+   * Rolls back, and leaves a read-only transaction for the application to end, so that its later writes fail instead of
+   * committing one by one.
+   */
+  async doom(): Promise<void> {
+    if (this.#watched === undefined) await this.ready.catch(() => {});
+    if (this.#watched?.isEnding ?? true) return;
+    const statements = ["rollback", "start transaction read only"];
+    await Promise.allSettled(statements.map((text) => sendStatement(this.#connection!, text)));
+  }
+}

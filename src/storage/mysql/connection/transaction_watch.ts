@@ -1,0 +1,75 @@
+/**
+ * Follows an application's transaction by wrapping methods of its connection. The server cannot tell one transaction
+ * from the next, so only this shows that a fire comes after the COMMIT.
+ */
+import { errorMonitor } from "node:events";
+import { boundariesIn, implicitCommitIn } from "../../shared/boundaries.ts";
+import { callObserved, type DriverConnection, isOutsideTransaction, statementTextOf } from "./driver.ts";
+import { DEADLOCK, errnoOf, isConnectionLoss } from "./errors.ts";
+
+/** What is known about one transaction. */
+export class WatchedTransaction {
+  /** Whether a statement that ends it has been queued. Later statements run outside it. */
+  isEnding = false;
+  /** Whether it is over, so that other sessions see what it committed. */
+  hasEnded = false;
+  /** Whether it contains events or an acknowledgement. */
+  hasWritten = false;
+  /** Whether a statement failed, which under some settings rolls everything back. */
+  hasFailed = false;
+  hadSavepoints = false;
+
+  end(): void {
+    this.isEnding = this.hasEnded = true;
+  }
+}
+
+/** Methods after which the connection no longer belongs to the transaction. */
+const DETACHING = ["release", "reset", "changeUser", "destroy", "end"] as const;
+
+const watched = new WeakMap<DriverConnection, { current: WatchedTransaction }>();
+
+/** Returns the transaction that is open on a connection, as far as its statements show. */
+export function watchTransaction(connection: DriverConnection): WatchedTransaction {
+  const known = watched.get(connection);
+  if (known) return known.current.isEnding ? known.current = new WatchedTransaction() : known.current;
+
+  const watch = { current: new WatchedTransaction() };
+  watched.set(connection, watch);
+  for (const method of ["query", "execute"] as const) {
+    const original = connection[method].bind(connection);
+    connection[method] = (...args) => watch.current.isEnding ? original(...args) : run(watch.current, original, args);
+  }
+  for (const method of DETACHING) {
+    const original: unknown = Reflect.get(connection, method);
+    if (typeof original !== "function") continue;
+    Reflect.set(connection, method, (...args: unknown[]): unknown => {
+      if (!watch.current.isEnding) watch.current.end();
+      return original.apply(connection, args);
+    });
+  }
+  connection.on(errorMonitor, () => watch.current.end());
+  return watch.current;
+}
+
+function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
+  const text = statementTextOf(args);
+  const [boundary] = boundariesIn(text, "mysql");
+  const implicit = boundary?.ends ? undefined : implicitCommitIn(text);
+  // After a failure, a BEGIN is probably the application's retry.
+  const early = implicit ?? (boundary?.ends === false && !tx.hasFailed ? boundary.command : undefined);
+  if (early !== undefined && tx.hasWritten) {
+    throw new TypeError(
+      `Cannot run "${early}" in a transaction that has fired events: MySQL would commit them before the rest of ` +
+        `the change; run it before or after the transaction`,
+    );
+  }
+  const ends = boundary !== undefined || implicit !== undefined;
+  tx.isEnding = ends;
+  tx.hadSavepoints ||= /^\s*savepoint\b/i.test(text);
+  return callObserved(original, args, (error, result) => {
+    tx.hasFailed ||= Boolean(error);
+    const reply = Array.isArray(result) && /^\s*call\b/i.test(text) ? result.at(-1) : result;
+    if (ends || errnoOf(error) === DEADLOCK || isConnectionLoss(error) || isOutsideTransaction(reply)) tx.end();
+  });
+}

@@ -1,0 +1,274 @@
+import { MigrationsMissing } from "../../errors.ts";
+import type { Instant } from "../../util/instant.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
+import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
+import { SqlStorage } from "../sql/storage.ts";
+import type {
+  Acknowledgement,
+  AcknowledgementLimits,
+  Appended,
+  Capabilities,
+  ClaimOnlyRequest,
+  ClaimRequest,
+  Migration,
+  Position,
+  Renewal,
+  Reopened,
+  Storage,
+  StorageFailover,
+  StorageTransaction,
+  TakeRequest,
+} from "../storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import { acknowledge } from "./acknowledgement.ts";
+import { append, retract } from "./append.ts";
+import { claimDue, claimNamed, claimTargets, firstDue, nextDue } from "./claim.ts";
+import type { Connections } from "./connection/connections.ts";
+import { ACCESS_TO_TABLE_DENIED, errnoOf, NO_SUCH_TABLE } from "./connection/errors.ts";
+import { MysqlInbox } from "./inbox.ts";
+import { lockKeys, LockSweeper } from "./key_locks.ts";
+import { type ClaimContext, takeOver } from "./lease.ts";
+import { MysqlMigrator } from "./migrations/migrator.ts";
+import { MysqlOperations } from "./operations.ts";
+import { claimNamedInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
+import { pruneTargets } from "./prune.ts";
+import { mysqlRunner } from "./queries/queries.ts";
+import { reopen } from "./reopen.ts";
+import { rolesScript } from "./roles.ts";
+import type { MysqlSession } from "./session.ts";
+import { renew, settle, settleIn } from "./settle.ts";
+import type { MysqlTables } from "./tables.ts";
+import { MysqlTransaction } from "./transaction.ts";
+
+/** MySQL has no notifications, so a wake-up reaches only the relays of this process. */
+const listeners = new Set<{ readonly channel: string; readonly onWake: () => void }>();
+
+/** `Storage` on MySQL. */
+export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
+  readonly name: string = "MySQL";
+  readonly capabilities: Capabilities;
+  readonly migrations: readonly Migration[];
+  readonly operations: MysqlOperations;
+  readonly inbox: MysqlInbox;
+  readonly failover: StorageFailover;
+  readonly #connections: Connections;
+  readonly #tables: MysqlTables;
+  readonly #migrator: MysqlMigrator;
+  readonly #sweeper: LockSweeper;
+
+  constructor(connections: Connections) {
+    const runner = mysqlRunner(connections);
+    super(runner);
+    this.#connections = connections;
+    this.#tables = connections.tables;
+    this.#migrator = new MysqlMigrator(connections);
+    this.#sweeper = new LockSweeper(connections.session("delete old locks", "work"), connections.tables);
+    this.migrations = this.#migrator.migrations;
+    this.operations = new MysqlOperations(runner, connections);
+    this.inbox = new MysqlInbox(runner, connections);
+    // A connection that meets a read-only server is closed, so an error needs no further check.
+    this.failover = { isReadOnly: () => connections.isReadOnly(), onError: () => {} };
+    this.capabilities = {
+      singleWriter: false,
+      maxConcurrency: 1_000,
+      get maxTransactions(): number {
+        return connections.maxTransactions;
+      },
+    };
+    connections.pendingMigrations = () => this.#migrator.pending();
+  }
+
+  get address(): string {
+    return this.#connections.address;
+  }
+
+  transaction<R>(work: (tx: StorageTransaction<Tx>) => Promise<R>): Promise<R> {
+    return MysqlTransaction.run<Tx, R>(this.#connections, work);
+  }
+
+  join(client: unknown): StorageTransaction<Tx> {
+    const tx = MysqlTransaction.join<Tx>(this.#connections, client);
+    if (tx.isJoined) this.#sweeper.sweepIfDue();
+    return tx;
+  }
+
+  async yielding<R>(work: () => Promise<R>): Promise<R> {
+    return await work();
+  }
+
+  async append(
+    tx: StorageTransaction,
+    events: readonly NewEvent[],
+    deliveries: readonly NewDelivery[],
+    now?: Instant,
+  ): Promise<Appended> {
+    return await append(MysqlTransaction.of(tx), this.#tables, events, deliveries, now);
+  }
+
+  async serialize(tx: StorageTransaction, keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return;
+    this.#sweeper.sweepIfDue();
+    await lockKeys(MysqlTransaction.of(tx), this.#tables, keys);
+  }
+
+  async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
+    await retract(MysqlTransaction.of(tx).sessionFor("retract the events"), this.#tables, eventIds);
+  }
+
+  async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
+    return await claimDue(this.#claiming(within), request);
+  }
+
+  async claimOrdered(request: ClaimOrderedRequest, within?: StorageTransaction): Promise<Heads> {
+    return await claimOrdered(this.#claiming(within), request);
+  }
+
+  async take(request: TakeRequest): Promise<ClaimedDelivery | null> {
+    return await takeOver(this.#onRelayPool("claim deliveries"), this.#tables, request);
+  }
+
+  async settle(
+    settlements: readonly FencedSettlement[],
+    now?: Instant,
+    within?: StorageTransaction,
+  ): Promise<Answer[]> {
+    if (within === undefined) return await settle(this.#onRelayPool("settle"), this.#tables, settlements, now);
+    return await this.#settleIn(within, settlements, now, false);
+  }
+
+  async settleWithin(tx: StorageTransaction, settlement: FencedSettlement): Promise<Answer> {
+    return (await this.#settleIn(tx, [settlement], undefined, true))[0]!;
+  }
+
+  async acknowledgeAll(
+    fences: readonly Fence[],
+    limits: AcknowledgementLimits,
+    within?: StorageTransaction,
+  ): Promise<Acknowledgement<Tx> | null> {
+    return await acknowledge(this.#connections, fences, limits, within && MysqlTransaction.of<Tx>(within));
+  }
+
+  async renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>> {
+    return await renew(this.#onRelayPool("renew leases"), this.#tables, renewals, now);
+  }
+
+  /** Nothing to do: the server's own timeouts cover a client that freezes in the middle of a statement. */
+  endStalled(): Promise<number> {
+    return Promise.resolve(0);
+  }
+
+  async nextDue(
+    receivers: readonly string[],
+    now?: Instant,
+    from?: ReadonlyMap<string, Position>,
+  ): Promise<number | null> {
+    const cursors = receivers.map((key) => ({ key, from: from?.get(key) }));
+    return await nextDue(this.#onRelayPool("find the next due delivery"), this.#tables, cursors, now);
+  }
+
+  async nextDueInOrder(receivers: readonly OrderedReceiver[], now?: Instant): Promise<number | null> {
+    return await nextDueInOrder(this.#onRelayPool("find the next due delivery"), this.#tables, receivers, now);
+  }
+
+  async firstDue(receivers: readonly string[], now?: Instant, isForClaim = false): Promise<ReadonlyMap<string, Position>> {
+    const session = this.#connections.session("find the first due delivery", isForClaim ? "relay" : "work");
+    return await firstDue(session, this.#tables, receivers, now);
+  }
+
+  wake(): Promise<void> {
+    for (const { channel, onWake } of listeners) if (channel === this.#channel) queueMicrotask(onWake);
+    return Promise.resolve();
+  }
+
+  listen(onWake: () => void, signal: AbortSignal): Promise<void> {
+    const listener = { channel: this.#channel, onWake: () => signal.aborted || onWake() };
+    if (!signal.aborted) listeners.add(listener);
+    signal.addEventListener("abort", () => listeners.delete(listener), { once: true });
+    return Promise.resolve();
+  }
+
+  migrationScript(after = 0): string {
+    return this.#migrator.script(after);
+  }
+
+  rolesScript(): string {
+    return rolesScript(this.#tables);
+  }
+
+  migrate(): Promise<Migration[]> {
+    return this.#migrator.apply();
+  }
+
+  pendingMigrations(): Promise<Migration[]> {
+    return this.#migrator.pending();
+  }
+
+  async close(): Promise<void> {
+    this.#sweeper.stop();
+    await this.#connections.close();
+  }
+
+  protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
+    return await claimNamed(this.#claiming(within), request);
+  }
+
+  protected async claimNamedInOrder(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
+    return await claimNamedInOrder(this.#claiming(within), request);
+  }
+
+  protected async claimTargets(request: ClaimTargetsRequest, within?: StorageTransaction): Promise<ClaimedTargets> {
+    if (request.receiver.isOrdered) return await claimTargetsInOrder(this.#claiming(within), request);
+    return { rows: await claimTargets(this.#claiming(within), request), next: new Map() };
+  }
+
+  protected pruneTargets(now?: Instant): Promise<number> {
+    return pruneTargets(this.#connections.session("prune the records of targets", "work"), this.#tables, now);
+  }
+
+  protected reopenDeliveries(wanted: readonly NewDelivery[], now?: Instant): Promise<Reopened> {
+    return reopen(this.#connections.session("reopen deliveries", "work"), this.#tables, wanted, now);
+  }
+
+  protected async ifHeartbeatsReadable<R>(read: () => Promise<R>): Promise<R | null> {
+    try {
+      return await read();
+    } catch (error) {
+      const errno = errnoOf(error);
+      if (error instanceof MigrationsMissing || errno === NO_SUCH_TABLE || errno === ACCESS_TO_TABLE_DENIED) return null;
+      throw error;
+    }
+  }
+
+  get #channel(): string {
+    return `${this.address} ${this.#tables.prefix}`;
+  }
+
+  #onRelayPool(what: string): MysqlSession {
+    return this.#connections.session(what, "relay");
+  }
+
+  /** A joined transaction may read from an old snapshot, in which two rows of one order key could both seem next. */
+  #claiming(within: StorageTransaction | undefined): ClaimContext {
+    const what = "claim deliveries";
+    const tx = within && MysqlTransaction.of(within);
+    if (tx?.isJoined) {
+      throw new TypeError(`Cannot ${what} in a joined MySQL transaction: commit it first, or use outbox.transaction`);
+    }
+    const pool = this.#onRelayPool(what);
+    const acknowledged = tx?.acknowledges.map(({ id }) => id) ?? [];
+    return { tables: this.#tables, session: tx?.sessionFor(what) ?? pool, pool, acknowledged };
+  }
+
+  async #settleIn(
+    within: StorageTransaction,
+    settlements: readonly FencedSettlement[],
+    now: Instant | undefined,
+    waits: boolean,
+  ): Promise<Answer[]> {
+    const tx = MysqlTransaction.of(within);
+    const answers = await settleIn(tx.sessionFor("settle"), this.#tables, settlements, now, { waits, isCurrent: tx.isCurrent });
+    await tx.requireCurrent("settle");
+    return answers;
+  }
+}

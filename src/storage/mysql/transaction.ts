@@ -1,0 +1,247 @@
+import { QueryHandle } from "../shared/query_handle.ts";
+import type { Fence } from "../settlement.ts";
+import type { StorageTransaction } from "../transaction.ts";
+import type { Connections } from "./connection/connections.ts";
+import { type DriverConnection, driverConnectionOf } from "./connection/driver.ts";
+import { guardConnection } from "./connection/guarded_connection.ts";
+import { JoinedTransaction, transactionEnded } from "./connection/joined_transaction.ts";
+import { type StatementFailure, XaTransaction } from "./connection/xa_transaction.ts";
+import { type MysqlSession, sessionOver } from "./session.ts";
+import { raw, sql, type SqlText } from "./sql.ts";
+
+const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
+
+/** The scope of each guarded connection, so that our own transactions can be joined. */
+const scopes = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
+
+let savepointCount = 0;
+
+/** A transaction, or a savepoint scope within one. */
+export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
+  /** The claims acknowledged by this scope and its enclosing scopes. */
+  readonly acknowledges: readonly Fence[];
+  readonly #connections: Connections;
+  readonly #open: XaTransaction | JoinedTransaction;
+  readonly #outer: MysqlTransaction<Tx> | undefined;
+  #client: Tx | undefined;
+  #refusal: string | null = null;
+  #isDoomed = false;
+  #openSavepoints = 0;
+  #lastTurn: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    connections: Connections,
+    open: XaTransaction | JoinedTransaction,
+    { outer, client, acknowledged = [] }: { outer?: MysqlTransaction<Tx>; client?: Tx; acknowledged?: readonly Fence[] },
+  ) {
+    this.#connections = connections;
+    this.#open = open;
+    this.#outer = outer;
+    this.#client = client;
+    this.acknowledges = [...outer?.acknowledges ?? [], ...acknowledged];
+  }
+
+  /** Runs the application's work in a new transaction. */
+  static async run<Tx, R>(connections: Connections, work: (tx: MysqlTransaction<Tx>) => Promise<R>): Promise<R> {
+    const open = await connections.begin("open a transaction");
+    const tx = new MysqlTransaction<Tx>(connections, open, {});
+    let hasReturned = false;
+    try {
+      const result = await work(tx);
+      hasReturned = true;
+      await tx.close(ENDED);
+      if (tx.failure) throw tx.failure.cause;
+      await open.commit();
+      return result;
+    } catch (error) {
+      tx.refuse(ENDED);
+      await open.rollback();
+      throw hasReturned ? await connections.translateError("commit the transaction", error) : error;
+    } finally {
+      connections.ended();
+    }
+  }
+
+  /** @throws {TypeError} if `client` is not a mysql2 connection, or an ORM's transaction that reveals one */
+  static join<Tx>(connections: Connections, client: unknown): MysqlTransaction<Tx> {
+    const isOrm = client instanceof QueryHandle;
+    if (isOrm && client.connection === undefined) {
+      throw new TypeError(
+        "Cannot join this ORM's transaction on MySQL: it hides its mysql2 connection; use withOrm and outbox.transaction",
+      );
+    }
+    const given = isOrm ? client.connection!() : client;
+    const connection = isOrm && given instanceof Promise ? given.then(requireConnection) : requireConnection(given);
+    const own = scopes.get(connection as DriverConnection);
+    if (own !== undefined) return own as MysqlTransaction<Tx>;
+    const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
+    return new MysqlTransaction(connections, new JoinedTransaction(connections, connection), { client: handle as Tx });
+  }
+
+  /** Narrows the `tx` or `within` argument of a storage method. */
+  static of<Tx>(tx: StorageTransaction): MysqlTransaction<Tx> {
+    if (tx instanceof MysqlTransaction) return tx;
+    if (tx?.wrapped !== undefined) return MysqlTransaction.of(tx.wrapped);
+    throw new TypeError("Cannot use this transaction on MySQL: it was opened by another storage");
+  }
+
+  get client(): Tx {
+    if (this.#client !== undefined) return this.#client;
+    const guarded = guardConnection(this.#open as XaTransaction, () => this.#whyRefused);
+    scopes.set(guarded, this);
+    return this.#client = guarded.promise() as Tx;
+  }
+
+  get isJoined(): boolean {
+    return this.#open instanceof JoinedTransaction;
+  }
+
+  get isOpen(): boolean {
+    return this.#open instanceof JoinedTransaction ? this.#open.isOpen : this.#whyRefused === null;
+  }
+
+  get hadForeignSavepoints(): boolean {
+    return this.#open.hadForeignSavepoints;
+  }
+
+  /** What keeps this scope from committing. The failed statements of a joined transaction are the application's. */
+  get failure(): StatementFailure | undefined {
+    const failed = this.#open instanceof XaTransaction ? this.#open.failure : undefined;
+    if (failed !== undefined) return failed;
+    if (this.#isDoomed) return { cause: new Error("Cannot commit: the transaction was refused while it was open") };
+    if (this.#openSavepoints === 0) return undefined;
+    return { cause: new TypeError("Cannot commit: a nested transaction is still running; await it") };
+  }
+
+  get hasSessionEnded(): boolean {
+    return this.#open instanceof XaTransaction && this.#open.lostWith !== undefined;
+  }
+
+  /** A condition that each write must include; see `JoinedTransaction`. */
+  get isCurrent(): SqlText {
+    return this.#open instanceof JoinedTransaction ? this.#open.isCurrent : raw("true");
+  }
+
+  get session(): MysqlSession {
+    return this.sessionFor("use the transaction");
+  }
+
+  /** Statements that are started together run back to back, with none of the application's between them. */
+  sessionFor(what: string): MysqlSession {
+    const open = this.#open;
+    return sessionOver(async (text, options) => {
+      try {
+        if (open instanceof JoinedTransaction) await open.ready;
+        const refusal = this.#whyRefused;
+        if (refusal !== null) throw new TypeError(refusal);
+        if (open instanceof JoinedTransaction) return await open.send(what, text, options);
+        return await open.send(text, undefined, options.tolerated);
+      } catch (error) {
+        throw await this.#connections.translateError(what, error);
+      }
+    });
+  }
+
+  async isStillOpen(): Promise<boolean> {
+    return await this.requireCurrent("").then(() => this.isOpen, () => false);
+  }
+
+  /** @throws {TypeError} if this is a joined transaction, and it has ended */
+  async requireCurrent(what: string): Promise<void> {
+    if (!this.isJoined) return;
+    if ((await this.sessionFor(what).query(sql`select 1 from dual where ${this.isCurrent}`)).length === 0) {
+      throw transactionEnded(what);
+    }
+  }
+
+  /** Makes the server end the session if the transaction stays idle for this long. */
+  async limitTo(timeoutMs: number): Promise<void> {
+    if (!(this.#open instanceof XaTransaction)) return;
+    await this.#open.limitTo(timeoutMs).catch(async (error) => {
+      throw await this.#connections.translateError("use the transaction", error);
+    });
+  }
+
+  /** Runs work after the work of earlier calls in this transaction. */
+  inTurn<R>(work: () => Promise<R>): Promise<R> {
+    if (this.#outer) return this.#outer.inTurn(work);
+    return this.#lastTurn = this.#lastTurn.then(work, work);
+  }
+
+  /** Makes every later use of this scope throw with this message. */
+  refuse(reason: string): void {
+    this.#refusal ??= reason;
+  }
+
+  /** Like `refuse`, and waits for running statements, so that `failure` is final. */
+  async close(reason: string): Promise<void> {
+    this.refuse(reason);
+    if (this.#open instanceof XaTransaction) await this.#open.drain();
+  }
+
+  /** Sets a savepoint, and returns its scope. */
+  async beginSavepoint(acknowledged: readonly Fence[] = []): Promise<MysqlSavepoint<Tx>> {
+    const name = raw(`owed_${++savepointCount}`);
+    const { session } = this;
+    await session.query(sql`savepoint ${name}`);
+    const failedBefore = this.#open instanceof XaTransaction ? this.#open.failure : undefined;
+    const client = this.isJoined ? { client: this.#client! } : {};
+    const tx = new MysqlTransaction(this.#connections, this.#open, { outer: this, acknowledged, ...client });
+    this.#openSavepoints++;
+    let isOpen = true;
+    const end = async (statement: SqlText): Promise<void> => {
+      if (isOpen) this.#openSavepoints--;
+      isOpen = false;
+      await session.query(statement);
+    };
+    return {
+      tx,
+      failure: () => tx.failure === failedBefore ? undefined : tx.failure,
+      release: () => end(sql`release savepoint ${name}`),
+      undo: () => end(sql`rollback to ${name}`),
+    };
+  }
+
+  async savepoint<R>(work: (tx: MysqlTransaction<Tx>) => Promise<R>): Promise<R> {
+    const { tx, failure, release, undo } = await this.beginSavepoint();
+    const ended = "Cannot use this transaction: its savepoint has ended";
+    try {
+      const result = await work(tx);
+      await tx.close(ended);
+      if (failure()) throw failure()!.cause;
+      await release();
+      return result;
+    } catch (error) {
+      tx.refuse(ended);
+      // A deadlock has removed the savepoint. Otherwise what could not be undone must not commit.
+      await undo().catch(() => this.doom());
+      throw error;
+    }
+  }
+
+  async doom(): Promise<void> {
+    this.#isDoomed = true;
+    if (this.#open instanceof JoinedTransaction && !this.#outer) await this.#open.doom();
+  }
+
+  get #whyRefused(): string | null {
+    return this.#refusal ?? (this.#outer ? this.#outer.#whyRefused : null);
+  }
+}
+
+/** An open savepoint. */
+export interface MysqlSavepoint<Tx> {
+  readonly tx: MysqlTransaction<Tx>;
+  /** What failed since it was set. */
+  failure(): StatementFailure | undefined;
+  /** Keeps its changes. */
+  release(): Promise<void>;
+  /** Undoes its changes. InnoDB keeps their locks. */
+  undo(): Promise<void>;
+}
+
+function requireConnection(value: unknown): DriverConnection {
+  const connection = driverConnectionOf(value);
+  if (connection !== undefined) return connection;
+  throw new TypeError("Cannot join this value: expected a mysql2 connection on which a transaction has begun");
+}
