@@ -75,7 +75,8 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     const own = scopes.get(connection as DriverConnection);
     if (own !== undefined) return own as MysqlTransaction<Tx>;
     const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
-    return new MysqlTransaction(connections, new JoinedTransaction(connections, connection), { client: handle as Tx });
+    const joined = new JoinedTransaction(connections, connection, (revealed) => scopes.get(revealed));
+    return new MysqlTransaction(connections, joined, { client: handle as Tx });
   }
 
   /** Narrows the `tx` or `within` argument of a storage method. */

@@ -4,7 +4,7 @@ import type { SendStatement } from "../session.ts";
 import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
 import type { Connections } from "./connections.ts";
 import { type DriverConnection, sendStatement } from "./driver.ts";
-import { type WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
+import { WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
 
 /** A joined transaction ended before a write, which therefore did nothing. */
 export function transactionEnded(what: string): TypeError {
@@ -12,6 +12,12 @@ export function transactionEnded(what: string): TypeError {
     `Cannot ${what}: the joined transaction is not open; it was committed, or rolled back as by a deadlock, or never ` +
       `begun. Await the call before the commit, and run the whole transaction again after a deadlock`,
   );
+}
+
+/** The scope of one of our own transactions, whose guarded connection an ORM may reveal only asynchronously. */
+export interface OwningScope {
+  readonly isOpen: boolean;
+  doom(): Promise<void>;
 }
 
 /**
@@ -28,14 +34,21 @@ export class JoinedTransaction {
   readonly ready: Promise<void>;
   #connection: DriverConnection | undefined;
   #watched: WatchedTransaction | undefined;
+  /** Takes the place of the watch. */
+  #owner: OwningScope | undefined;
 
-  constructor(connections: Connections, connection: DriverConnection | Promise<DriverConnection>) {
+  constructor(
+    connections: Connections,
+    connection: DriverConnection | Promise<DriverConnection>,
+    ownerOf: (connection: DriverConnection) => OwningScope | undefined,
+  ) {
     const { locks } = connections.tables;
     const marker = randomBytes(32);
     this.isCurrent = sql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
     const mark = async (joined: DriverConnection): Promise<void> => {
       this.#connection = joined;
-      this.#watched = watchTransaction(joined);
+      this.#owner = ownerOf(joined);
+      this.#watched = this.#owner ? new WatchedTransaction() : watchTransaction(joined);
       const insert = sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
       // The reply tells the watch whether a transaction is open.
       const results = await Promise.allSettled([connections.verify(joined, false), sendStatement(joined, insert.text)]);
@@ -47,7 +60,7 @@ export class JoinedTransaction {
   }
 
   get isOpen(): boolean {
-    return !this.#watched?.hasEnded;
+    return this.#owner?.isOpen ?? !this.#watched?.hasEnded;
   }
 
   get hadForeignSavepoints(): boolean {
@@ -68,6 +81,7 @@ export class JoinedTransaction {
    */
   async doom(): Promise<void> {
     if (this.#watched === undefined) await this.ready.catch(() => {});
+    if (this.#owner) return await this.#owner.doom();
     if (this.#watched?.isEnding ?? true) return;
     const statements = ["rollback", "start transaction read only"];
     await Promise.allSettled(statements.map((text) => sendStatement(this.#connection!, text)));

@@ -1,0 +1,379 @@
+import assert from "node:assert/strict";
+import { after, before, beforeEach, describe, it } from "node:test";
+import { createPool, type PoolConnection } from "mysql2/promise";
+import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
+import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
+import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
+import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import { mysqlTables } from "../../../src/storage/mysql/tables.ts";
+import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
+import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
+import { waitFor } from "../../support/wait_for.ts";
+
+const Placed = event<{ n: number }>("orders.placed");
+const idle = receiver(Placed, "idle", () => {});
+const DEADLOCK = { sqlState: "40001" };
+const ignore = () => {};
+
+let db: MysqlDatabase;
+
+const outboxOf = (receivers = [idle]) => createOutbox({ storage: mysqlStorage(db.pool), receivers });
+const change = (connection: PoolConnection, id = 1) => connection.query("insert into orders values (?)", [id]);
+
+async function stored() {
+  const [row] = await db.query(`select (select count(*) from orders) as orders,
+    (select count(*) from owed_events) as events, (select count(*) from owed_deliveries) as deliveries`);
+  return row;
+}
+const NOTHING = { orders: 0, events: 0, deliveries: 0 };
+const BOTH = { orders: 1, events: 1, deliveries: 1 };
+
+/** Opens a transaction as an application does. */
+async function inTransaction<R>(work: (connection: PoolConnection) => Promise<R>): Promise<R> {
+  const connection = await db.pool.getConnection();
+  try {
+    await connection.beginTransaction();
+    const result = await work(connection);
+    await connection.commit();
+    return result;
+  } catch (error) {
+    await connection.rollback();
+    throw error;
+  } finally {
+    connection.release();
+  }
+}
+
+/** Returns a function whose statement deadlocks. InnoDB rolls back the smaller transaction, which is the victim's. */
+async function prepareDeadlock(victim: PoolConnection): Promise<() => Promise<unknown>> {
+  await victim.query("update accounts set n = n + 1 where id = 1");
+  const rival = await db.pool.getConnection();
+  await rival.beginTransaction();
+  await rival.query("insert into ballast values ?", [Array.from({ length: 300 }, (_, n) => [n])]);
+  await rival.query("update accounts set n = n + 1 where id = 2");
+  rival.query("update accounts set n = n + 1 where id = 1").then(() => rival.rollback()).finally(() => rival.release());
+  return () => victim.query("update accounts set n = n + 1 where id = 2");
+}
+
+const waitForLockWaits = (count: number) =>
+  waitFor(async () => {
+    const waits = await db.query(`select 1 from information_schema.innodb_trx t
+      join information_schema.processlist p on p.id = t.trx_mysql_thread_id
+      where t.trx_state = 'LOCK WAIT' and p.db = database()`);
+    // The server refreshes this table only after 0.1 seconds without a read.
+    if (waits.length !== count) await db.query("do sleep(0.11)");
+    return waits.length === count;
+  }, { what: `${count} transactions to wait for a lock` });
+
+describe("transactions on MySQL", () => {
+  before(async () => {
+    db = await freshMysqlDatabase();
+    await mysqlStorage(db.pool).migrate();
+    for (const table of ["orders", "ballast"]) await db.query(`create table ${table} (id int primary key)`);
+    await db.query("create table accounts (id int primary key, n int)");
+    await db.query("insert into accounts values (1, 0), (2, 0)");
+    await db.query("create procedure commits() commit");
+  });
+  after(() => db[Symbol.asyncDispose]());
+  beforeEach(async () => {
+    for (const table of ["orders", "owed_events", "owed_deliveries", "owed_dedupe_keys", "owed_locks"]) {
+      await db.query(`delete from ${table}`);
+    }
+  });
+
+  /** Ways in which work goes on after MySQL has lost, or would commit, a part of it. `write` fires or writes. */
+  const faults: Record<string, (connection: PoolConnection, write: () => Promise<unknown>) => Promise<unknown>> = {
+    "a caught deadlock": async (connection, write) => {
+      await (await prepareDeadlock(connection))().catch(ignore);
+      await write().catch(ignore);
+    },
+    "a deadlock in Promise.all": async (connection, write) => {
+      const deadlock = await prepareDeadlock(connection);
+      await Promise.all([deadlock(), write()]);
+    },
+    "a deadlock in Promise.allSettled": async (connection, write) => {
+      const deadlock = await prepareDeadlock(connection);
+      await Promise.allSettled([deadlock(), write()]);
+    },
+    "DDL before a failure": async (connection, write) => {
+      await write();
+      await connection.query("/* setup */ create table if not exists ballast (id int)").catch(ignore);
+      throw new Error("undo");
+    },
+    "a second BEGIN before a failure": async (connection, write) => {
+      await write();
+      await connection.beginTransaction().catch(ignore);
+      throw new Error("undo");
+    },
+    "a failed statement in Promise.all": (connection, write) => Promise.all([change(connection), write()]),
+  };
+
+  const ownFaults: typeof faults = {
+    ...faults,
+    "a caught failed statement": async (connection, write) => {
+      await change(connection).catch(ignore);
+      await write();
+    },
+    "a caught failed prepared statement": async (connection, write) => {
+      await (await connection.prepare("insert into orders values (?)")).execute([1]).catch(ignore);
+      await write();
+    },
+    "a failed statement that is not awaited": async (connection, write) => {
+      await write();
+      change(connection).catch(ignore);
+    },
+    "a procedure that commits": async (connection, write) => {
+      await write();
+      await connection.query("call commits()").catch(ignore);
+    },
+  };
+
+  describe("outbox.transaction", () => {
+    for (const [name, fault] of Object.entries(ownFaults)) {
+      it(`commits nothing after ${name}`, async () => {
+        await using outbox = outboxOf();
+        await assert.rejects(outbox.transaction(async (tx) => {
+          await change(tx.client);
+          await fault(tx.client, () => fire(tx, Placed({ n: 1 })));
+        }));
+        assert.deepEqual(await stored(), NOTHING);
+      });
+    }
+
+    it("reports a caught deadlock as retryable", async () => {
+      await using outbox = outboxOf();
+      const work = outbox.transaction(async (tx) => void await (await prepareDeadlock(tx.client))().catch(ignore));
+      await assert.rejects(work, DEADLOCK);
+    });
+
+    it("forgives a failure that was rolled back to a savepoint in SQL, and no earlier one", async () => {
+      await using outbox = outboxOf();
+      const run = (failsFirst: boolean) =>
+        outbox.transaction(async (tx) => {
+          await change(tx.client);
+          if (failsFirst) await change(tx.client).catch(ignore);
+          await tx.client.query("SAVEPOINT `Mine`");
+          await change(tx.client).catch(() => tx.client.query("rollback to savepoint mine"));
+          await fire(tx, Placed({ n: 1 }));
+        });
+      await assert.rejects(run(true), { code: "ER_DUP_ENTRY" });
+      await run(false);
+      assert.deepEqual(await stored(), BOTH);
+    });
+
+    it("keeps the application from releasing its connection", async () => {
+      await using outbox = outboxOf();
+      await outbox.transaction((tx) => assert.throws(() => tx.client.release(), /the outbox begins and ends it/));
+    });
+
+    it("keeps payloads out of its errors", async () => {
+      await using outbox = outboxOf();
+      const error = await outbox.transaction(async (tx) => {
+        const deadlock = await prepareDeadlock(tx.client);
+        await deadlock().catch(ignore);
+        await fire(tx, Placed({ n: 1 }));
+      }).catch((error) => error);
+      assert.equal(error.code, "ER_XAER_RMFAIL");
+      assert.equal(error.sql, undefined);
+    });
+  });
+
+  describe("a receiver's transaction", () => {
+    for (const [name, fault] of Object.entries(ownFaults)) {
+      it(`acknowledges nothing after ${name}`, async () => {
+        const faulty = receiver(Placed, "faulty", (_, ctx) =>
+          ctx.transaction(async (tx) => {
+            const client = tx.client as PoolConnection;
+            await change(client);
+            await fault(client, () => change(client, 2));
+          }).then(ignore));
+        await using outbox = outboxOf([faulty]);
+        await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
+        assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+        assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
+        assert.deepEqual(await db.query("select status, attempts from owed_deliveries"), [{ status: "failed", attempts: 1 }]);
+      });
+    }
+  });
+
+  describe("joining", () => {
+    for (const [name, fault] of Object.entries(faults)) {
+      for (const dedupeKey of [undefined, "once"]) {
+        it(`commits nothing after ${name}${dedupeKey ? ", with a dedupe key" : ""}`, async () => {
+          await using outbox = outboxOf();
+          await assert.rejects(outbox.joining((join) =>
+            inTransaction(async (connection) => {
+              const tx = join(connection);
+              await change(connection);
+              await fault(connection, () => fire(tx, Placed({ n: 1 }), dedupeKey ? { dedupeKey } : {}));
+            })));
+          assert.deepEqual(await stored(), NOTHING);
+          assert.deepEqual(await db.query("select * from owed_dedupe_keys"), []);
+        });
+      }
+    }
+
+    const ends: Record<string, (connection: PoolConnection) => Promise<unknown>> = {
+      "COMMIT": (connection) => connection.commit(),
+      "COMMIT and another BEGIN": (connection) => Promise.all([connection.commit(), connection.beginTransaction()]),
+      "DDL": (connection) => connection.execute("create table if not exists ballast (id int)"),
+      "a procedure that commits": (connection) => connection.query("call commits()"),
+    };
+    for (const [name, end] of Object.entries(ends)) {
+      it(`refuses a fire after ${name}`, async () => {
+        await using outbox = outboxOf();
+        const work = outbox.joining((join) =>
+          inTransaction(async (connection) => {
+            const tx = join(connection);
+            await end(connection);
+            await fire(tx, Placed({ n: 1 }));
+          }));
+        await assert.rejects(work, /the joined transaction is not open/);
+        assert.deepEqual(await stored(), NOTHING);
+      });
+    }
+
+    it("refuses a join that is queued behind a deadlock", async () => {
+      await using outbox = outboxOf();
+      await inTransaction(async (connection) => {
+        await change(connection);
+        const deadlock = await prepareDeadlock(connection);
+        const [, joined] = await Promise.allSettled([
+          deadlock(),
+          outbox.joining((join) => fire(join(connection), Placed({ n: 1 }))),
+        ]);
+        assert.match(String((joined as PromiseRejectedResult).reason), /is not open/);
+      });
+      assert.deepEqual(await stored(), NOTHING);
+    });
+
+    it("refuses a connection without a transaction", async () => {
+      await using outbox = outboxOf();
+      const connection = await db.pool.getConnection();
+      await assert.rejects(outbox.joining((join) => fire(join(connection), Placed({ n: 1 }))), /never begun/);
+      connection.release();
+      assert.deepEqual(await stored(), NOTHING);
+    });
+
+    it("lets the application begin again after a deadlock, without a rollback", async () => {
+      await using outbox = outboxOf();
+      await outbox.joining((join) =>
+        inTransaction(async (connection) => {
+          await fire(join(connection), Placed({ n: 1 }));
+          await assert.rejects((await prepareDeadlock(connection))(), DEADLOCK);
+          await connection.beginTransaction();
+          await change(connection);
+          await fire(join(connection), Placed({ n: 2 }));
+        }));
+      assert.deepEqual(await stored(), BOTH);
+    });
+
+    it("removes an event whose deliveries were rejected, and keeps the application's work", async () => {
+      await using outbox = outboxOf();
+      await db.query("alter table owed_deliveries add constraint nobody check (receiver_key = '')");
+      try {
+        await inTransaction(async (connection) => {
+          await change(connection);
+          const tx = outbox.storage.join(connection);
+          const one = anEvent({ dedupeKey: "once" });
+          await assert.rejects(outbox.storage.append(tx, [one], [aDelivery(one)]), /nobody/);
+        });
+      } finally {
+        await db.query("alter table owed_deliveries drop check nobody");
+      }
+      assert.deepEqual(await stored(), { ...NOTHING, orders: 1 });
+      assert.deepEqual(await db.query("select * from owed_dedupe_keys"), []);
+    });
+
+    it("fails the application's later writes after a veto", async () => {
+      await inTransaction(async (connection) => {
+        await change(connection);
+        await mysqlStorage(db.pool).join(connection).doom();
+        await assert.rejects(change(connection, 2), { errno: 1792 });
+      });
+      assert.deepEqual(await stored(), NOTHING);
+    });
+
+    it("deletes old markers, except those of open transactions", async () => {
+      await using outbox = outboxOf();
+      await outbox.joining((join) => inTransaction((connection) => fire(join(connection), Placed({ n: 1 }))));
+      await db.query("update owed_locks set used_at = 0");
+      await inTransaction(async (connection) => {
+        const tx = outbox.storage.join(connection);
+        assert.equal(await tx.isStillOpen!(), true);
+        const tables = mysqlTables("owed_");
+        await new LockSweeper(new Connections(db.pool, tables, 4, undefined).session("sweep", "work"), tables).sweep();
+        assert.deepEqual(await db.query("select * from owed_locks"), []);
+        assert.equal(await tx.isStillOpen!(), true);
+      });
+    });
+  });
+
+  describe("equal dedupe keys", () => {
+    for (const isJoined of [false, true]) {
+      it(`roll back whole in a deadlock, and hold up no other fire${isJoined ? ", at REPEATABLE READ" : ""}`, async () => {
+        await using outbox = outboxOf();
+        const run = (id: number, dedupeKey: string | null, end: Promise<void> = Promise.resolve(), onFired = ignore) => {
+          const work = async (tx: Parameters<Parameters<typeof outbox.transaction>[0]>[0]) => {
+            await change(tx.client, id);
+            await fire(tx, Placed({ n: id }), dedupeKey === null ? {} : { dedupeKey, onDuplicate: "ignore" });
+            onFired();
+            await end;
+          };
+          if (!isJoined) return outbox.transaction(work);
+          return outbox.joining((join) => inTransaction((connection) => work(join(connection))));
+        };
+        const [first, fired, rest, survived] = [0, 1, 2, 3].map(() => Promise.withResolvers<void>());
+        const undone = run(1, "same", first!.promise, fired!.resolve);
+        await fired!.promise;
+        const waiting = Promise.allSettled([2, 3].map((id) => run(id, "same", rest!.promise, survived!.resolve)));
+        await waitForLockWaits(2);
+        first!.reject(new Error("undo"));
+        await assert.rejects(undone, /undo/);
+        await survived!.promise;
+
+        // The survivor still holds its locks.
+        for (let id = 10; id < 30; id++) await run(id, id % 2 ? `other ${id}` : null);
+        rest!.resolve();
+        const failed = (await waiting).filter((result) => result.status === "rejected");
+        assert.deepEqual(failed.map(({ reason }) => reason.sqlState), failed.map(() => "40001"));
+        assert.deepEqual(await stored(), { orders: 22 - failed.length, events: 21, deliveries: 21 });
+      });
+    }
+
+    it("give one event when they are fired concurrently in one transaction", async () => {
+      await using outbox = outboxOf();
+      await outbox.transaction((tx) =>
+        Promise.all([1, 2].map((n) => fire(tx, Placed({ n }), { dedupeKey: "same", onDuplicate: "ignore" })))
+      );
+      assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
+    });
+
+    it("are free again once their event is deleted by hand", async () => {
+      await using outbox = outboxOf([]);
+      const once = () => outbox.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "same" }));
+      await once();
+      await db.query("delete from owed_events");
+      await once();
+      await assert.rejects(once(), { name: "DuplicateEvent" });
+    });
+  });
+
+  it("works on a pool that pipelines", async () => {
+    const pool = createPool({ uri: db.url, pipelining: true });
+    try {
+      await using outbox = createOutbox({ storage: mysqlStorage(pool), receivers: [idle] });
+      await assert.rejects(outbox.joining(async (join) => {
+        const connection = await pool.getConnection();
+        await connection.beginTransaction();
+        const tx = join(connection);
+        await faults["a deadlock in Promise.all"]!(connection, () => fire(tx, Placed({ n: 1 })));
+      }), DEADLOCK);
+      await outbox.transaction((tx) => Promise.all([change(tx.client), fire(tx, Placed({ n: 2 }))]));
+      assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+      assert.deepEqual(await stored(), BOTH);
+    } finally {
+      await pool.end();
+    }
+  });
+});
