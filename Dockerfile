@@ -44,4 +44,4 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 \
   CMD ["deno", "eval", "--no-config", "const r = await fetch('http://127.0.0.1:' + Deno.env.get('OWED_PORT') + '/readyz').catch(() => null); Deno.exit(r?.ok ? 0 : 1)"]
 # Require DATABASE_URL: the default is a local file, which would be lost with the container.
-ENTRYPOINT ["/bin/sh", "-c", ": \"${DATABASE_URL:?is required: postgres://user@host/database or libsql://host}\"; exec deno run --cached-only --frozen --node-modules-dir=manual -P=relay \"$RELAY\" \"$@\"", "relay"]
+ENTRYPOINT ["/bin/sh", "-c", ": \"${DATABASE_URL:?is required: postgres://user@host/database, mysql://user@host/database or libsql://host}\"; exec deno run --cached-only --frozen --node-modules-dir=manual -P=relay \"$RELAY\" \"$@\"", "relay"]

@@ -37,7 +37,7 @@ const OPTIONS = [
 
 /** Options of {@linkcode createOutbox}. */
 export interface CreateOutboxOptions<Client = unknown> {
-  /** The database: `postgresStorage(...)` or `libsqlStorage(...)`. */
+  /** The database: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`. */
   readonly storage: Storage<Client>;
   /** All receivers. Use the same list in the firing process and in the relay. */
   readonly receivers: readonly Receiver<Client>[];
@@ -89,7 +89,9 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   rejectUnknownOptions(options, OPTIONS, "build the outbox");
   const { storage, receivers, events = [], settings = {} } = options;
   if (typeof storage?.claim !== "function") {
-    throw new TypeError("Cannot build the outbox: storage must be what postgresStorage() or libsqlStorage() returned");
+    throw new TypeError(
+      "Cannot build the outbox: storage must be what postgresStorage(), mysqlStorage() or libsqlStorage() returned",
+    );
   }
   const resolved = resolveSettings(settings);
   const registry = buildRegistry(receivers as readonly Receiver[], events);

@@ -137,7 +137,7 @@ function suggestionFor(error: Message, command: string | undefined, first = ""):
   return first === command || first.startsWith("-") ? "" : didYouMean(first, commandNames, "the command ");
 }
 
-const ADDRESSES = "postgres://..., file:..., :memory:, libsql://..., http(s)://... or ws(s)://...";
+const ADDRESSES = "postgres://..., mysql://..., file:..., :memory:, libsql://..., http(s)://... or ws(s)://...";
 
 /** Inserts the default command, `run`, except while the shell is completing the first word. */
 function withCommand(args: readonly string[], isCompleting = false): readonly string[] {

@@ -17,10 +17,10 @@ export function redactSecrets(text: string): string {
   // A very short value holds no secret and could match ordinary words.
   const shown = configured && configured.length > 8 ? text.replaceAll(configured, withoutSecrets(configured)) : text;
   return shown
-    // In URLs other than Postgres's, the user name may be a token.
+    // In URLs other than those of Postgres and MySQL, the user name may be a token.
     .replace(
       /\b[a-z][a-z\d+.-]{0,20}:\/\/\S{1,2000}/gi,
-      (url) => url.includes("@") ? withoutSecrets(url).replace(/^(?!postgres)([^/]*\/\/)[^/@]*@/i, "$1") : url,
+      (url) => url.includes("@") ? withoutSecrets(url).replace(/^(?!postgres|mysql)([^/]*\/\/)[^/@]*@/i, "$1") : url,
     )
     .replace(/((?:token|password|secret)[\w-]{0,40}=)[^\s'"&]+/gi, "$1...");
 }

@@ -75,7 +75,7 @@ export function rejectUnusedSettings(name: string, settings: object): void {
 
 /** Options of {@linkcode consumer}. Requires `handlers` and either `storage` or `outbox`. */
 export interface ConsumerOptions<Client = unknown> {
-  /** The database of its inbox: `postgresStorage(...)` or `libsqlStorage(...)`. */
+  /** The database of its inbox: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`. */
   readonly storage?: Storage<Client>;
   /** Alternative to `storage`: keeps the inbox in this outbox's database and lets handlers call `fire(ctx, ...)`. */
   readonly outbox?: Outbox<Client>;
@@ -104,7 +104,7 @@ export interface ConsumerOptions<Client = unknown> {
   readonly lease?: Duration;
   /**
    * How long an attempt may run. `null` also removes the transaction's limit, so a lost machine's locks remain until
-   * Postgres detects the dead connection. Default: the setting `timeout`, 5 minutes.
+   * the server detects the dead connection. Default: the setting `timeout`, 5 minutes.
    */
   readonly timeout?: Duration | null;
   /**

@@ -53,7 +53,7 @@ export interface ReceiverOptions<Payload = any> {
   readonly lease?: Duration;
   /**
    * How long an attempt may run. `null` removes the limit, also from `ctx.transaction()`: if the host disappears, its
-   * locks remain until Postgres detects the dead connection. Default: the outbox's setting.
+   * locks remain until the server detects the dead connection. Default: the outbox's setting.
    */
   readonly timeout?: Duration | null;
   /** Attempts delivery in the firing process right after commit, with the relay as fallback. Default false. */

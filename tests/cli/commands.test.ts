@@ -119,7 +119,7 @@ it("uses and migrates the embedded file when no database is configured", async (
 });
 
 it("an outbox that is bound to its storage keeps it", async () => {
-  const env = { DATABASE_URL: "mysql://not.used" };
+  const env = { DATABASE_URL: "mongodb://not.used" };
   const ended = await relay([app("bound"), "--passes", "1", "--json"], { env });
   assert.deepEqual([ended.stderr, ended.code], ["", 0]);
   assert.deepEqual(JSON.parse(ended.stdout), { dead: 0, failed: 0, orphaned: 0, pending: 0, succeeded: 0 });

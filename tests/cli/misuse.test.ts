@@ -48,8 +48,8 @@ const cases: Record<string, Case> = {
   "another database": [
     [app("function"), "--once"],
     2,
-    /DATABASE_URL.*postgres:.*"mysql:"/,
-    url("mysql://u:secret@h/d"),
+    /DATABASE_URL.*postgres:.*mysql:.*"mongodb:"/,
+    url("mongodb://u:secret@h/d"),
   ],
   "no URL": [[app("function"), "--once"], 2, /DATABASE_URL.*does not begin with a scheme/, url("secret")],
   "a broken URL": [[app("function"), "--once"], 2, /percent encoding/, url("postgres://u:p/secret@h/d")],
