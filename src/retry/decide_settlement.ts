@@ -186,9 +186,11 @@ function waitMs(error: unknown, context: RetryContext, random: number): number {
 // Serialization failures and deadlocks usually succeed on a prompt retry.
 function isConflict(error: unknown): boolean {
   try {
-    // An ORM may wrap the driver's error. Bun.sql puts the SQLSTATE in `errno`, other drivers in `code`.
-    const errors = [error, (error as Error).cause] as ({ code?: unknown; errno?: unknown } | undefined)[];
-    return errors.flatMap((one) => [one?.code, one?.errno]).some((state) => state === "40001" || state === "40P01");
+    // An ORM may wrap the driver's error. The SQLSTATE is in `errno` in Bun.sql, `sqlState` in mysql2, else `code`.
+    const errors = [error, (error as Error).cause] as (Record<string, unknown> | undefined)[];
+    return errors.flatMap((one) => [one?.code, one?.errno, one?.sqlState]).some((state) =>
+      state === "40001" || state === "40P01"
+    );
   } catch {
     // The thrown value is nullish or has a throwing getter. The failure must still be recorded.
     return false;

@@ -84,6 +84,17 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     delayMs: 275,
     error: `Error: ${text}`,
   }],
+  [
+    "MySQL deadlock",
+    failed(Object.assign(conflict("ER_LOCK_DEADLOCK"), { errno: 1213, sqlState: "40001" })),
+    row,
+    0.5,
+    {
+      kind: "retryAt",
+      delayMs: 275,
+      error: `Error: ${text}`,
+    },
+  ],
   ["deadlock, third time", failed(conflict("40P01")), { ...row, attempt: 3 }, 0.5, {
     kind: "retryAt",
     delayMs: 275,
