@@ -8,7 +8,7 @@ const allowed = new Map(
     [, folder, imports],
   ) => [folder!, [...imports!.matchAll(/`([^`]+)`/g)].map(([, name]) => name!)]),
 );
-const FOUNDATION = ["declaration", "storage", "core.ts"];
+const FOUNDATION = ["declaration", "storage", "storage/sql", "core.ts"];
 
 // The files that may import each package. `onlyDynamic` packages are loaded on demand, so users need not install them.
 const packages: Record<string, { where: string | string[]; onlyDynamic?: true }> = {
@@ -17,6 +17,7 @@ const packages: Record<string, { where: string | string[]; onlyDynamic?: true }>
   "postgres": { where: "src/cli/", onlyDynamic: true },
   "postgres4": { where: "src/cli/", onlyDynamic: true },
   "pg": { where: "src/cli/", onlyDynamic: true },
+  "mysql2": { where: "src/cli/", onlyDynamic: true },
   "@libsql/client": { where: "src/cli/", onlyDynamic: true },
   "@optique/core": { where: "src/cli/" },
   "@optique/run": { where: "src/cli/" },
@@ -89,7 +90,7 @@ describe("imports", () => {
   it("of mod.ts reach no optional feature", () => {
     const reached = new Set(["mod.ts"]);
     for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
-    const optional = /^src\/(adapters|brokers|cli|dashboard|http|tasks|telemetry|storage\/(postgres|sqlite))\//;
+    const optional = /^src\/(adapters|brokers|cli|dashboard|http|tasks|telemetry|storage\/(postgres|sqlite|mysql))\//;
     assert.deepEqual([...reached].filter((path) => optional.test(path)), []);
   });
 
@@ -102,6 +103,9 @@ describe("imports", () => {
     assert.equal(mayImport("src/declaration/event.ts", "src/storage/states.ts"), false);
     assert.equal(mayImport("src/firing/fire.ts", "src/delivery/pipeline.ts"), false);
     assert.equal(mayImport("src/outbox.ts", "src/storage/postgres/mod.ts"), false);
+    assert.equal(mayImport("src/storage/sql/storage.ts", "src/storage/mysql/mod.ts"), false);
+    assert.equal(mayImport("src/storage/mysql/mod.ts", "src/storage/sqlite/rows.ts"), false);
+    assert.equal(mayImport("src/storage/storage.ts", "src/storage/sql/runner.ts"), false);
     assert.equal(mayImport("src/util/clock.ts", "src/core.ts"), false);
     assert.equal(mayImport("src/delivery/pipeline.ts", "src/firing/scope.ts"), true);
     assert.match(

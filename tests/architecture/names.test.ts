@@ -29,7 +29,7 @@ describe("names", () => {
     assert.ok(options.length > 25, `${options.length} types of options`);
   });
 
-  it("type names are unique, except between the two backends", () => {
+  it("type names are unique, except between Postgres and SQLite", () => {
     const places = new Map<string, string[]>();
     for (const { path, kind, name } of declared) {
       if (isType(kind)) {

@@ -90,11 +90,12 @@ describe("an inbox on libSQL", () => {
     const sql = statementsFor(namesOf("owed_"));
     const fence = [1n, "w", 1n];
     const fences = '[[1, 1, "w"]]';
+    const [settle] = sql.settleMessage("1", "w", 1n, "processed", 1, null, null, null, null, null, null);
     const targets: Record<string, [text: string, args: (string | bigint | null)[], index: RegExp]> = {
       due: [sql.dueMessages, ["billing", null, 10n, "[]"], /INDEX owed_inbox_owed/],
       claim: [sql.claimMessages, ["billing", null, 10n, "w", 1n, 0n, "[]"], /INDEX owed_inbox_owed/],
       open: [sql.openMessage, fence, /PRIMARY KEY/],
-      settle: [sql.settleMessage, [...fence, "processed", 1n, null, null, null, null, null], /PRIMARY KEY/],
+      settle: [settle!, ["1", "w", 1n, "processed", 1n, ...Array(6).fill(null)], /PRIMARY KEY/],
       renew: [sql.renewMessages, [fences, 1n, null], /PRIMARY KEY/],
       held: [sql.heldMessages, [fences], /PRIMARY KEY/],
       next: [sql.nextMessage, ["billing", null], /INDEX owed_inbox_owed \(consumer=\? AND available_at</],

@@ -2,56 +2,23 @@ import type { Instant } from "../../util/instant.ts";
 import { isError } from "../../util/realm.ts";
 import { expectedSchemaObjects } from "../shared/migrations.ts";
 import type { HeldSnapshot, Inspection } from "../operations.ts";
-import type { EventRecord } from "../records.ts";
 import type { Migration } from "../storage.ts";
 import type { Parameter, Row, Statement } from "./drivers/client.ts";
 import type { Connections } from "./connection/connections.ts";
 import { isConnectionLoss } from "./drivers/errors.ts";
 import { quoted } from "./identifiers.ts";
-import { eventOf, instant, stampOrNull } from "./rows.ts";
+import { instant, stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { settlesWithin } from "./connection/timers.ts";
 
-/** Events that this one caused. */
-export async function causedBy(
-  connections: Connections<unknown>,
-  { causedBy }: Statements,
-  eventId: string,
-  limit: number,
-): Promise<EventRecord[]> {
-  const rows = await connections.cold("find events", causedBy, [eventId, limit]);
-  return rows.map((row) => eventOf(row));
-}
-
-/** The most recently fired events. */
-export async function latestEvents(
-  connections: Connections<unknown>,
-  { latestEvents }: Statements,
-  limit: number,
-  name: string | undefined,
-): Promise<EventRecord[]> {
-  const rows = await connections.cold("find events", latestEvents, [name ?? null, limit]);
-  return rows.map((row) => eventOf(row));
-}
-
-/** Returns the ids that do not exist. */
-export async function unknownOf(
-  connections: Connections<unknown>,
-  statement: Statement,
-  ids: readonly string[],
-): Promise<string[]> {
-  if (ids.length === 0) return [];
-  return (await connections.cold("look up ids", statement, [JSON.stringify(ids)])).map(([id]) => String(id));
-}
-
-/** Collects the database facts that `check` diagnoses. */
+/** Collects the database facts that `check` diagnoses, apart from those about receivers. */
 export async function inspect(
   connections: Connections<unknown>,
   statements: Statements,
   schema: string,
   migrations: readonly Migration[],
   now: Instant | undefined,
-): Promise<Inspection> {
+): Promise<Omit<Inspection, "owing" | "announced">> {
   const query = (statement: Statement, parameters: readonly Parameter[] = []): Promise<readonly Row[]> =>
     connections.cold("inspect the database", statement, parameters);
   const at = stampOrNull(now);
@@ -63,14 +30,9 @@ export async function inspect(
   const dead = await query(statements.deadRows, [schema]);
   const unidentified = await query(statements.withoutReplicaIdentity, [schema]);
   const expected = expectedOf(migrations);
-  // The next two queries would fail on a missing table or column.
-  const missing = expected.filter((part) => !drawn.has(part));
-  const isReadable = !missing.some((part) => /^(table|column) (deliveries|events|receivers)\b/.test(part));
-  const owing = isReadable ? await query(statements.owing) : [];
-  const announced = isReadable ? await query(statements.announced) : [];
   return {
     now: instant(currentTime![0]),
-    missing,
+    missing: expected.filter((part) => !drawn.has(part)),
     invalidIndexes: [...drawn].filter(([, usable]) => !usable).map(([part]) => part.replace("index ", "")).sort(),
     // The schema may also hold the application's tables.
     withoutReplicaIdentity: unidentified.filter(([table]) => expected.includes(`table ${table}`))
@@ -86,17 +48,6 @@ export async function inspect(
     })),
     deadRows: dead.map(([table, dead, live]) => ({ table: String(table), dead: Number(dead), live: Number(live) })),
     notifyQueueUsage: Number(currentTime![1]),
-    owing: owing.map(([receiverKey, eventName, deliveries]) => ({
-      receiverKey: String(receiverKey),
-      eventName: eventName === null ? null : String(eventName),
-      deliveries: Number(deliveries),
-    })),
-    announced: announced.map(([receiverKey, app, release, lastSeen]) => ({
-      receiverKey: String(receiverKey),
-      app: String(app),
-      release: String(release),
-      lastSeen: instant(lastSeen),
-    })),
   };
 }
 

@@ -1,6 +1,6 @@
 import { realSleep } from "../../util/clock.ts";
 import { padToFlush, stampOrNull } from "./rows.ts";
-import type { BlockedKeys, ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+import type { ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
 import { remainingAfter } from "../shared/claimed.ts";
@@ -16,9 +16,6 @@ const RETRY_DELAYS_MS: readonly number[] = [1, 5, 20];
 
 /** How many keys and not-yet-due rows `nextDueInOrder` scans. */
 const SCAN_LIMITS = [1024, 64];
-
-/** Rows that one `giveOrder` changes. */
-const BACKFILL_BATCH_SIZE = 1000;
 
 /** Claims the heads of ordering keys, and returns each receiver's next cursor. */
 export async function claimOrdered(
@@ -120,16 +117,6 @@ function turnStatusOf([, turn, key, next]: Row): TurnStatus {
 export function dueParameters(receivers: readonly OrderedReceiver[], now: string | null): Parameter[] {
   const text = JSON.stringify(receivers.map(({ key, blocksOnDead }) => ({ k: key, b: blocksOnDead })));
   return [text, ...SCAN_LIMITS, now];
-}
-
-/** The parameters of `giveOrder`. */
-export function orderParameters(receivers: readonly string[]): Parameter[] {
-  return [JSON.stringify(receivers), BACKFILL_BATCH_SIZE];
-}
-
-/** A row of `blocked`. */
-export function blockedOf([receiverKey, keys, first]: Row): BlockedKeys {
-  return { receiverKey: String(receiverKey), keys: Number(keys), first: JSON.parse(String(first)) };
 }
 
 function receiversOf(receivers: readonly (ClaimedInOrder & { readonly leaseMs: number })[]): string {

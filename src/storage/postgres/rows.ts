@@ -1,7 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import { ClaimedEvent, ClaimedRow, deletedEvent } from "../shared/claimed.ts";
-import type { ClaimedDelivery, DeliveryRecord, EventRecord, ReceiverHealthRecord } from "../records.ts";
-import type { Status } from "../states.ts";
+import type { ClaimedDelivery, EventRecord } from "../records.ts";
+import { eventAt } from "../sql/rows.ts";
 import type { Row } from "./drivers/client.ts";
 
 /** Microseconds from the Unix epoch to the Postgres epoch (2000). */
@@ -61,29 +61,6 @@ export function stampOrNull(at: Instant | null | undefined): string | null {
   return at === null || at === undefined ? null : stamp(at);
 }
 
-function text(column: unknown): string | null {
-  return column === null ? null : String(column);
-}
-
-/** The columns of `EVENT` in statements/shared.ts. */
-export function eventOf(row: Row, from = 0): EventRecord {
-  return {
-    id: String(row[from]),
-    name: String(row[from + 1]),
-    version: Number(row[from + 2]),
-    key: text(row[from + 3]),
-    topic: text(row[from + 4]),
-    payload: String(row[from + 5]),
-    occurredAt: instant(row[from + 6]),
-    actor: text(row[from + 7]),
-    actorLabel: text(row[from + 8]),
-    scope: text(row[from + 9]),
-    correlationId: text(row[from + 10]),
-    causationId: text(row[from + 11]),
-    trace: text(row[from + 12]),
-  };
-}
-
 /** The fields of a claimed row that `packColumns` packs. */
 type PackedColumns =
   & Pick<
@@ -114,7 +91,7 @@ function unpackColumns(text: string): PackedColumns {
 /** Decodes the columns of `claimed` in statements/shared.ts. */
 export function claimedOf(rows: readonly Row[], worker: string): ClaimedDelivery[] {
   const brings = (row: Row): boolean => row[6] !== null;
-  const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventOf(row, 5), instantOrNull(row[18]));
+  const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventAt(row, 5, instant), instantOrNull(row[18]));
   if (rows.every(brings)) return rows.map((row) => claimedWith(eventIn(row), row, worker));
   const events = new Map(rows.filter(brings).map((row) => [row[5], eventIn(row)]));
   return rows.map((row) => claimedWith(events.get(row[5]) ?? deletedEvent(String(row[5])), row, worker));
@@ -137,42 +114,6 @@ function claimedWith(event: EventRecord, row: Row, worker: string): ClaimedDeliv
     claimedNow,
     event,
   });
-}
-
-/** Decodes a row of `findDeliveries`. */
-export function deliveryOf(row: Row): DeliveryRecord {
-  return {
-    id: String(row[0]),
-    eventId: String(row[1]),
-    receiverKey: String(row[2]),
-    target: String(row[3]),
-    status: String(row[4]) as Status,
-    attempts: Number(row[5]),
-    maxAttempts: Number(row[6]),
-    lapses: Number(row[7]),
-    availableAt: instant(row[8]),
-    dueAt: instantOrNull(row[9]),
-    owedSince: instant(row[10]),
-    claimedBy: text(row[11]),
-    claimedAt: instantOrNull(row[12]),
-    leasedUntil: instantOrNull(row[13]),
-    completedAt: instantOrNull(row[14]),
-    lastError: text(row[15]),
-  };
-}
-
-/** A row of `health`. */
-export function receiverHealthOf(row: Row): ReceiverHealthRecord {
-  return {
-    receiverKey: String(row[0]),
-    owed: Number(row[1]),
-    scheduled: Number(row[2]),
-    claimed: Number(row[3]),
-    lapsed: Number(row[4]),
-    dead: Number(row[5]),
-    orphaned: Number(row[6]),
-    oldestOwedSince: instantOrNull(row[7]),
-  };
 }
 
 /**

@@ -129,7 +129,13 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     now?: Instant,
     stopping: PruneRequest["stopping"] = [],
   ): Promise<Prunable> {
-    const [row] = await this.#runner.on("count events to prune").rows("countPrunable", now, retentionMs, limit, stopping);
+    const [row] = await this.#runner.on("count events to prune").rows(
+      "countPrunable",
+      now,
+      retentionMs,
+      limit,
+      stopping,
+    );
     return { events: Number(row![0]), deliveries: Number(row![1]) };
   }
 

@@ -266,7 +266,7 @@ export type MessagePage = [
 ];
 
 /** Queries of `StorageInbox`. A `message` is the five fields of `InboxMessage`. A failure is JSON text. */
-export interface InboxQueries {
+export interface InboxQueries extends InboxUpkeepQueries {
   /** id, claimed at */
   holdMessage: [...WholeMessage, worker: string, leaseMs: number, maxAttempts: number, now: Now];
   /** count */
@@ -305,6 +305,10 @@ export interface InboxQueries {
   ];
   /** milliseconds, which may be negative or null */
   nextMessage: [consumer: string, now: Now];
+}
+
+/** Those of `InboxQueries` that operators and maintenance use. */
+export interface InboxUpkeepQueries {
   /** id, message, reason, error, attempts, received at, died at */
   deadMessages: [...MessagePage, reasons: Optional<List>];
   /** body in hexadecimal, headers */

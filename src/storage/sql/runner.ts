@@ -27,3 +27,28 @@ export interface Runner {
   /** Decodes an event. */
   event(row: Columns): EventRecord;
 }
+
+/**
+ * The SQL of a backend that keeps one statement for most queries. Those in `Steps` are a list that runs in one
+ * transaction, and whose rows are concatenated. Those in `Chosen` are a function of the arguments.
+ */
+export type QuerySql<Sql, Steps extends keyof Queries, Chosen extends keyof Queries> = {
+  readonly [Name in keyof Queries]: Name extends Chosen
+    ? (...args: Queries[Name]) => Name extends Steps ? readonly Sql[] : Sql
+    : Name extends Steps ? readonly Sql[]
+    : Sql;
+};
+
+/** The statements that an entry of `QuerySql` runs for these arguments. */
+export function stepsOf<Sql>(
+  entry: Sql | readonly Sql[] | ((...args: never) => Sql | readonly Sql[]),
+  args: readonly unknown[],
+): readonly Sql[] {
+  const chosen = typeof entry === "function" ? Reflect.apply(entry, undefined, args) : entry;
+  return Array.isArray(chosen) ? chosen : [chosen];
+}
+
+/** A query's last argument. */
+export function lastOf<Last>(args: readonly [...unknown[], Last]): Last {
+  return args.at(-1) as Last;
+}

@@ -46,7 +46,11 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
       };
     },
     async firstUntargeted(receiverKey, now, within) {
-      const [at] = await runner.on("find deliveries without a target", within).values("firstUntargeted", now, receiverKey);
+      const [at] = await runner.on("find deliveries without a target", within).values(
+        "firstUntargeted",
+        now,
+        receiverKey,
+      );
       return at === undefined ? null : BigInt(String(at));
     },
     async count(receiverKey, target, now) {

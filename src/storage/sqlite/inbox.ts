@@ -1,101 +1,42 @@
 import { WorkFailed } from "../../errors.ts";
-import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
-import type {
-  Burial,
-  ClaimedMessage,
-  ConsumerHealthRecord,
-  DeadMessageRecord,
-  GapRecord,
-  InboxClaim,
-  InboxLease,
-  InboxMessage,
-  InboxSettlement,
-  KeptMessage,
-  MessageFilter,
-  Parking,
-  SeenConsumer,
-  StorageInbox,
-} from "../inbox.ts";
-import { columnsOfMessage, failureJson } from "../shared/settle.ts";
+import type { ClaimedMessage, InboxClaim, InboxMessage, StorageInbox } from "../inbox.ts";
+import { byId } from "../shared/claimed.ts";
 import type { Fence } from "../settlement.ts";
+import { claimedMessageOf, SqlInbox } from "../sql/inbox.ts";
 import type { StorageTransaction } from "../storage.ts";
-import type { Row, Statement } from "./drivers/client.ts";
+import type { Row } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
 import { isConnectionLoss, isExpired, isReplyTooLarge } from "./drivers/errors.ts";
-import {
-  byQueueOrder,
-  claimedOf,
-  contentArgs,
-  deadOf,
-  fenceArgs,
-  filterArgs,
-  fullMessageArgs,
-  gapOf,
-  listOf,
-  messageArgs,
-  waitArgs,
-} from "./inbox_rows.ts";
-import { arrayOf } from "./rows.ts";
+import { arrayOf, instant } from "./rows.ts";
+import type { SqliteRunner } from "./runner.ts";
 import { SqliteTransaction } from "./transaction.ts";
-import { fencesText, idsText, microseconds } from "./values.ts";
+import { fencesText, microseconds } from "./values.ts";
 
 /** The consumers' inbox on SQLite. */
-export class SqliteInbox implements StorageInbox {
+export class SqliteInbox extends SqlInbox implements StorageInbox {
+  readonly #runner: SqliteRunner;
   readonly #database: Database<unknown>;
 
-  constructor(database: Database<unknown>) {
+  constructor(runner: SqliteRunner, database: Database<unknown>) {
+    super(runner);
+    this.#runner = runner;
     this.#database = database;
   }
 
   // The timeout is unused: statements run on the JavaScript thread, and the caller limits the transaction's duration.
   async begin(
     tx: StorageTransaction,
-    message: InboxMessage,
+    { consumer, messageId, topic, version, key }: InboxMessage,
     _timeoutMs: number,
     now: Instant | null = null,
   ): Promise<boolean> {
     const { beginMessage, beginMessageAt } = this.#database.sql;
-    const parts = messageArgs(message);
+    const parts = [consumer, messageId, topic, version === null ? null : BigInt(version), key];
     const statement = now === null
       ? { sql: beginMessage, args: parts }
       : { sql: beginMessageAt, args: [...parts, now] };
-    try {
-      return await SqliteTransaction.of(tx).change(statement) > 0;
-    } catch (error) {
-      throw this.#database.translateError(error);
-    }
-  }
-
-  async hold(
-    tx: StorageTransaction,
-    message: KeptMessage,
-    { worker, leaseMs, maxAttempts }: InboxLease & { readonly maxAttempts: number },
-    now: Instant | null = null,
-  ): Promise<Fence | null> {
-    const args = [...fullMessageArgs(message), worker, microseconds(leaseMs), BigInt(maxAttempts), now];
-    const [row] = await this.#runIn(tx, { sql: this.#database.sql.holdMessage, args });
-    if (row === undefined) return null;
-    const [id, claimedAt] = arrayOf(row);
-    return { id: String(id), claimedBy: worker, claimedAt: BigInt(String(claimedAt)) };
-  }
-
-  async rank(
-    tx: StorageTransaction,
-    { consumer, key, messageId }: InboxMessage,
-    rank: bigint,
-    now: Instant | null = null,
-  ): Promise<boolean> {
-    const args = [consumer, key, rank, messageId, now];
-    return (await this.#runIn(tx, { sql: this.#database.sql.rankMessage, args })).length > 0;
-  }
-
-  async outrank(
-    tx: StorageTransaction,
-    { consumer, messageId }: InboxMessage,
-    now: Instant | null = null,
-  ): Promise<void> {
-    await this.#runIn(tx, { sql: this.#database.sql.outrankMessage, args: [consumer, messageId, now] });
+    return await this.#runner.inside(tx, (within) => within.change(statement)) > 0;
   }
 
   /** Throws if a statement failed. Unlike Postgres, SQLite would commit the rest of the transaction. */
@@ -104,7 +45,7 @@ export class SqliteInbox implements StorageInbox {
     if (failure) throw new WorkFailed(failure.cause);
     if (this.#database.location?.kind !== "remote") return;
     // At COMMIT an expired stream looks like an outage, and a slow handler would be retried without limit.
-    await this.#runIn(tx, { sql: "select 1", args: [] }).catch((error) => {
+    await this.#runner.inside(tx, (within) => within.run([{ sql: "select 1", args: [] }])).catch((error) => {
       // Other errors are not the handler's failure; the commit reports them.
       if (isExpired(error)) throw new WorkFailed(error);
     });
@@ -113,32 +54,6 @@ export class SqliteInbox implements StorageInbox {
   outageOf(tx: StorageTransaction): Error | undefined {
     const { abortedBy } = SqliteTransaction.of(tx);
     return isConnectionLoss(abortedBy) ? this.#database.translateError(abortedBy) as Error : undefined;
-  }
-
-  async park(message: KeptMessage, parking: Parking, now: Instant | null = null): Promise<boolean> {
-    const { attempts, maxAttempts, wait, error } = parking;
-    const args = [
-      ...fullMessageArgs(message),
-      BigInt(attempts),
-      BigInt(maxAttempts),
-      ...waitArgs(wait),
-      error,
-      now,
-      failureJson(parking),
-    ];
-    const [rows] = await this.#database.write([{ sql: this.#database.sql.parkMessage, args }]);
-    return rows!.length > 0;
-  }
-
-  async bury(message: KeptMessage, burial: Burial, now: Instant | null = null): Promise<boolean> {
-    const { attempts, maxAttempts, reason, error } = burial;
-    const { buryMessage, buryBody } = this.#database.sql;
-    const args = [...messageArgs(message), BigInt(attempts), BigInt(maxAttempts), error, now, failureJson(burial)];
-    const [rows] = await this.#database.write([
-      { sql: buryMessage, args },
-      { sql: buryBody, args: [reason, ...contentArgs(message)] },
-    ]);
-    return rows!.length > 0;
   }
 
   async claim(
@@ -153,7 +68,7 @@ export class SqliteInbox implements StorageInbox {
       const args = [consumer, now, BigInt(size), worker, microseconds(leaseMs), outside ? 1n : 0n, except];
       try {
         const [rows] = await this.#database.write([{ sql: claimMessages, args }]);
-        return rows!.map((row) => claimedOf(row, worker)).sort(byQueueOrder).map(({ message }) => message);
+        return claimedOf(rows!, worker);
       } catch (error) {
         // The server aborts an oversized batch before its COMMIT, so nothing was claimed.
         if (!isReplyTooLarge(error) || size <= 1) throw error;
@@ -161,31 +76,10 @@ export class SqliteInbox implements StorageInbox {
     }
   }
 
-  async open(tx: StorageTransaction, fence: Fence, _timeoutMs: number): Promise<boolean> {
-    return (await this.#runIn(tx, { sql: this.#database.sql.openMessage, args: fenceArgs(fence) })).length > 0;
-  }
-
-  async settle(
-    fence: Fence,
-    settlement: InboxSettlement,
-    now: Instant | null = null,
-    within?: StorageTransaction,
-  ): Promise<boolean> {
-    const { settleDead, settleMessage } = this.#database.sql;
-    const { status, attempts, wait, error, reason } = columnsOfMessage(settlement);
-    const held = fenceArgs(fence);
-    const waits = wait === null ? [null, null] : waitArgs(wait);
-    const statements = [{
-      sql: settleMessage,
-      args: [...held, status, BigInt(attempts), ...waits, error, now, failureJson(settlement)],
-    }];
-    if (reason !== null) {
-      statements.unshift({ sql: settleDead, args: [...held, reason, BigInt(attempts), error, now] });
-    }
-    const rows = within === undefined
-      ? (await this.#database.write(statements)).at(-1)!
-      : await this.#runIn(within, ...statements);
-    return rows.length > 0;
+  async open(tx: StorageTransaction, { id, claimedBy, claimedAt }: Fence, _timeoutMs: number): Promise<boolean> {
+    const statement = { sql: this.#database.sql.openMessage, args: [BigInt(id), claimedBy, claimedAt] };
+    const [rows] = await this.#runner.inside(tx, (within) => within.run([statement]));
+    return rows!.length > 0;
   }
 
   async renew(fences: readonly Fence[], leaseMs: number, now: Instant | null = null): Promise<Set<string>> {
@@ -199,94 +93,19 @@ export class SqliteInbox implements StorageInbox {
     return new Set(rows!.map(({ row }) => String(row)));
   }
 
-  async nextDue(consumer: string, now: Instant | null = null): Promise<number | null> {
-    const [row] = await this.#database.read({ sql: this.#database.sql.nextMessage, args: [consumer, now] });
-    const wait = row?.row ?? null;
-    return wait === null ? null : Math.max(0, Math.ceil(Number(wait) / 1000));
-  }
-
-  async dead(filter: MessageFilter): Promise<DeadMessageRecord[]> {
-    const args = [...filterArgs(filter), listOf(filter.reasons)];
-    return (await this.#database.read({ sql: this.#database.sql.deadMessages, args })).map(deadOf);
-  }
-
-  async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
-    const [row] = await this.#database.read({ sql: this.#database.sql.deadContent, args: [BigInt(id)] });
-    if (row === undefined) return null;
-    const [body, headers] = arrayOf(row);
-    return { body: Buffer.from(String(body), "hex"), headers: JSON.parse(String(headers ?? "{}")) };
-  }
-
-  async replay(ids: readonly string[], now: Instant | null = null): Promise<number> {
-    const { replayMessages, forgetReplayed } = this.#database.sql;
-    const list = idsText(ids);
-    return await this.#count([{ sql: replayMessages, args: [list, now] }, { sql: forgetReplayed, args: [list] }]);
-  }
-
-  async discard(ids: readonly string[], now: Instant | null = null): Promise<number> {
-    const { discardMessages, forgetDiscarded } = this.#database.sql;
-    const list = idsText(ids);
-    return await this.#count([{ sql: discardMessages, args: [list, now] }, { sql: forgetDiscarded, args: [list] }]);
-  }
-
-  async gaps(filter: MessageFilter, now: Instant | null = null): Promise<GapRecord[]> {
-    const args = [...filterArgs(filter), now];
-    return (await this.#database.read({ sql: this.#database.sql.gapsOfMessages, args })).map(gapOf);
-  }
-
-  async reconcile(ids: readonly string[], now: Instant | null = null): Promise<number> {
-    return await this.#count([{ sql: this.#database.sql.reconcileMessages, args: [idsText(ids), now] }]);
-  }
-
   endStalled(): Promise<number> {
     return Promise.resolve(0);
   }
+}
 
-  async prune(consumer: string, windowMs: number, limit: number, now: Instant | null = null): Promise<number> {
-    const args = [consumer, microseconds(windowMs), BigInt(limit), now];
-    return await this.#count([{ sql: this.#database.sql.pruneMessages, args }]);
-  }
-
-  async announce(
-    consumer: string,
-    reads: readonly { readonly topic: string; readonly version: number }[],
-    now: Instant | null = null,
-  ): Promise<void> {
-    const list = JSON.stringify(reads.map(({ topic, version }) => [topic, version]));
-    await this.#database.write([{ sql: this.#database.sql.announceConsumer, args: [consumer, list, now] }]);
-  }
-
-  async seen(): Promise<SeenConsumer[]> {
-    const rows = await this.#database.read({ sql: this.#database.sql.seenConsumers, args: [] });
-    return rows.map(arrayOf).map(([consumer, topic, version, at]) => ({
-      consumer: String(consumer),
-      topic: String(topic),
-      version: Number(version),
-      lastSeen: BigInt(String(at)),
-    }));
-  }
-
-  async health(now: Instant | null = null): Promise<ConsumerHealthRecord[]> {
-    const rows = await this.#database.read({ sql: this.#database.sql.consumerHealth, args: [now] });
-    return rows.map(arrayOf).map(([consumer, parked, dead, gaps]) => ({
-      consumer: String(consumer),
-      parked: Number(parked),
-      dead: Number(dead),
-      gaps: Number(gaps),
-    }));
-  }
-
-  /** Runs statements in the caller's transaction and returns the rows of the last one. */
-  async #runIn(tx: StorageTransaction, ...statements: Statement[]): Promise<readonly Row[]> {
-    try {
-      return (await SqliteTransaction.of(tx).run(statements)).at(-1)!;
-    } catch (error) {
-      throw this.#database.translateError(error);
-    }
-  }
-
-  /** Runs statements in one transaction and returns the row count of the last one. */
-  async #count(statements: readonly Statement[]): Promise<number> {
-    return (await this.#database.write(statements)).at(-1)!.length;
-  }
+/** Decodes the rows of `claimMessages` and restores queue order, which RETURNING does not guarantee. */
+function claimedOf(rows: readonly Row[], worker: string): ClaimedMessage[] {
+  const claimed = rows.map((row) => {
+    const columns = arrayOf(row);
+    const [age, availableAt] = columns.slice(10);
+    const message = claimedMessageOf(columns.toSpliced(10, 2, Number(age) / 1000, row.body), worker, instant);
+    return { message, availableAt: instant(availableAt) };
+  });
+  claimed.sort((a, b) => Number(a.availableAt - b.availableAt) || byId(a.message.fence.id, b.message.fence.id));
+  return claimed.map(({ message }) => message);
 }

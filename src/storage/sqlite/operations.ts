@@ -1,62 +1,38 @@
 import type { Instant } from "../../util/instant.ts";
 import type {
-  CancelFilter,
-  EndedFilter,
-  EndedRecord,
-  FailedFilter,
-  FailedRecord,
   Inspection,
-  LastSuccesses,
   MissingRight,
   Prunable,
-  PruneBatch,
-  PruneCandidate,
   PruneRequest,
   RelayNeeds,
   RetryableRecord,
-  RetryFilter,
   StorageOperations,
 } from "../operations.ts";
-import type { StorageDeliveryLog } from "../delivery_log.ts";
-import type { StorageErasure } from "../erasure.ts";
-import type { StorageEventLog } from "../event_log.ts";
-import type { BlockedKeys } from "../ordered.ts";
-import type { EventRecord } from "../records.ts";
-import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
-import { deliveriesToReopen } from "../shared/reopen.ts";
-import { retryableParameters, retryableRecordOf } from "../shared/retry.ts";
-import { cancellableOf } from "./cancel.ts";
-import type { Row, Statement } from "./drivers/client.ts";
+import type { NewDelivery } from "../records.ts";
+import { idCursor } from "../shared/keys.ts";
+import { expectedSchemaObjects } from "../shared/migrations.ts";
+import { SqlOperations } from "../sql/operations.ts";
+import type { Choice } from "../sql/prune.ts";
+import { jsonOrNull } from "../sql/rows.ts";
+import type { StorageTransaction } from "../storage.ts";
 import type { Database } from "./connection/database.ts";
-import { sqliteDeliveryLog } from "./delivery_log.ts";
-import { sqliteErasure } from "./erasure.ts";
-import { sqliteEventLog } from "./event_log.ts";
-import { candidatesOf, countPrunable, prune } from "./prune.ts";
-import { endedOf, endedRecordOf, idOf } from "./requeue.ts";
-import { arrayOf, jsonOf } from "./rows.ts";
-import { blockedOf } from "./ordering.ts";
-import { SqliteTransaction } from "./transaction.ts";
+import { arrayOf, instant } from "./rows.ts";
+import type { SqliteRunner } from "./runner.ts";
 import { deliveriesText, idsText } from "./values.ts";
-import { causedBy, inspect, latestEvents, unknownOf } from "./inspect.ts";
-import { lastSuccesses } from "./successes.ts";
-import type { Statements } from "./statements/statements.ts";
-import type { FailureRecord, MessageHistoryRecord } from "../failures.ts";
+import type { FailureRecord } from "../failures.ts";
 
 /** Keeps the histories of a large fan-out within a server's response limit. */
 const HISTORIES_PER_PAGE = 20;
 
 /** Administrative queries and commands on SQLite. */
-export class SqliteOperations implements StorageOperations {
-  readonly eventLog: StorageEventLog;
-  readonly deliveryLog: StorageDeliveryLog;
-  readonly erasure: StorageErasure;
+export class SqliteOperations extends SqlOperations implements StorageOperations {
+  readonly #runner: SqliteRunner;
   readonly #database: Database<unknown>;
 
-  constructor(database: Database<unknown>) {
+  constructor(runner: SqliteRunner, database: Database<unknown>) {
+    super(runner);
+    this.#runner = runner;
     this.#database = database;
-    this.deliveryLog = sqliteDeliveryLog(database);
-    this.erasure = sqliteErasure(database);
-    this.eventLog = sqliteEventLog(database);
   }
 
   async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
@@ -68,38 +44,19 @@ export class SqliteOperations implements StorageOperations {
     return ended;
   }
 
-  async ended(filter: EndedFilter): Promise<EndedRecord[]> {
-    return (await this.#database.read(endedOf(this.#database.sql, filter))).map(endedRecordOf);
-  }
-
-  async failed(filter: FailedFilter): Promise<FailedRecord[]> {
-    return (await this.#database.read(failedOf(this.#database.sql, filter))).map(failedRecordOf);
-  }
-
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
     const args = [idsText(deliveryIds), now ?? null];
     const [rows] = await this.#database.write([{ sql: this.#database.sql.requeue, args }]);
     return rows!.length;
   }
 
-  async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
-    const sql = this.#database.sql.retryable(filter.deliveryIds !== undefined);
-    const rows = await this.#database.read({ sql, args: retryableParameters(filter, now, (instant) => instant) });
-    return rows.map(({ row }) => retryableRecordOf(row));
-  }
-
   async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
-    const args = [`[${rows.map(({ id, availableAt }) => `[${idOf(id)},${availableAt}]`).join()}]`, now ?? null];
+    const args = [
+      `[${rows.map(({ id, availableAt }) => `[${BigInt(idCursor(id))},${availableAt}]`).join()}]`,
+      now ?? null,
+    ];
     const [changed] = await this.#database.write([{ sql: this.#database.sql.retry, args }]);
     return changed!.length;
-  }
-
-  async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
-    const statement = cancellableOf(this.#database.sql, filter, now ?? null);
-    const rows = within === undefined
-      ? await this.#database.read(statement)
-      : await this.#runIn(within, statement, now);
-    return rows.map(({ row }) => String(row));
   }
 
   async cancel(
@@ -109,70 +66,20 @@ export class SqliteOperations implements StorageOperations {
     within?: StorageTransaction,
   ): Promise<string[]> {
     const statement = { sql: this.#database.sql.cancelOwed, args: [idsText(deliveryIds), now ?? null, reason] };
-    const rows = within === undefined
-      ? (await this.#database.write([statement]))[0]!
-      : await this.#runIn(within, statement, now);
-    return rows.map(({ row }) => String(row));
-  }
-
-  async countReopen(events: readonly Reopening[]): Promise<Reopened> {
-    const args = [deliveriesText(deliveriesToReopen(events))];
-    const [row] = await this.#database.read({ sql: this.#database.sql.countReopen, args });
-    const [reopened, added] = arrayOf(row!);
-    return { reopened: Number(reopened), added: Number(added) };
-  }
-
-  async prune(request: PruneRequest, now?: Instant): Promise<PruneBatch> {
-    return await prune(this.#database, request, now ?? null);
-  }
-
-  async pruneCandidates(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]> {
-    return await candidatesOf(this.#database, request, now ?? null);
-  }
-
-  async countPrunable(
-    retentionMs: number,
-    limit: number | null,
-    now?: Instant,
-    stopping: PruneRequest["stopping"] = [],
-  ): Promise<Prunable> {
-    return await countPrunable(this.#database, retentionMs, limit, now ?? null, stopping);
-  }
-
-  async lastSuccesses(receiverKeys: readonly string[], now?: Instant): Promise<LastSuccesses> {
-    return await lastSuccesses(this.#database, receiverKeys, now ?? null);
+    if (within !== undefined) await this.renewOwnClaims(within, now);
+    const [rows] = within === undefined
+      ? await this.#database.write([statement])
+      : await this.#runner.inside(within, (tx) => tx.run([statement]));
+    return rows!.map(({ row }) => String(row));
   }
 
   /** Nothing to do: the last success is read from an index. */
   async rememberSuccesses(_now?: Instant): Promise<void> {}
 
-  async rememberSuccess(receiverKey: string, now?: Instant): Promise<void> {
-    await this.#database.write([{ sql: this.#database.sql.rememberSuccess, args: [receiverKey, now ?? null] }]);
-  }
-
-  async blocked(receiverKeys: readonly string[], named: number): Promise<BlockedKeys[]> {
-    const args = [JSON.stringify(receiverKeys), BigInt(named)];
-    return (await this.#database.read({ sql: this.#database.sql.blocked, args })).map(blockedOf);
-  }
-
-  async countBlocking(receiverKey: string, key: string): Promise<number> {
-    return (await this.blocking(receiverKey, key)).length;
-  }
-
-  async blocking(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]> {
-    const rows = await this.#database.read({ sql: this.#database.sql.blocking, args: [receiverKey, key] });
-    return rows.map(arrayOf).map(([id, at]) => ({ id: String(id), completedAt: BigInt(String(at)) }));
-  }
-
-  async unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number> {
-    const args = [receiverKey, key, now ?? null, deliveryIds ? idsText(deliveryIds) : null];
-    const [rows] = await this.#database.write([{ sql: this.#database.sql.unblock, args }]);
-    return rows!.length;
-  }
-
   async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
     if (deliveryId !== undefined) {
-      const rows = await this.#database.read({ sql: this.#database.sql.failuresOfDelivery, args: [idOf(deliveryId)] });
+      const args = [idCursor(deliveryId)];
+      const rows = await this.#database.read({ sql: this.#database.sql.failuresOfDelivery, args });
       return new Map(rows.map((row) => [deliveryId, arrayOf(row) as unknown as FailureRecord[]]));
     }
     const histories = new Map<string, FailureRecord[]>();
@@ -187,29 +94,21 @@ export class SqliteOperations implements StorageOperations {
     }
   }
 
-  async messageHistory(messageId: string): Promise<MessageHistoryRecord[]> {
-    const rows = await this.#database.read({ sql: this.#database.sql.messageHistory, args: [messageId] });
-    return rows.map((row) => jsonOf(row) as unknown as MessageHistoryRecord);
-  }
-
-  async causedBy(eventId: string, limit: number): Promise<EventRecord[]> {
-    return await causedBy(this.#database, eventId, limit);
-  }
-
-  async latestEvents(limit: number, name?: string): Promise<EventRecord[]> {
-    return await latestEvents(this.#database, limit, name);
-  }
-
-  async unknownEvents(eventIds: readonly string[]): Promise<string[]> {
-    return await unknownOf(this.#database, this.#database.sql.unknownEvents, eventIds);
-  }
-
-  async unknownDeliveries(deliveryIds: readonly string[]): Promise<string[]> {
-    return await unknownOf(this.#database, this.#database.sql.unknownDeliveries, deliveryIds);
-  }
-
+  // The vacuum and notification fields apply only to Postgres.
   async inspect(now?: Instant): Promise<Inspection> {
-    return await inspect(this.#database, now);
+    const { sql, migrations } = this.#database;
+    const [clock] = await this.#database.read({ sql: sql.currentTime, args: [now ?? null] });
+    const existing = new Set((await this.#database.read({ sql: sql.drawn, args: [] })).map(({ row }) => String(row)));
+    const missing = expectedSchemaObjects(migrations).filter((part) => !existing.has(part));
+    return {
+      now: instant(clock!.row),
+      missing,
+      invalidIndexes: [],
+      heldSnapshots: null,
+      deadRows: null,
+      notifyQueueUsage: null,
+      ...missing.length === 0 ? await this.inspectReceivers() : { owing: [], announced: [] },
+    };
   }
 
   // SQLite has no roles, but the file, directory, disk or connection may be read-only.
@@ -224,29 +123,36 @@ export class SqliteOperations implements StorageOperations {
     return Promise.resolve(null);
   }
 
-  /** Runs a statement on unclaimed rows in the caller's transaction, whose own claims are renewed first. */
-  async #runIn(within: StorageTransaction, statement: Statement, now: Instant | undefined): Promise<Row[]> {
-    try {
-      const tx = SqliteTransaction.of(within);
-      await this.#database.renewOwnClaims(tx, now ?? null);
-      const [rows] = await tx.run([statement]);
-      return rows!;
-    } catch (error) {
-      throw this.#database.translateError(error);
-    }
+  protected async addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number> {
+    const args = [deliveriesText(deliveries), now ?? null];
+    const [added] = await this.#database.write([{ sql: this.#database.sql.appendMissing, args }]);
+    return added!.length;
   }
-}
 
-/** The statement that reads a page of failed rows. */
-function failedOf({ failed }: Statements, { receiverKey, after, limit }: FailedFilter): Statement {
-  const from = after === undefined
-    ? [receiverKey ?? "", -(2n ** 63n), 0n]
-    : [after.receiverKey, after.availableAt, BigInt(after.id)];
-  return { sql: failed, args: [...from, BigInt(limit), receiverKey ?? null] };
-}
+  protected async deleteChosen({ arm, stopping }: PruneRequest, { ids, part }: Choice): Promise<Prunable> {
+    const { sql } = this.#database;
+    const named = JSON.stringify(ids);
+    const stops = jsonOrNull(stopping);
+    const counted = { sql: sql.changes, args: [] };
+    const [, , deleted, , gone] = await this.#database.write([
+      { sql: sql.rememberPruned[arm], args: [named, stops] },
+      part === null
+        ? { sql: sql.pruneDeliveries[arm], args: [named, stops] }
+        : { sql: sql.prunePart[arm], args: [ids[0]!, stops, BigInt(part)] },
+      counted,
+      ...part === null
+        ? [{ sql: sql.prune, args: [named] }, counted]
+        : [{ sql: sql.beginPrune[arm], args: [ids[0]!, stops] }],
+    ]);
+    return { events: part === null ? Number(gone![0]!.row) : 0, deliveries: Number(deleted![0]!.row) };
+  }
 
-/** Parses a row of `failed`. */
-function failedRecordOf(row: Row): FailedRecord {
-  const columns = jsonOf(row);
-  return { ...columns as unknown as FailedRecord, availableAt: BigInt(columns.availableAt as string) };
+  protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
+    await this.#runner.inside(within, (tx) => this.#database.renewOwnClaims(tx, now ?? null));
+  }
+
+  // A server caps its replies at 10 MB by default, and an error has up to 2000 characters.
+  protected override async maxErrors(): Promise<number> {
+    return (await this.#database.ready()).location.kind === "remote" ? 1000 : await super.maxErrors();
+  }
 }

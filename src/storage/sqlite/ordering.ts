@@ -1,4 +1,4 @@
-import type { BlockedKeys, ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+import type { ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claimed.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
@@ -21,9 +21,6 @@ import { idsText, microseconds } from "./values.ts";
 
 /** The maximum numbers of keys and of future rows that `nextDueInOrder` scans. */
 const NEXT_DUE_SCAN_LIMITS = [1024n, 64n] as const;
-
-/** The maximum number of rows that one `giveOrder` call updates. */
-const BACKFILL_BATCH_SIZE = 1000n;
 
 /** Claims the head row of each available key, and returns each receiver's next cursor. */
 export async function claimOrdered<Tx>(
@@ -151,23 +148,6 @@ export async function nextDueInOrder<Tx>(
     if (nearest === null || ms < nearest) nearest = ms;
   }
   return nearest;
-}
-
-/** Backfills missing ordering keys from the events. */
-export async function giveOrder<Tx>(database: Database<Tx>, receivers: readonly string[]): Promise<number> {
-  if (receivers.length === 0) return 0;
-  const args = [JSON.stringify(receivers), BACKFILL_BATCH_SIZE];
-  // Read first, to avoid taking the write lock when there is nothing to update.
-  const lacking = await database.read({ sql: database.sql.lacksOrder, args: [args[0]!] });
-  if (lacking.length === 0) return 0;
-  const [rows] = await database.write([{ sql: database.sql.giveOrder, args }]);
-  return rows!.length;
-}
-
-/** Parses a row of `blocked`. */
-export function blockedOf(row: Row): BlockedKeys {
-  const [receiverKey, keys, first] = arrayOf(row);
-  return { receiverKey: String(receiverKey), keys: Number(keys), first: first as string[] };
 }
 
 interface Head {

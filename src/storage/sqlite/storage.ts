@@ -1,89 +1,63 @@
 import type { Instant } from "../../util/instant.ts";
 import { QueryHandle } from "../shared/query_handle.ts";
-import { byClaimOrder } from "../shared/claimed.ts";
 import { NoAnswer } from "../shared/deadline.ts";
-import { isDeliveryId } from "../shared/keys.ts";
-import { totalHealth } from "../shared/health.ts";
-import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery, NewEvent } from "../records.ts";
+import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
 import { claimKey, latestClaims } from "../shared/settle.ts";
+import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
-  Announcement,
   Appended,
   Capabilities,
   ClaimOnlyRequest,
   ClaimRequest,
-  DeliveryFilter,
-  EventFilter,
   Migration,
   Position,
   Renewal,
   Reopened,
-  Reopening,
   Storage,
   StorageTransaction,
   TakeRequest,
 } from "../storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { openAcknowledgement, openAcknowledgementWithin } from "./acknowledgement.ts";
 import { append } from "./append.ts";
+import { claimDue, claimNamed, claimTargets, takeOver } from "./claim.ts";
 import { watchChanges } from "./connection/watch_changes.ts";
-import { claimDue, claimNamed, takeOver } from "./claim.ts";
-import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
-import type { StorageSamples } from "../samples.ts";
-import { sqliteSamples } from "./samples.ts";
 import { SqliteInbox } from "./inbox.ts";
-import type { StorageLimits } from "../limits.ts";
-import { sqliteLimits } from "./limits.ts";
-import type { StorageHeartbeats } from "../heartbeats.ts";
-import { sqliteHeartbeats } from "./heartbeats.ts";
-import type { StoragePauses } from "../pauses.ts";
-import { sqlitePauses } from "./pauses.ts";
-import type { StorageTargets } from "../targets.ts";
-import { sqliteTargets } from "./targets.ts";
-import type { StorageBacklog } from "../backlog.ts";
-import { sqliteBacklog } from "./backlog.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import { claimOnlyInOrder, claimOrdered, giveOrder, nextDueInOrder } from "./ordering.ts";
-import { reopen } from "./reopen.ts";
-import { claimKeysOf, deliveryOf, eventOf, receiverHealthOf } from "./rows.ts";
+import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
+import { claimKeysOf } from "./rows.ts";
 import { scriptOf } from "./migrations/migrations.ts";
 import { SqliteOperations } from "./operations.ts";
+import { SqliteRunner } from "./runner.ts";
 import { settleAll, settleAllIn, settleIn } from "./settle.ts";
 import { doomed, SqliteTransaction } from "./transaction.ts";
-import { idsText, microseconds } from "./values.ts";
+import { deliveriesText } from "./values.ts";
 
 /** Implements `Storage` on SQLite. Methods that need more than a statement or two delegate to sibling modules. */
-export class SqliteStorage<Tx> implements Storage<Tx> {
+export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   readonly name: string;
   readonly capabilities: Capabilities;
   readonly migrations: readonly Migration[];
-  readonly samples: StorageSamples;
   readonly operations: SqliteOperations;
-  readonly limits: StorageLimits;
-  readonly heartbeats: StorageHeartbeats;
-  readonly pauses: StoragePauses;
-  readonly targets: StorageTargets;
-  readonly backlog: StorageBacklog;
   readonly inbox: SqliteInbox;
   readonly #database: Database<Tx>;
+  readonly #runner: SqliteRunner;
   readonly #ownsClient: boolean;
 
   constructor(name: string, database: Database<Tx>, ownsClient: boolean) {
+    const runner = new SqliteRunner(database as Database<unknown>);
+    super(runner);
+    this.#runner = runner;
     this.name = name;
     this.migrations = database.migrations;
     this.#database = database;
     this.#ownsClient = ownsClient;
-    this.samples = sqliteSamples(database);
-    this.operations = new SqliteOperations(database as Database<unknown>);
-    this.limits = sqliteLimits(database);
-    this.heartbeats = sqliteHeartbeats(database);
-    this.pauses = sqlitePauses(database);
-    this.targets = sqliteTargets(database);
-    this.backlog = sqliteBacklog(database);
-    this.inbox = new SqliteInbox(database as Database<unknown>);
+    this.operations = new SqliteOperations(runner, database as Database<unknown>);
+    this.inbox = new SqliteInbox(runner, database as Database<unknown>);
     this.capabilities = {
       singleWriter: true,
       // An in-memory database has one connection, so one receiver's transaction would block all other receivers.
@@ -140,7 +114,7 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     now?: Instant,
   ): Promise<Appended> {
     const { sql } = this.#database;
-    return await this.#runIn(tx, (within) => append(sql, within, events, deliveries, now ?? null));
+    return await this.#runner.inside(tx, (within) => append(sql, within, events, deliveries, now ?? null));
   }
 
   // No key locks are needed: a write transaction locks the whole file, so ids are already in commit order.
@@ -149,28 +123,25 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
     const { retractDeliveries, retract } = this.#database.sql;
     const args = [JSON.stringify(eventIds)];
-    await this.#runIn(tx, (within) => within.run([{ sql: retractDeliveries, args }, { sql: retract, args }]));
+    await this.#runner.inside(tx, (within) => within.run([{ sql: retractDeliveries, args }, { sql: retract, args }]));
   }
 
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
     return await claimDue(this.#database, request, within && SqliteTransaction.of(within));
   }
 
-  async claimOnly(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
-    const { ordered = [] } = request;
-    const tx = within && SqliteTransaction.of(within);
-    if (ordered.length === 0) return await claimNamed(this.#database, request, tx);
-    const receivers = request.receivers.filter(({ key }) => !ordered.some((one) => one.key === key));
-    const rows = await claimNamed(this.#database, { ...request, receivers }, tx);
-    return [...rows, ...await claimOnlyInOrder(this.#database, request, tx)].sort(byClaimOrder);
-  }
-
   async claimOrdered(request: ClaimOrderedRequest, within?: StorageTransaction): Promise<Heads> {
     return await claimOrdered(this.#database, request, within && SqliteTransaction.of(within));
   }
 
-  async giveOrder(receivers: readonly string[]): Promise<number> {
-    return await giveOrder(this.#database, receivers);
+  override async giveOrder(receivers: readonly string[]): Promise<number> {
+    if (receivers.length === 0) return 0;
+    // Read first, to avoid taking the write lock when there is nothing to update.
+    const lacking = await this.#database.read({
+      sql: this.#database.sql.lacksOrder,
+      args: [JSON.stringify(receivers)],
+    });
+    return lacking.length === 0 ? 0 : await super.giveOrder(receivers);
   }
 
   async take(request: TakeRequest): Promise<ClaimedDelivery | null> {
@@ -184,14 +155,6 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
   ): Promise<Answer[]> {
     if (within) return await settleAllIn(this.#database, SqliteTransaction.of(within), settlements, now);
     return await settleAll(this.#database, settlements, now);
-  }
-
-  acknowledge(
-    fence: Fence,
-    limits: AcknowledgementLimits,
-    within?: StorageTransaction,
-  ): Promise<Acknowledgement<Tx> | null> {
-    return this.acknowledgeAll([fence], limits, within);
   }
 
   async acknowledgeAll(
@@ -232,12 +195,6 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     return Promise.resolve(0);
   }
 
-  async releaseUnknown(worker: string, held: readonly string[]): Promise<number> {
-    const args = [worker, idsText(held)];
-    const [rows] = await this.#database.write([{ sql: this.#database.sql.releaseUnknown, args }]);
-    return rows!.length;
-  }
-
   async nextDue(receivers: readonly string[], now?: Instant): Promise<number | null> {
     const args = [JSON.stringify(receivers), now ?? null];
     const [row] = await this.#database.read({ sql: this.#database.sql.nextDue, args });
@@ -258,51 +215,6 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
 
   async nextDueInOrder(receivers: readonly OrderedReceiver[], now?: Instant): Promise<number | null> {
     return await nextDueInOrder(this.#database, receivers, now ?? null);
-  }
-
-  async strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]> {
-    const args = [JSON.stringify(known), now ?? null, microseconds(graceMs)];
-    const rows = await this.#database.read({ sql: this.#database.sql.strangers, args });
-    return rows.map((row) => String(row.row));
-  }
-
-  async announce({ app, release, receivers, now }: Announcement): Promise<void> {
-    if (receivers.length === 0) return;
-    const { announce, forget } = this.#database.sql;
-    await this.#database.write([
-      { sql: announce, args: [JSON.stringify(receivers), now ?? null, app, release] },
-      { sql: forget, args: [now ?? null, app, release] },
-    ]);
-  }
-
-  async reopen(events: readonly Reopening[], now?: Instant): Promise<Reopened> {
-    return await reopen(this.#database, events, now ?? null);
-  }
-
-  async health(now?: Instant): Promise<HealthRecord> {
-    const rows = await this.#database.read({ sql: this.#database.sql.health, args: [now ?? null] });
-    return totalHealth(rows.map(receiverHealthOf));
-  }
-
-  async findEvents({ name, ids }: EventFilter, within?: StorageTransaction): Promise<EventRecord[]> {
-    const args = [name ?? null, ids === undefined ? null : JSON.stringify(ids)];
-    const sql = this.#database.sql.findEvents({ name: name !== undefined, ids: ids !== undefined });
-    return (await this.#read({ sql, args }, within)).map(eventOf);
-  }
-
-  async findDeliveries(
-    { eventId, receiverKey, deliveryId }: DeliveryFilter,
-    now?: Instant,
-    within?: StorageTransaction,
-  ): Promise<DeliveryRecord[]> {
-    if (deliveryId !== undefined && !isDeliveryId(deliveryId)) return [];
-    const args = [eventId ?? null, receiverKey ?? null, deliveryId ?? null, now ?? null];
-    const sql = this.#database.sql.findDeliveries({
-      eventId: eventId !== undefined,
-      receiverKey: receiverKey !== undefined,
-      deliveryId: deliveryId !== undefined,
-    });
-    return (await this.#read({ sql, args }, within)).map(deliveryOf);
   }
 
   async wake(): Promise<void> {
@@ -342,17 +254,43 @@ export class SqliteStorage<Tx> implements Storage<Tx> {
     await this.#database.close(this.#ownsClient);
   }
 
-  async #read(statement: Statement, within: StorageTransaction | undefined): Promise<readonly Row[]> {
-    if (!within) return await this.#database.read(statement);
-    return await this.#runIn(within, async (tx) => (await tx.run([statement]))[0]!);
+  protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
+    return await claimNamed(this.#database, request, within && SqliteTransaction.of(within));
   }
 
-  /** Runs `work` in the caller's transaction and translates driver errors. */
-  async #runIn<R>(tx: StorageTransaction, work: (tx: SqliteTransaction<unknown>) => Promise<R>): Promise<R> {
-    try {
-      return await work(SqliteTransaction.of(tx));
-    } catch (error) {
-      throw this.#database.translateError(error);
-    }
+  protected async claimNamedInOrder(
+    request: ClaimOnlyRequest,
+    within?: StorageTransaction,
+  ): Promise<ClaimedDelivery[]> {
+    return await claimOnlyInOrder(this.#database, request, within && SqliteTransaction.of(within));
+  }
+
+  protected async claimTargets(request: ClaimTargetsRequest, within?: StorageTransaction): Promise<ClaimedTargets> {
+    const tx = within && SqliteTransaction.of(within);
+    if (request.receiver.isOrdered) return await claimTargetsInOrder(this.#database, request, tx);
+    return { rows: await claimTargets(this.#database, request, tx), next: new Map() };
+  }
+
+  protected async pruneTargets(now?: Instant): Promise<number> {
+    const { pruneTargetLimits, pruneTargetPauses } = this.#database.sql;
+    const statements = [pruneTargetLimits, pruneTargetPauses].map((sql) => ({ sql, args: [now ?? null] }));
+    return (await this.#database.write(statements)).flat().length;
+  }
+
+  protected async reopenDeliveries(wanted: readonly NewDelivery[], now: Instant | null = null): Promise<Reopened> {
+    const { rememberReopened, reopen, appendMissing } = this.#database.sql;
+    const text = deliveriesText(wanted);
+    const [, reopened, added] = await this.#database.write([
+      { sql: rememberReopened, args: [text] },
+      { sql: reopen, args: [text, now] },
+      { sql: appendMissing, args: [text, now] },
+    ]);
+    return { reopened: reopened!.length, added: added!.length };
+  }
+
+  // A missing table has no error code of its own.
+  protected async ifHeartbeatsReadable<R>(read: () => Promise<R>): Promise<R | null> {
+    const tables = await this.#database.read({ sql: this.#database.sql.hasHeartbeats, args: [] });
+    return tables.length === 0 ? null : await read();
   }
 }

@@ -4,7 +4,6 @@ import postgres, { type Sql } from "postgres";
 import { append } from "../../../src/storage/postgres/append.ts";
 import type { Session } from "../../../src/storage/postgres/drivers/client.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
-import { candidatesOf, deleteChosen } from "../../../src/storage/postgres/prune.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { PostgresTransaction } from "../../../src/storage/postgres/transaction.ts";
 import { choose } from "../../../src/storage/sql/prune.ts";
@@ -15,6 +14,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { coreOf } from "../../delivery/given.ts";
 import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/samples.ts";
+import { pruneAmong } from "../stale_prune.ts";
 import { drivers, GivenSchema } from "./given.ts";
 
 const arms = Object.keys(ofArm) as PruneArm[];
@@ -36,29 +36,23 @@ for (const { version, url } of postgresUrls()) {
     it(`keeps an event reopened after selection, Postgres ${version}, ${driver}`, async () => {
       await using given = await GivenSchema.migrated(url, driver);
       const { storage } = given;
-      const sql = postgres(url, { max: 2, onnotice: () => {} });
-      const connections = new Connections<unknown>(sql as never, null, null);
-      const statements = statementsOf(given.place.schema);
-      try {
-        const keys = ["a", "b", "c", "d", "e"];
-        for (const arm of arms) {
-          for (const maxRows of [100, 3]) {
-            const id = await paid(storage, arm, keys);
-            const asked = request(arm, { maxRows });
-            const choice = choose(await candidatesOf(connections, statements, asked, later()), asked);
-            assert.deepEqual([choice.ids, choice.part], [[id], maxRows === 3 ? 3 : null]);
-            await storage.reopen([{ eventId: id, deliveries: [aDelivery({ id }, { receiverKey: "c" })] }]);
-            const batch = await deleteChosen(connections, statements, asked, choice);
-            assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
-            assert.equal((await storage.findDeliveries({ eventId: id })).length, 5);
-            // The cursor moves past it.
-            assert.notEqual(batch.next, "");
-            await given.query(`delete from ${given.table("events")}; delete from ${given.table("deliveries")};
-              delete from ${given.table("history")}`);
-          }
+      const keys = ["a", "b", "c", "d", "e"];
+      for (const arm of arms) {
+        for (const maxRows of [100, 3]) {
+          const id = await paid(storage, arm, keys);
+          const asked = request(arm, { maxRows });
+          const candidates = await storage.operations.pruneCandidates!(asked, later());
+          const choice = choose(candidates, asked);
+          assert.deepEqual([choice.ids, choice.part], [[id], maxRows === 3 ? 3 : null]);
+          await storage.reopen([{ eventId: id, deliveries: [aDelivery({ id }, { receiverKey: "c" })] }]);
+          const batch = await pruneAmong(storage, candidates, asked);
+          assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
+          assert.equal((await storage.findDeliveries({ eventId: id })).length, 5);
+          // The cursor moves past it.
+          assert.notEqual(batch.next, "");
+          await given.query(`delete from ${given.table("events")}; delete from ${given.table("deliveries")};
+            delete from ${given.table("history")}`);
         }
-      } finally {
-        await sql.end({ timeout: 1 });
       }
     });
   }
@@ -66,21 +60,15 @@ for (const { version, url } of postgresUrls()) {
   it(`rechecks for a blocked key before deleting an event, Postgres ${version}`, async () => {
     await using given = await GivenSchema.migrated(url, "postgres.js");
     const { storage } = given;
-    const sql = postgres(url, { max: 2, onnotice: () => {} });
-    const connections = new Connections<unknown>(sql as never, null, null);
-    const statements = statementsOf(given.place.schema);
-    try {
-      const id = await firedInVain(storage);
-      for (const maxRows of [100, 2]) {
-        const asked = request("ordinary", { maxRows });
-        const choice = choose(await candidatesOf(connections, statements, asked, later()), asked);
-        assert.deepEqual(choice.ids, [id]);
-        const stopped = { ...asked, stopping: ["b"] };
-        const { events, deliveries } = await deleteChosen(connections, statements, stopped, choice);
-        assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
-      }
-    } finally {
-      await sql.end({ timeout: 1 });
+    const id = await firedInVain(storage);
+    for (const maxRows of [100, 2]) {
+      const asked = request("ordinary", { maxRows });
+      const candidates = await storage.operations.pruneCandidates!(asked, later());
+      const choice = choose(candidates, asked);
+      assert.deepEqual(choice.ids, [id]);
+      const stopped = { ...asked, stopping: ["b"] };
+      const { events, deliveries } = await pruneAmong(storage, candidates, stopped);
+      assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
     }
   });
 
@@ -201,6 +189,7 @@ for (const { version, url } of postgresUrls()) {
   describe(`the plans of a prune and of quiet receivers, Postgres ${version}`, () => {
     let given: GivenSchema;
     let statements: Statements;
+    const prunable = (arm: PruneArm) => statements.prunable("", 1, 1, null, null, 1, arm).text;
     let sql: Sql;
     before(async () => {
       given = await GivenSchema.migrated(url, "postgres.js");
@@ -266,12 +255,12 @@ for (const { version, url } of postgresUrls()) {
       it(`candidates are found by indexes, past what is kept for longer, ${analysed ? "with" : "without"} statistics`, async () => {
         if (analysed) await given.query(`analyze ${given.table("events")}; analyze ${given.table("history")}`);
         const values = ["", 500, 5_000, "[]", null, days90];
-        const ordinary = await reads(statements.prunable.ordinary.text, values);
+        const ordinary = await reads(prunable("ordinary"), values);
         // The 50,000 retained events are read only from the index, and recent ones not at all.
         assert.deepEqual([...ordinary.keys()].filter((key) => key.includes("events")), ["Index Only Scan events_pkey"]);
         assert.ok(ordinary.get("Index Only Scan events_pkey")! < 51_000);
-        const own = await reads(statements.prunable.own.text, values);
-        const policy = await reads(statements.prunable.succeeded.text, values.slice(0, 4));
+        const own = await reads(prunable("own"), values);
+        const policy = await reads(prunable("succeeded"), values.slice(0, 4));
         assert.equal([...own].find(([key]) => key.endsWith("events_own_retention"))?.[1], 300);
         assert.ok([...own.keys()].every((key) => key.startsWith("Index")), [...own.keys()].join());
         assert.equal([...policy].find(([key]) => key.endsWith("events_policy"))?.[1], 300);

@@ -94,7 +94,8 @@ for (const { version, url } of postgresUrls()) {
     }
 
     it("a search reads only its window of events, even without statistics", async () => {
-      const reads = await explained(statements.windowEnd("desc").text, [ALL_EVENTS.above, ALL_EVENTS.below, 9_998]);
+      const window = [ALL_EVENTS.above, ALL_EVENTS.below, 9_998] as const;
+      const reads = await explained(statements.windowEnd(...window, "desc").text, [...window]);
       assert.deepEqual([...reads], [["events_pkey", 10_000]]);
     });
 
@@ -107,13 +108,9 @@ for (const { version, url } of postgresUrls()) {
       const id = "01890a5d-ac96-774b-bcce-b302099a8057";
       const { findEvents, findDeliveries } = statements;
       const lookups = [
-        [findEvents({ ids: true }), `null, '["${id}"]'`, "events_pkey"],
-        [
-          findDeliveries({ eventId: true, deliveryId: false }),
-          `'${id}', null, null, null`,
-          "deliveries_event,history_event",
-        ],
-        [findDeliveries({ eventId: false, deliveryId: true }), "null, null, '7', null", "deliveries_pkey,history_id"],
+        [findEvents(null, [id]), `null, '["${id}"]'`, "events_pkey"],
+        [findDeliveries(id, null, null, null), `'${id}', null, null, null`, "deliveries_event,history_event"],
+        [findDeliveries(null, null, "7", null), "null, null, '7', null", "deliveries_pkey,history_id"],
       ] as const;
       await place.sql.begin(async (tx) => {
         for (const [{ name, text }, values, indexes] of lookups) {

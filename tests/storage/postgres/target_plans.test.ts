@@ -56,8 +56,8 @@ for (const { version, url } of postgresUrls()) {
       const cases = [
         [claim.statement, claim.parameters, 10, 250],
         [statements.claimTargetsInOrder, [...quotaParameters(request), 64, "false", "4000000"], 11, 800],
-        [statements.recentTargets(100), recent(false), 116, 80],
-        [statements.recentTargets(100), recent(true), 116, 1_800],
+        [statements.recentTargets(null, "[]", 100), recent(false), 116, 80],
+        [statements.recentTargets(null, "[]", 100), recent(true), 116, 1_800],
         [statements.sweepTargets, [null, "r", "", 100, "true", "true"], 1, 700],
       ] as const;
       const faults: string[] = [];

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
+import type { PruneArm } from "../../../src/storage/operations.ts";
 import type { Statement } from "../../../src/storage/postgres/drivers/client.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
@@ -19,7 +20,8 @@ const GENERIC = "-c plan_cache_mode=force_generic_plan";
 function pointed(statements: Statements): Statement[] {
   const { prunable, prune, prunePart } = statements;
   return [
-    ...[prunable, prune, prunePart].flatMap((arms) => Object.values<Statement>(arms)),
+    ...(Object.keys(prune) as PruneArm[]).map((arm) => prunable("", 1, 1, null, null, 1, arm)),
+    ...[prune, prunePart].flatMap((arms) => Object.values<Statement>(arms)),
     ...([
       "succeed",
       "forgetSucceeded",

@@ -44,6 +44,8 @@ describe("libSQL: plans", () => {
     await fire(storage, 50, "r1");
     const one = receiversText(receivers);
     const newDeliveries = deliveriesText([aDelivery({ id: "a" }, { target: "b" })]);
+    const headers = (ids: string[] | null, order: "asc" | "desc") =>
+      sql.eventHeaders("a", "b", ids, null, null, null, null, null, 9, order);
     const targets: [string, string, (string | bigint | null)[]][] = [
       ["claim", sql.claim(3), [one, null, 100n, 0n]],
       ["claimIgnoringBackoff", sql.claimIgnoringBackoff(3), [one, null, 100n, 0n]],
@@ -59,34 +61,24 @@ describe("libSQL: plans", () => {
       ["classify", sql.classify, ["[1]"]],
       ["lockFence", sql.lockFence, [1n, "worker-a", 1n]],
       ["renew", sql.renew, [renewalsText([{ fence, leaseMs: 1 }]), null]],
-      ["findEvents", sql.findEvents({ name: false, ids: true }), [null, '["a"]']],
-      ["findDeliveries", sql.findDeliveries({ eventId: true, receiverKey: true, deliveryId: false }), [
-        "a",
-        "r1",
-        null,
-        null,
-      ]],
-      ["findDeliveries", sql.findDeliveries({ eventId: false, receiverKey: false, deliveryId: true }), [
-        null,
-        null,
-        "1",
-        null,
-      ]],
+      ["findEvents", sql.findEvents(null, ["a"]), [null, '["a"]']],
+      ["findDeliveries", sql.findDeliveries("a", "r1", null, null), ["a", "r1", null, null]],
+      ["findDeliveries", sql.findDeliveries(null, null, "1", null), [null, null, "1", null]],
       ["take", sql.take, [1n, "worker-a", 1n, "task-a", 1n, null]],
       ["eventOfDelivery", sql.eventOfDelivery, [1n]],
       ["reopen", sql.reopen, [newDeliveries, null]],
       ["appendDeliveries", sql.appendDeliveries, [newDeliveries, null]],
       ["appendScheduled", sql.appendScheduled, [newDeliveries, null]],
       ["appendMissing", sql.appendMissing, [newDeliveries, null]],
-      ["windowEnd", sql.windowEnd("desc"), ["a", "b", 9n]],
+      ["windowEnd", sql.windowEnd("a", "b", 9, "desc"), ["a", "b", 9n]],
       ["correlatedIds", sql.correlatedIds, ["a", 9n]],
-      ["eventHeaders", sql.eventHeaders("desc", false), ["a", "b", null, '["n"]', "k", "c", 1n, 2n, 9n]],
-      ["eventHeaders by id", sql.eventHeaders("asc", true), ["a", "b", '["a"]', null, null, "c", null, null, 9n]],
-      ["countBacklog", sql.countBacklog, ["r1", null, 9n]],
+      ["eventHeaders", headers(null, "desc"), ["a", "b", null, '["n"]', "k", "c", 1n, 2n, 9n]],
+      ["eventHeaders by id", headers(["a"], "asc"), ["a", "b", '["a"]', null, null, "c", null, null, 9n]],
+      ["countBacklog", sql.countBacklog, ["r1", 9n, null]],
       ["countReopen", sql.countReopen, [newDeliveries]],
-      ["ended", sql.ended, ["dead", "", 0n, 500n]],
-      ["endedOf", sql.endedOf, ["dead", "a", 7n, 500n, "a"]],
-      ["failed", sql.failed, ["a", 1n, 7n, 500n, null]],
+      ["ended", sql.ended, ["dead", "", "0", 500n]],
+      ["endedOf", sql.endedOf, ["dead", "a", "7", 500n, "a"]],
+      ["failed", sql.failed, ["a", 1n, "7", 500n, null]],
       ["requeue", sql.requeue, ["[1]", null]],
       ["cancelOwed", sql.cancelOwed, ["[1]", null, "why"]],
       ["nextDue", sql.nextDue, ['["r1"]', null]],
@@ -108,18 +100,19 @@ describe("libSQL: plans", () => {
       // These may sort named rows by position or counts by key, but must not read settled rows.
       assertTargeted("claimOfMany", await plan(client, sql.claimOfMany, [one, null, 100n, 0n]));
       assertTargeted("rememberReopened", await plan(client, sql.rememberReopened, [newDeliveries]), [/GROUP BY/]);
-      const place = [-(2n ** 63n), 0n, 500n, "[]"];
+      const place = ["1 1", 500n, null, "[]"];
       // A window of events by an index, and the deliveries of each.
       const [windowed, grouped] = [[/^SCAN [agw]$/], [/^SCAN g$|GROUP BY/]];
       for (const arm of ["succeeded", "settled", "own", "ordinary"] as const) {
         const args = [...place, ...{ succeeded: [], settled: [], own: [null, 1n], ordinary: [null, 1n] }[arm]];
-        assertTargeted(`prunable ${arm}`, await plan(client, sql.prunable[arm], args), windowed);
+        const prunable = sql.prunable("1 1", 500, 1, [], null, 1, arm);
+        assertTargeted(`prunable ${arm}`, await plan(client, prunable, args), windowed);
         assertTargeted(`rememberPruned ${arm}`, await plan(client, sql.rememberPruned[arm], ['["a"]', "[]"]), grouped);
         assertTargeted(`pruneDeliveries ${arm}`, await plan(client, sql.pruneDeliveries[arm], ['["a"]', "[]"]));
         assertTargeted(`prunePart ${arm}`, await plan(client, sql.prunePart[arm], ["a", "[]", 1n]));
       }
       assertTargeted("prune", await plan(client, sql.prune, ['["a"]']));
-      assertTargeted("countPrunable", await plan(client, sql.countPrunable, [null, 1n, -1n, "[]"]), windowed);
+      assertTargeted("countPrunable", await plan(client, sql.countPrunable, [null, 1n, null, "[]"]), windowed);
       const quiet = await plan(client, sql.lastSuccesses, ['["r0"]', null]);
       assertTargeted("lastSuccesses", quiet, [/SCAN CONSTANT ROW/]);
       assert.ok(
@@ -129,17 +122,17 @@ describe("libSQL: plans", () => {
       const byEvent = await plan(client, sql.claimEvents, [one, null, '["a"]']);
       assertTargeted("claimDeliveries", await plan(client, sql.claimDeliveries, named), [/ORDER BY/]);
       assertTargeted("claimEvents", byEvent, [/ORDER BY/]);
-      const namedEnded = ["dead", "", 0n, 500n, null, "[1]"];
+      const namedEnded = ["dead", "", "0", 500n, null, "[1]"];
       assertTargeted("endedNamed", await plan(client, sql.endedNamed, namedEnded), [/ORDER BY/]);
-      for (const by of ["receiverKeys", "eventIds", "deliveryIds"]) {
-        const given = { receiverKeys: false, eventIds: false, eventName: true, deliveryIds: false, [by]: true };
-        const args = [null, null, 500n, '["r1"]', '["a"]', "orders.placed", "[1]", null];
-        assertTargeted("cancellable", await plan(client, sql.cancellable(given), args), [/ORDER BY/]);
+      for (const [keys, eventIds, ids] of [[["r1"], null, null], [null, ["a"], null], [null, null, ["1"]]]) {
+        const cancellable = sql.cancellable(null, null, 500, keys, eventIds, "orders.placed", ids, null, null);
+        const args = [null, null, 500n, '["r1"]', '["a"]', "orders.placed", '["1"]', null];
+        assertTargeted("cancellable", await plan(client, cancellable, args), [/ORDER BY/]);
       }
       const whole = [/deliveries USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
       assertTargeted("health", await plan(client, sql.health, [null]), whole);
       assertTargeted("owing", await plan(client, sql.owing, []), whole);
-      assertTargeted("strangers", await plan(client, sql.strangers, ["[]", null, 0n]), whole);
+      assertTargeted("strangers", await plan(client, sql.strangers, ["[]", 0n, null]), whole);
       assertTargeted("releaseUnknown", await plan(client, sql.releaseUnknown, ["worker-a", "[]"]), whole);
     }
   });

@@ -2,21 +2,17 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { PruneArm } from "../../../src/storage/operations.ts";
 import { choose } from "../../../src/storage/sql/prune.ts";
-import { LocalLibsql } from "../../../src/storage/sqlite/drivers/libsql_local.ts";
-import { Database } from "../../../src/storage/sqlite/connection/database.ts";
-import { candidatesOf, deleteChosen } from "../../../src/storage/sqlite/prune.ts";
 import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, anEvent, succeeded } from "../../suite/storage/samples.ts";
+import { pruneAmong } from "../stale_prune.ts";
 import { GivenFile } from "./given.ts";
 
 const arms = Object.keys(ofArm) as PruneArm[];
 const later = () => BigInt(Date.now() + 100 * 86_400_000) * 1000n;
-const options = { prefix: "owed_", storage: "libSQL", address: undefined };
 
 it("keeps an event reopened after selection, libSQL", async () => {
   await using given = await GivenFile.migrated();
   const storage = given.storage();
-  const database = new Database((lock) => new LocalLibsql(given.client(), { lock }), options);
   const keys = ["a", "b", "c", "d", "e"];
   for (const arm of arms) {
     for (const maxRows of [100, 3]) {
@@ -27,10 +23,11 @@ it("keeps an event reopened after selection, libSQL", async () => {
       const claimed = await storage.claim({ worker: "w", limit: 100, receivers });
       await storage.settle(claimed.map(({ fence }) => ({ fence, settlement: succeeded })));
       const asked = request(arm, { maxRows });
-      const choice = choose(await candidatesOf(database, asked, later()), asked);
+      const candidates = await storage.operations.pruneCandidates!(asked, later());
+      const choice = choose(candidates, asked);
       assert.deepEqual([choice.ids, choice.part], [[event.id], maxRows === 3 ? 3 : null]);
       await storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { receiverKey: "c" })] }]);
-      const batch = await deleteChosen(database, asked, choice);
+      const batch = await pruneAmong(storage, candidates, asked);
       assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
       assert.equal((await storage.findDeliveries({ eventId: event.id })).length, 5);
       assert.notEqual(batch.next, "");
@@ -38,20 +35,18 @@ it("keeps an event reopened after selection, libSQL", async () => {
       await client.executeMultiple("delete from owed_events; delete from owed_deliveries");
     }
   }
-  await database.close(false);
 });
 
 it("rechecks for a blocked key before deleting an event, libSQL", async () => {
   await using given = await GivenFile.migrated();
   const storage = given.storage();
-  const database = new Database((lock) => new LocalLibsql(given.client(), { lock }), options);
   const id = await firedInVain(storage);
   for (const maxRows of [100, 2]) {
     const asked = request("ordinary", { maxRows });
-    const choice = choose(await candidatesOf(database, asked, later()), asked);
+    const candidates = await storage.operations.pruneCandidates!(asked, later());
+    const choice = choose(candidates, asked);
     assert.deepEqual(choice.ids, [id]);
-    const { events, deliveries } = await deleteChosen(database, { ...asked, stopping: ["b"] }, choice);
+    const { events, deliveries } = await pruneAmong(storage, candidates, { ...asked, stopping: ["b"] });
     assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
   }
-  await database.close(false);
 });

@@ -1,15 +1,7 @@
-import type { Statement } from "../drivers/client.ts";
-import { clock, type Schema } from "./shared.ts";
-
-/** Statements that explain a backlog. */
-export interface BacklogStatements {
-  readonly countFailing: Statement;
-  readonly countClaimed: Statement;
-  readonly predecessor: Statement;
-}
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements that explain a backlog. */
-export function backlogStatements({ owed, named }: Schema): BacklogStatements {
+export function backlogStatements({ owed, named }: Schema): Provided<"countClaimed" | "predecessor"> {
   // BETWEEN keeps the planner off the primary key, as in `claim_ordered.ts`.
   const firstOfKey = (condition: string): string =>
     `(
@@ -17,13 +9,6 @@ export function backlogStatements({ owed, named }: Schema): BacklogStatements {
   where p.receiver_key = d.receiver_key and p.order_key between d.order_key and d.order_key and ${condition}
   order by p.order_key, p.id limit 1)`;
   return {
-    countFailing: named(
-      "count_failing",
-      `
-select d.receiver_key, count(*)::text from ${owed}.deliveries d
-where d.completed_at is null and d.status = 'failed' group by d.receiver_key`,
-    ),
-
     // $1 JSON of receiver keys, $2 now.
     countClaimed: named(
       "count_claimed",

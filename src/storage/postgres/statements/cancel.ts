@@ -1,9 +1,8 @@
 import type { Statement } from "../drivers/client.ts";
-import { clock, isMarked, type Schema } from "./shared.ts";
+import { clock, isMarked, type Provided, type Schema } from "./shared.ts";
 
 /** Statements that cancel owed deliveries. */
-export interface CancelStatements {
-  readonly cancellable: Statement;
+export interface CancelStatements extends Provided<"cancellable"> {
   readonly cancelOwed: Statement;
 }
 

@@ -10,6 +10,7 @@ import {
   LOW_ROW_ESTIMATE,
   ofQuota,
   probe,
+  type Provided,
   QUOTAS,
   type Schema,
   withinBytes,
@@ -19,17 +20,13 @@ import {
 const RECENTLY_DUE = "interval '10 seconds'";
 
 /** Statements for ordered receivers. */
-export interface OrderedStatements {
+export interface OrderedStatements extends Provided<"giveOrder" | "blocked" | "blocking" | "unblock"> {
   readonly claimOrdered: Statement;
   readonly claimTargetsInOrder: Statement;
   readonly claimDeliveriesInOrder: Statement;
   readonly claimEventsInOrder: Statement;
   readonly giveTurns: Statement;
   readonly nextDueInOrder: Statement;
-  readonly giveOrder: Statement;
-  readonly blocked: Statement;
-  readonly blocking: Statement;
-  readonly unblock: Statement;
 }
 
 type Fragment = "isFree" | "isOwedOf" | "begun" | "head" | "isBlocked" | "walk" | "candidate";

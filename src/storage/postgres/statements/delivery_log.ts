@@ -1,12 +1,9 @@
-import type { DeliveryLogSql, SearchPath } from "../../sql/delivery_log.ts";
-import type { Statement } from "../drivers/client.ts";
-import { clock, type Schema } from "./shared.ts";
-
-/** Statements that search deliveries and count them by target. */
-export type DeliveryLogStatements = DeliveryLogSql<Statement>;
+import type { DeliveryLogQueries, SearchPath } from "../../sql/queries.ts";
+import { lastOf } from "../../sql/runner.ts";
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements for `StorageDeliveryLog`. They run unprepared, so the planner drops null filters. */
-export function deliveryLogStatements({ owed, named }: Schema): DeliveryLogStatements {
+export function deliveryLogStatements({ owed, named }: Schema): Provided<keyof DeliveryLogQueries> {
   const ms = (time: string): string => `floor(date_part('epoch', date_trunc('milliseconds', ${time})) * 1000 + 0.5)`;
   const list = (parameter: number, type = "text"): string =>
     `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
@@ -43,7 +40,7 @@ export function deliveryLogStatements({ owed, named }: Schema): DeliveryLogState
   order by d.id desc limit $1::int) d`;
 
   return {
-    listDeliveries: (path) =>
+    listDeliveries: (...search) =>
       named(
         "list_deliveries",
         `
@@ -51,16 +48,17 @@ select json_build_array(json_build_object('id', d.id::text, 'eventId', d.event_i
     'receiverKey', d.receiver_key, 'target', d.target, 'status', ${status}, 'attempts', d.attempts,
     'maxAttempts', d.max_attempts, 'lastError', d.last_error),
   ${ms("d.owed_since")}, ${ms("d.available_at")}, ${ms("d.completed_at")})::text
-from ${matches(path, "d.*")}
+from ${matches(lastOf(search), "d.*")}
 left join lateral (select name, key from ${owed}.events e where e.id = d.event_id limit 1) e on true
 order by d.id desc`,
       ),
 
-    listErrors: (path) =>
+    listErrors: (...search) =>
       named(
         "list_errors",
         `
-select coalesce(json_agg(array[d.id::text, d.last_error]), '[]')::text from ${matches(path, "d.id, d.last_error")}`,
+select coalesce(json_agg(array[d.id::text, d.last_error]), '[]')::text
+from ${matches(lastOf(search), "d.id, d.last_error")}`,
       ),
 
     countByTarget: named(

@@ -7,30 +7,25 @@ import {
   ERASED_TEXT,
   ERASING_SECONDS,
 } from "../../shared/erased.ts";
-import { ERASURE_ROWS, type ErasureSql } from "../../sql/erasure.ts";
+import { ERASURE_ROWS } from "../../sql/erasure.ts";
+import type { ErasureQueries } from "../../sql/queries.ts";
 import type { Statement } from "../drivers/client.ts";
-import { literal } from "../identifiers.ts";
 import { EXPIRY } from "./prune.ts";
-import { clock, type Schema } from "./shared.ts";
+import { clock, type Provided, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
-
-/** Statements that erase events and messages, and end deliveries without an event. */
-export interface ErasureStatements extends ErasureSql<Statement> {
-  readonly mayHideEvents: Statement;
-}
 
 /** The columns of `history` that hold no personal data. */
 const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
     lapses, receiver_key, claimed_by`;
 
-/** Builds a schema's statements for `StorageErasure`. `ErasureSql` lists their parameters. */
-export function erasureStatements({ owed, named }: Schema): ErasureStatements {
+/** Builds a schema's statements for `StorageErasure`. */
+export function erasureStatements({ owed, named }: Schema): Provided<keyof ErasureQueries> {
   const listed = (type: string, parameter = 1): string =>
     `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
   const isErased = `(coalesce(e.retention_seconds, 0) < 0 and e.name like '%${ERASED_SUFFIX}')`;
   const hasEvent = (id: string, condition = "true"): string =>
     `exists (select from ${owed}.events e where e.id = ${id} and ${condition} offset 0)`;
-  // Excludes an event that was committed after `markErased` ran.
+  // Excludes an event that was committed after the events were marked.
   const marked = `any(array(
     select v::uuid from json_array_elements_text($1::text::json) v where not ${
     hasEvent("v::uuid", `not ${isErased}`)
@@ -125,25 +120,25 @@ select json_build_object('events', (select count(*) from unfinished),
   'running', count(*) filter (where not is_idle))::text from r`,
     ),
 
-    // Locks in id order, like replay and requeue. They either finish first, and the next statement sees their rows, or
-    // find the mark. Events that are already marked are locked too, which keeps a prune away from their rows.
-    markErased: named(
-      "mark_erased",
-      `
+    eraseEvents: [
+      // Locks in id order, like replay and requeue. They either finish first, and the next statement sees their rows,
+      // or find the mark. Events that are already marked are locked too, which keeps a prune away from their rows.
+      named(
+        "mark_erased",
+        `
 with l as materialized (select e.id from ${owed}.events e where e.id = ${
-        listed("uuid")
-      } order by e.id for no key update)
+          listed("uuid")
+        } order by e.id for no key update)
 update ${owed}.events e set name = e.name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
   payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
   causation_id = null, dedupe_key = null,
   suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
 where e.id = any(array(select id from l)) and not ${isErased}`,
-    ),
-
-    // A leased row is not even locked: a renewal would skip it, and its worker would take the claim for lost.
-    eraseUndelivered: named(
-      "erase_undelivered",
-      `
+      ),
+      // A leased row is not even locked: a renewal would skip it, and its worker would take the claim for lost.
+      named(
+        "erase_undelivered",
+        `
 with c as materialized (
   select d.id, d.status from ${owed}.deliveries d where d.event_id = ${marked} and ${deliveryRemains} and ${isIdle}
   limit ${ERASURE_ROWS} for no key update skip locked),
@@ -152,19 +147,19 @@ u as (
     failures = null, order_key = null, running_key = null, (target, target_digest) = row(${erasedTarget("d")})
   where d.id = any(array(select id from c)))
 select (status <> 'cancelled')::int::text from c`,
-    ),
-
-    // Deletes and reinserts, since the relay's role lacks UPDATE on `history`.
-    eraseSuccesses: named(
-      "erase_successes",
-      `
+      ),
+      // Deletes and reinserts, since the relay's role lacks UPDATE on `history`.
+      named(
+        "erase_successes",
+        `
 with gone as (
   delete from ${owed}.history h where h.ctid = any(array(
     select h.ctid from ${owed}.history h where h.event_id = ${marked} and ${successRemains} limit ${ERASURE_ROWS}))
   returning h.*)
 insert into ${owed}.history (${KEPT_COLUMNS}, target, target_digest)
-select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '1'`,
-    ),
+select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '0'`,
+      ),
+    ],
 
     // One snapshot covers both tables, so a success that moves between them is not missed. COALESCE rules out a scan of
     // `events_own_retention`.
@@ -194,21 +189,22 @@ select json_build_array(consumer, message_id)::text from ${owed}.inbox where key
 union select json_build_array(consumer, message_id)::text from ${owed}.dead_messages where key = $1::text`,
     ),
 
-    // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
-    // discarded message starts now.
-    eraseInbox: named(
-      "erase_inbox",
-      `
+    eraseMessages: [
+      // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
+      // discarded message starts now.
+      named(
+        "erase_inbox",
+        `
 update ${owed}.inbox d set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
   status = case when d.completed_at is null or d.status = 'dead' then 'discarded' else d.status end,
   completed_at = case when d.completed_at is null or d.status = 'dead' then ${clock(2)} else d.completed_at end
 where d.id = ${lockedMessages("inbox", "no key update")}`,
-    ),
-
-    eraseDeadMessages: named(
-      "erase_dead_messages",
-      `delete from ${owed}.dead_messages d where d.id = ${lockedMessages("dead_messages", "update")}`,
-    ),
+      ),
+      named(
+        "erase_dead_messages",
+        `delete from ${owed}.dead_messages d where d.id = ${lockedMessages("dead_messages", "update")}`,
+      ),
+    ],
 
     ranksOfKey: named(
       "ranks_of_key",
@@ -226,8 +222,6 @@ where r.key = $1::text and r.consumer = any(array(
   select r.consumer from ${owed}.ranks r where r.key = $1::text and r.consumer = ${listed("text", 2)}
   for update skip locked))`,
     ),
-
-    mayHideEvents: named("may_hide_events", `select row_security_active(${literal(`${owed}.events`)})::text`),
 
     // Merges `deliveries_ordered` and `deliveries_blocking`.
     strandedInOrder: named(
@@ -268,16 +262,16 @@ select json_build_array(event_id, case when is_stranded then
 from ids where is_stranded or is_last`,
     ),
 
-    rememberStranded: named(
-      "remember_stranded",
-      `with past as (select * from ${owed}.history h where h.event_id = ${listed("uuid")})${
-        rememberFrom(owed, "past")
-      }`,
-    ),
-
-    pruneStranded: named(
-      "prune_stranded",
-      `
+    pruneStranded: [
+      named(
+        "remember_stranded",
+        `with past as (select * from ${owed}.history h where h.event_id = ${listed("uuid")})${
+          rememberFrom(owed, "past")
+        }`,
+      ),
+      named(
+        "prune_stranded",
+        `
 with ended as (
   delete from ${owed}.deliveries d where d.id = any(array(
     select d.id from ${owed}.deliveries d where d.event_id = ${listed("uuid")} and ${isExpired("d.completed_at", 2)}
@@ -289,6 +283,7 @@ past as (
     limit ${ERASURE_ROWS}))
   returning '1'::text)
 table ended union all table past`,
-    ),
+      ),
+    ],
   };
 }

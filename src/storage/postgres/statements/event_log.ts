@@ -1,19 +1,10 @@
-import type { EventRange } from "../../event_log.ts";
-import type { Statement } from "../drivers/client.ts";
+import type { EventLogQueries } from "../../sql/queries.ts";
+import { lastOf } from "../../sql/runner.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, type Schema } from "./shared.ts";
-
-/** Statements that search events and count their deliveries. */
-export interface EventLogStatements {
-  readonly windowEnd: (order: EventRange["order"]) => Statement;
-  readonly correlatedIds: Statement;
-  readonly eventHeaders: (order: EventRange["order"]) => Statement;
-  readonly countBacklog: Statement;
-  readonly countByStatus: Statement;
-}
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements for `StorageEventLog`. They run unprepared, so the planner drops null filters. */
-export function eventLogStatements({ owed, named }: Schema): EventLogStatements {
+export function eventLogStatements({ owed, named }: Schema): Provided<keyof EventLogQueries> {
   const inRange = "e.id > $1::text::uuid and e.id < $2::text::uuid";
   const listed = (column: string, parameter: number, type: string) =>
     `($${parameter}::text is null
@@ -22,7 +13,7 @@ export function eventLogStatements({ owed, named }: Schema): EventLogStatements 
   return {
     // $1 and $2 bounds, $3 offset. The subquery hides the offset from the planner, which would sort the whole range
     // whenever outdated statistics make it look smaller than the offset.
-    windowEnd: (order) =>
+    windowEnd: (_above, _below, _offset, order) =>
       named(
         "window_end",
         `
@@ -40,7 +31,7 @@ select id::text from c limit $2::int`,
 
     // $1 and $2 bounds, $3 JSON of ids, $4 JSON of names, $5 key, $6 correlation id, $7 since, $8 until, $9 limit.
     // A single name is repeated as a constant, so that the planner can tell a rare one and scan the table for it.
-    eventHeaders: (order) =>
+    eventHeaders: (...args) =>
       named(
         "event_headers",
         `
@@ -53,7 +44,7 @@ where ${inRange} and ${listed("e.id", 3, "uuid")} and ${listed("e.name", 4, "tex
   and ($6::text is null or coalesce(e.correlation_id, e.id::text) = $6::text)
   and ($7::text is null or e.occurred_at >= $7::text::timestamptz)
   and ($8::text is null or e.occurred_at < $8::text::timestamptz)
-order by e.id ${order} limit $9::int`,
+order by e.id ${lastOf(args)} limit $9::int`,
       ),
 
     // $1 receiver, $2 limit, $3 now.

@@ -1,12 +1,11 @@
 import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
 import type { Statement } from "../drivers/client.ts";
-import type { Schema } from "./shared.ts";
+import type { Provided, Schema } from "./shared.ts";
 
 /** Statements that read the attempt history. */
-export interface FailureStatements {
+export interface FailureStatements extends Provided<"messageHistory"> {
   readonly failuresOfEvent: Statement;
   readonly failuresOfDelivery: Statement;
-  readonly messageHistory: Statement;
 }
 
 /**

@@ -1,15 +1,9 @@
-import type { Statement } from "../drivers/client.ts";
-import { clock, type Schema } from "./shared.ts";
-
-/** Statements for heartbeats. */
-export interface HeartbeatStatements {
-  readonly writeHeartbeat: Statement;
-  readonly removeHeartbeat: Statement;
-  readonly readHeartbeats: Statement;
-}
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements for heartbeats. */
-export function heartbeatStatements({ owed, named }: Schema): HeartbeatStatements {
+export function heartbeatStatements(
+  { owed, named }: Schema,
+): Provided<"writeHeartbeat" | "removeHeartbeat" | "readHeartbeats"> {
   return {
     // $1 worker, $2 report, $3 retention in ms, $4 now.
     writeHeartbeat: named(

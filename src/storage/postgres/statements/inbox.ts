@@ -1,22 +1,16 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import type { InboxQueries, InboxUpkeepQueries } from "../../sql/queries.ts";
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, limited, type Schema, stalled } from "./shared.ts";
+import { clock, fence, limited, type Provided, type Schema, stalled } from "./shared.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 
 /** Statements that consumers run. */
-export interface InboxStatements {
+export interface InboxStatements extends Provided<Exclude<keyof InboxQueries, keyof InboxUpkeepQueries>> {
   readonly beginMessage: Statement;
-  readonly holdMessage: Statement;
-  readonly rankMessage: Statement;
-  readonly outrankMessage: Statement;
-  readonly parkMessage: Statement;
-  readonly buryMessage: Statement;
   readonly claimMessages: Statement;
   readonly openMessage: Statement;
-  readonly settleMessage: Statement;
   readonly renewMessages: Statement;
-  readonly nextMessage: Statement;
   readonly endStalledMessages: Statement;
 }
 

@@ -1,6 +1,7 @@
 import type { Statement } from "../drivers/client.ts";
+import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, EVENT, keysOf, type Schema } from "./shared.ts";
+import { clock, EVENT, keysOf, type Provided, type Schema } from "./shared.ts";
 
 /** The tables with an identity column, each with the columns and values of a minimal row. */
 const PROBE_ROWS = {
@@ -33,18 +34,14 @@ function perIdentityTable(build: (table: IdentityTable) => Statement): Record<Id
 }
 
 /** Diagnostic queries. */
-export interface InspectStatements {
-  readonly causedBy: Statement;
-  readonly latestEvents: Statement;
-  readonly unknownEvents: Statement;
-  readonly unknownDeliveries: Statement;
+export interface InspectStatements
+  extends Provided<"causedBy" | "latestEvents" | "unknownEvents" | "unknownDeliveries" | "owing"> {
   readonly currentTime: Statement;
   readonly drawn: Statement;
   readonly withoutReplicaIdentity: Statement;
   readonly heldSnapshots: Statement;
   readonly deadRows: Statement;
-  readonly owing: Statement;
-  readonly announced: Statement;
+  readonly mayHideEvents: Statement;
   readonly missingRights: Statement;
   readonly sequences: Statement;
   readonly readSequence: Readonly<Record<IdentityTable, Statement>>;
@@ -163,12 +160,7 @@ from owing k cross join lateral (
 group by 1, 2 order by 1, 2`,
     ),
 
-    announced: named(
-      "announced",
-      `
-select r.receiver_key, r.app, r.release, ${encodeInstant("r.last_seen")} from ${owed}.receivers r
-order by r.receiver_key, r.app, r.release`,
-    ),
+    mayHideEvents: named("may_hide_events", `select row_security_active(${literal(`${owed}.events`)})::text`),
 
     // $1 schema, $2 JSON [{t: table, p: privilege}]. Returns the quoted role and schema, then the missing privileges. A
     // column-level grant is assumed to be deliberate and sufficient.

@@ -1,13 +1,5 @@
-import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
-import { clock, isAbsent, type Schema } from "./shared.ts";
-
-/** Statements for global limits. */
-export interface LimitStatements {
-  readonly readLimits: Statement;
-  readonly writeLimits: Statement;
-  readonly writeTargetLimits: Statement;
-}
+import { clock, isAbsent, type Provided, type Schema } from "./shared.ts";
 
 /** The deliveries `d` that still hold a slot of record `l`. */
 export function holdersOf(owed: string): string {
@@ -17,7 +9,7 @@ export function holdersOf(owed: string): string {
 }
 
 /** Builds a schema's statements for global limits. */
-export function limitStatements({ owed, named }: Schema): LimitStatements {
+export function limitStatements({ owed, named }: Schema): Provided<"readLimits" | "writeLimits" | "writeTargetLimits"> {
   const unlessLocked = (key: string): string =>
     `where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || ${key}, 0))`;
 

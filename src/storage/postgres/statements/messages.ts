@@ -1,23 +1,9 @@
-import type { Statement } from "../drivers/client.ts";
+import type { InboxUpkeepQueries } from "../../sql/queries.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, isAbsent, type Schema } from "./shared.ts";
-
-/** Statements for inbox administration and maintenance. */
-export interface MessageStatements {
-  readonly deadMessages: Statement;
-  readonly deadContent: Statement;
-  readonly replayMessages: Statement;
-  readonly discardMessages: Statement;
-  readonly gapsOfMessages: Statement;
-  readonly reconcileMessages: Statement;
-  readonly pruneMessages: Statement;
-  readonly announceConsumer: Statement;
-  readonly seenConsumers: Statement;
-  readonly consumerHealth: Statement;
-}
+import { clock, isAbsent, type Provided, type Schema } from "./shared.ts";
 
 /** Builds the inbox administration statements of a schema. */
-export function messageStatements({ owed, named }: Schema): MessageStatements {
+export function messageStatements({ owed, named }: Schema): Provided<keyof InboxUpkeepQueries> {
   const inbox = `${owed}.inbox`;
   const dead = `${owed}.dead_messages`;
   const listed = (parameter: number): string =>
@@ -120,13 +106,6 @@ delete from ${inbox} d where d.id = any(array(
 insert into ${owed}.consumers_seen (consumer, topic, version, last_seen)
 select $1::text, r.t, r.v, ${clock(3)} from json_to_recordset($2::text::json) r(t text, v int) order by r.t, r.v
 on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-    ),
-
-    seenConsumers: named(
-      "seen_consumers",
-      `
-select s.consumer, s.topic, s.version, ${encodeInstant("s.last_seen")} from ${owed}.consumers_seen s
-order by s.consumer collate "C", s.topic collate "C", s.version`,
     ),
 
     // $1 now. Reads only owed and dead rows.

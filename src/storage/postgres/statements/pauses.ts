@@ -1,16 +1,8 @@
-import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
-import { clock, type Schema } from "./shared.ts";
-
-/** Statements for pauses. */
-export interface PauseStatements {
-  readonly hasPauses: Statement;
-  readonly readPauses: Statement;
-  readonly writePause: Statement;
-}
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements for pauses. */
-export function pauseStatements({ owed, named }: Schema): PauseStatements {
+export function pauseStatements({ owed, named }: Schema): Provided<"hasPauses" | "readPauses" | "writePause"> {
   return {
     hasPauses: named("has_pauses", `select 1 where to_regclass(${literal(`${owed}.pauses`)}) is not null`),
 

@@ -2,7 +2,7 @@ import type { PruneArm } from "../../operations.ts";
 import type { Statement } from "../drivers/client.ts";
 import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import { clock, isAbsent, isWhole, type Schema } from "./shared.ts";
+import { clock, isAbsent, isWhole, type Provided, type Schema } from "./shared.ts";
 import { rememberFrom } from "./successes.ts";
 
 /** When the own retention of event `e` ends, in microseconds. As in the index `events_own_retention`. */
@@ -10,10 +10,8 @@ export const EXPIRY =
   `((extract(epoch from e.recorded_at at time zone 'UTC') * 1000000)::bigint + e.retention_seconds * 1000000)`;
 
 /** Statements that delete events. */
-export interface PruneStatements {
+export interface PruneStatements extends Provided<"prunable" | "countPrunable"> {
   readonly byIndexes: Statement;
-  readonly prunable: Readonly<Record<PruneArm, Statement>>;
-  readonly countPrunable: Statement;
   readonly lockPrunable: Statement;
   readonly prune: Readonly<Record<PruneArm, Statement>>;
   readonly prunePart: Readonly<Record<PruneArm, Statement>>;
@@ -94,7 +92,7 @@ export function pruneStatements({ owed, named }: Schema): PruneStatements {
     // $1 cursor, $2 max events, $3 max rows, $4 JSON of receivers whose dead rows block their keys; for time-based arms
     // also $5 now, $6 retention in ms. Scans a bounded number of events, eligible or not, and stops counting an event's
     // deliveries at the batch size.
-    prunable: each((arm) =>
+    prunable: (_after, _maxEvents, _maxRows, _stopping, _now, _retentionMs, arm) =>
       named(
         `prunable_${arm}`,
         `
@@ -103,8 +101,7 @@ with w as materialized (
 select w.id::text, w.place,
   (case when ${isPrunable(arm, "w.id", 4)} then ${deliveriesOf("w.id", "limit $3::int")} end)::text
 from w order by w.at, w.id`,
-      )
-    ),
+      ),
 
     // $1 now, $2 retention in ms, $3 max events, $4 as above. An event that matches several arms counts once.
     countPrunable: named(

@@ -1,20 +1,15 @@
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, EVENT, keysOf, LOW_ROW_ESTIMATE, receiversIn, type Schema } from "./shared.ts";
+import { clock, EVENT, keysOf, LOW_ROW_ESTIMATE, type Provided, receiversIn, type Schema } from "./shared.ts";
 
 /** How long the receiver announcements of old releases are kept. */
 const ANNOUNCEMENT_RETENTION_DAYS = 90;
 
 /** Read queries, and receiver announcements. */
-export interface QueryStatements {
+export interface QueryStatements
+  extends Provided<"strangers" | "announce" | "health" | "failed" | "findEvents" | "findDeliveries"> {
   readonly nextDue: Statement;
   readonly firstDue: Statement;
-  readonly strangers: Statement;
-  readonly announce: Statement;
-  readonly health: Statement;
-  readonly failed: Statement;
-  readonly findEvents: (by: { readonly ids: boolean }) => Statement;
-  readonly findDeliveries: (by: { readonly eventId: boolean; readonly deliveryId: boolean }) => Statement;
 }
 
 /** Builds the queries of a schema. */
@@ -145,17 +140,17 @@ order by d.receiver_key, d.available_at, d.id limit $4::int`,
 
     // $1 name, $2 JSON of ids. Indexed filters get their own text: a generic plan for `$2 is null or ...` reads the
     // whole table.
-    findEvents: (by) =>
-      once("find_events", [Number(by.ids)], () => `
+    findEvents: (_name, ids) =>
+      once("find_events", [Number(ids != null)], () => `
 select ${EVENT} from ${owed}.events e
 where ($1::text is null or e.name = $1::text)
-  and ${by.ids ? hasListedId : "$2::text is null"}
+  and ${ids != null ? hasListedId : "$2::text is null"}
 order by e.recorded_at, e.id`),
 
     // $1 event, $2 receiver, $3 delivery, $4 now. Recomputes the view's status for a test clock. Hides the `claimed_at`
     // of a cleared claim, which is kept only for fencing.
-    findDeliveries: (by) =>
-      once("find_deliveries", [Number(by.eventId), Number(by.deliveryId)], () => `
+    findDeliveries: (eventId, _receiver, id) =>
+      once("find_deliveries", [Number(eventId != null), Number(id != null)], () => `
 select d.id::text, d.event_id::text, d.receiver_key, d.target,
   case when d.completed_at is null and d.leased_until > ${clock(4)} then 'claimed' else d.stored_status end,
   d.attempts, d.max_attempts, d.lapses, ${encodeInstant("d.available_at")}, ${encodeInstant("d.due_at")}, ${
@@ -165,9 +160,9 @@ select d.id::text, d.event_id::text, d.receiver_key, d.target,
         encodeInstant("d.leased_until")
       }, ${encodeInstant("d.completed_at")}, d.last_error
 from ${owed}.every_delivery d
-where ${by.eventId ? "d.event_id = $1::text::uuid" : "$1::text is null"}
+where ${eventId != null ? "d.event_id = $1::text::uuid" : "$1::text is null"}
   and ($2::text is null or d.receiver_key = $2::text)
-  and ${by.deliveryId ? "d.id = $3::text::bigint" : "$3::text is null"}
+  and ${id != null ? "d.id = $3::text::bigint" : "$3::text is null"}
 order by d.id`),
   };
 }

@@ -1,12 +1,11 @@
 import type { Statement } from "../drivers/client.ts";
-import { clock, DELIVERY_FIELDS, dueOf, isWhole, resetToPending, type Schema } from "./shared.ts";
+import { clock, DELIVERY_FIELDS, dueOf, isWhole, type Provided, resetToPending, type Schema } from "./shared.ts";
 
 /** Statements that make settled deliveries owed again. */
-export interface ReopenStatements {
+export interface ReopenStatements extends Provided<"countReopen"> {
   readonly lockEvents: Statement;
   readonly reopen: Statement;
   readonly addMissing: Statement;
-  readonly countReopen: Statement;
 }
 
 /** Builds a schema's statements for `reopen`. */

@@ -1,15 +1,11 @@
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, isAbsent, isWhole, LOW_ROW_ESTIMATE, resetToPending, type Schema } from "./shared.ts";
+import { clock, isAbsent, isWhole, LOW_ROW_ESTIMATE, type Provided, resetToPending, type Schema } from "./shared.ts";
 
 /** Statements that list unsuccessful deliveries and run them again. */
-export interface RequeueStatements {
-  readonly ended: Statement;
-  readonly endedOf: Statement;
-  readonly endedNamed: Statement;
+export interface RequeueStatements extends Provided<"ended" | "endedOf" | "endedNamed" | "retryable"> {
   readonly lockDead: Statement;
   readonly requeue: Statement;
-  readonly retryable: Statement;
   readonly retry: Statement;
 }
 

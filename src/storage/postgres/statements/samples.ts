@@ -1,9 +1,9 @@
-import { MESSAGE_EXAMPLES, type SampleStatements } from "../../sql/samples.ts";
-import type { Statement } from "../drivers/client.ts";
-import { clock, keysOf, type Schema } from "./shared.ts";
+import type { SampleQueries } from "../../sql/queries.ts";
+import { MESSAGE_EXAMPLES } from "../../sql/samples.ts";
+import { clock, keysOf, type Provided, type Schema } from "./shared.ts";
 
 /** Builds a schema's statements for `StorageSamples`. */
-export function sampleStatements({ owed, named }: Schema): SampleStatements<Statement> {
+export function sampleStatements({ owed, named }: Schema): Provided<keyof SampleQueries> {
   const ms = (time: string): string => `floor(extract(epoch from ${time}) * 1000)`;
   const skipScans = `with recursive ${keysOf(owed, "owing", "d.completed_at is null")},
 ${keysOf(owed, "ending", "d.completed_at is not null")},

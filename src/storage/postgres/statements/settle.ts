@@ -1,7 +1,17 @@
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, isAbsent, limited, LOW_ROW_ESTIMATE, probe, type Schema, stalled } from "./shared.ts";
+import {
+  clock,
+  fence,
+  isAbsent,
+  limited,
+  LOW_ROW_ESTIMATE,
+  probe,
+  type Provided,
+  type Schema,
+  stalled,
+} from "./shared.ts";
 import { appendFailure } from "./failures.ts";
 
 /** Columns copied to `history`. */
@@ -13,7 +23,7 @@ const HISTORY_COLUMNS =
 const LARGE_TABLE_BYTES = 80 * 8192;
 
 /** Statements that record outcomes and manage leases. */
-export interface SettleStatements {
+export interface SettleStatements extends Provided<"releaseUnknown"> {
   readonly succeed: Statement;
   readonly forgetSucceeded: Statement;
   readonly settle: Statement;
@@ -36,7 +46,6 @@ export interface SettleStatements {
   readonly terminateBackend: Statement;
   readonly endStalled: Statement;
   readonly renew: Statement;
-  readonly releaseUnknown: Statement;
 }
 
 /**

@@ -1,12 +1,23 @@
+import type { Queries } from "../../sql/queries.ts";
+import type { QuerySql } from "../../sql/runner.ts";
 import type { Statement } from "../drivers/client.ts";
 import { digest, literal, quoted } from "../identifiers.ts";
 import { replanned } from "../replanned.ts";
 import { encodeInstant, packColumns } from "../rows.ts";
 
+type Steps = "eraseEvents" | "eraseMessages" | "pruneStranded";
+type Searches = "findEvents" | "findDeliveries" | "windowEnd" | "eventHeaders" | "listDeliveries" | "listErrors";
+
+/** The statements of these shared queries. `Queries` lists their parameters. */
+export type Provided<Name extends keyof Queries> = Pick<
+  QuerySql<Statement, Steps, Searches | "recentTargets" | "prunable">,
+  Name
+>;
+
 const EVENT_BUT_ID = `e.name, e.version, e.key, e.topic, e.payload::text, ${encodeInstant("e.occurred_at")}, e.actor,
     e.actor_label, e.scope::text, e.correlation_id, e.causation_id, e.trace::text`;
 
-/** The columns that an `EventRecord` is read from, in the order of `eventOf`. */
+/** The columns that an `EventRecord` is read from, in the order of `eventAt`. */
 export const EVENT = `e.id::text, ${EVENT_BUT_ID}`;
 
 /**

@@ -1,32 +1,33 @@
 import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
-import { padToFlush } from "../rows.ts";
+import type { Queries } from "../../sql/queries.ts";
+import { portableReads } from "../../sql/reads.ts";
+import { encodeInstant, padToFlush } from "../rows.ts";
 import type { Statement } from "../drivers/client.ts";
 import { type CancelStatements, cancelStatements } from "./cancel.ts";
 import { type ClaimStatements, claimStatements } from "./claim.ts";
 import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
 import { type FailureStatements, failureStatements } from "./failures.ts";
-import { type EventLogStatements, eventLogStatements } from "./event_log.ts";
-import { type DeliveryLogStatements, deliveryLogStatements } from "./delivery_log.ts";
-import { type ErasureStatements, erasureStatements } from "./erasure.ts";
+import { eventLogStatements } from "./event_log.ts";
+import { deliveryLogStatements } from "./delivery_log.ts";
+import { erasureStatements } from "./erasure.ts";
 import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
-import { type LimitStatements, limitStatements } from "./limits.ts";
-import { type HeartbeatStatements, heartbeatStatements } from "./heartbeats.ts";
-import { type PauseStatements, pauseStatements } from "./pauses.ts";
+import { limitStatements } from "./limits.ts";
+import { heartbeatStatements } from "./heartbeats.ts";
+import { pauseStatements } from "./pauses.ts";
+import { isMarked, type Provided, schemaOf } from "./shared.ts";
 import { type TargetStatements, targetStatements } from "./targets.ts";
-import { type BacklogStatements, backlogStatements } from "./backlog.ts";
+import { backlogStatements } from "./backlog.ts";
 import { type QueryStatements, queryStatements } from "./queries.ts";
-import { type MessageStatements, messageStatements } from "./messages.ts";
+import { messageStatements } from "./messages.ts";
 import { type PruneStatements, pruneStatements } from "./prune.ts";
 import { type ReopenStatements, reopenStatements } from "./reopen.ts";
-import type { SampleStatements } from "../../sql/samples.ts";
 import { sampleStatements } from "./samples.ts";
 import { type RequeueStatements, requeueStatements } from "./requeue.ts";
 import { type SettleStatements, settleStatements } from "./settle.ts";
 import { type SuccessStatements, successStatements } from "./successes.ts";
 import { channelOf, literal } from "../identifiers.ts";
-import { isMarked, schemaOf } from "./shared.ts";
 
 /** The payload of the listener's test notification. Wake-ups have an empty payload. */
 export const SELF_TEST = "test";
@@ -39,29 +40,22 @@ export const SELF_TEST = "test";
  */
 export interface Statements
   extends
+    Provided<keyof Queries>,
     FireStatements,
     ClaimStatements,
     OrderedStatements,
-    LimitStatements,
-    HeartbeatStatements,
-    PauseStatements,
     TargetStatements,
-    BacklogStatements,
     SettleStatements,
     FailureStatements,
     ReopenStatements,
     RequeueStatements,
-    SampleStatements<Statement>,
     CancelStatements,
     QueryStatements,
-    EventLogStatements,
-    DeliveryLogStatements,
-    ErasureStatements,
     InspectStatements,
     PruneStatements,
     SuccessStatements,
-    InboxStatements,
-    MessageStatements {
+    InboxStatements {
+  readonly byHashing: Statement;
   readonly wake: Statement;
   readonly wakeTest: Statement;
   readonly doom: Statement;
@@ -75,6 +69,13 @@ export function statementsOf(name: string): Statements {
   const schema = schemaOf(name);
   const { owed, named } = schema;
   const channel = literal(channelOf(name));
+  const reads = portableReads({
+    table: (table) => `${owed}.${table}`,
+    owedRows: `${owed}.deliveries d where d.completed_at is null`,
+    columns: (...expressions) => expressions.map((one) => `${one}::text`).join(", "),
+    instant: encodeInstant,
+    bytewise: (column) => `${column} collate "C"`,
+  });
   return {
     ...fireStatements(schema),
     ...claimStatements(schema),
@@ -99,6 +100,16 @@ export function statementsOf(name: string): Statements {
     ...successStatements(schema),
     ...inboxStatements(schema),
     ...messageStatements(schema),
+    countFailing: named("count_failing", reads.countFailing),
+    announced: named("announced", reads.announced),
+    seenConsumers: named("seen_consumers", reads.seenConsumers),
+
+    // Transaction-local. Reads history through its BRIN index, and groups it without a sort that would spill to disk.
+    byHashing: named(
+      "by_hashing",
+      `select set_config('enable_seqscan', 'off', true), set_config('enable_sort', 'off', true),
+  set_config('jit', 'off', true)`,
+    ),
 
     // Runs in its own transaction: NOTIFY takes a lock that would delay the caller's commit. Having no parameters saves
     // a round trip when unprepared. Commits asynchronously, since notifications do not survive a crash anyway.

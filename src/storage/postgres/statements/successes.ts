@@ -1,12 +1,10 @@
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, type Schema } from "./shared.ts";
+import { clock, type Provided, type Schema } from "./shared.ts";
 
 /** Statements that track each receiver's last success. */
-export interface SuccessStatements {
+export interface SuccessStatements extends Provided<"lastSuccesses" | "rememberSuccess"> {
   readonly byRanges: Statement;
-  readonly lastSuccesses: Statement;
-  readonly rememberSuccess: Statement;
   readonly rememberSuccesses: Statement;
 }
 

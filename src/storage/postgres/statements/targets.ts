@@ -3,16 +3,11 @@ import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";
-import { clock, isOwedToTarget, LOW_ROW_ESTIMATE, type Schema } from "./shared.ts";
+import { clock, isOwedToTarget, LOW_ROW_ESTIMATE, type Provided, type Schema } from "./shared.ts";
 
 /** Statements that find due targets and prune their records. Claims by target are with the other claims. */
-export interface TargetStatements {
-  readonly hasTargetIndexes: Statement;
-  /** The window is a literal so that the planner can use it. */
-  recentTargets(window: number): Statement;
-  readonly sweepTargets: Statement;
-  readonly countTarget: Statement;
-  readonly firstUntargeted: Statement;
+export interface TargetStatements
+  extends Provided<"hasTargetIndexes" | "recentTargets" | "sweepTargets" | "countTarget" | "firstUntargeted"> {
   readonly mayPruneTargets: Statement;
   readonly pruneTargetLimits: Statement;
   readonly pruneTargetPauses: Statement;
@@ -38,7 +33,8 @@ export function targetStatements({ owed, named, once }: Schema): TargetStatement
     ),
 
     // $1 now, $2 JSON [{k: receiver, o: is ordered, b: blocks on dead, ms: lookback}].
-    recentTargets: (window) =>
+    // The window is a literal so that the planner can use it.
+    recentTargets: (_now, _receivers, window) =>
       once("recent_targets", [window], () => `
 select json_build_array(x.id::text, r.k, x.target, x.order_key, ${micros("x.available_at")}, x.available_at <= ${now},
   case when not r.o or x.id = (select id from (${candidate("r.k", "x.order_key", "r.b", "true")}) c)

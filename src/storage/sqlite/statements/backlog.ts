@@ -1,16 +1,9 @@
-import { nowOr, type Tables } from "./shared.ts";
-
-/** Statements that explain a backlog. */
-export interface BacklogStatements {
-  readonly countFailing: string;
-  readonly countClaimed: string;
-  readonly predecessor: string;
-}
+import { nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** Builds the statements that explain a backlog. */
 export function backlogStatements(
   { deliveries, owedIndex, orderedIndex, runningIndex, blockingIndex }: Tables,
-): BacklogStatements {
+): Provided<"countClaimed" | "predecessor"> {
   const firstOfKey = (index: string, condition: string, order = "p.id"): string =>
     `(
       select p.id from ${deliveries} p indexed by ${index}
@@ -19,10 +12,6 @@ export function backlogStatements(
   const dead = firstOfKey(blockingIndex, "p.id < d.id and p.status = 'dead' and p.passed_at is null");
   const leased = firstOfKey(runningIndex, `p.leased_until is not null and ${isOwed}`, "p.leased_until desc");
   return {
-    countFailing: `
-    select json_array(receiver_key, count(*)) as row from ${deliveries} indexed by ${owedIndex}
-    where completed_at is null and status = 'failed' group by receiver_key`,
-
     // ?1 JSON of receiver keys, ?2 now.
     countClaimed: `
     select json_array(k.value, (select count(*) from (

@@ -1,16 +1,7 @@
-import { nowOr, type Tables } from "./shared.ts";
-
-/** Which parts of a `CancelFilter` are given. */
-export interface CancelBy {
-  readonly receiverKeys: boolean;
-  readonly eventIds: boolean;
-  readonly eventName: boolean;
-  readonly deliveryIds: boolean;
-}
+import { nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** Statements that cancel owed deliveries. */
-export interface CancelStatements {
-  readonly cancellable: (by: CancelBy) => string;
+export interface CancelStatements extends Provided<"cancellable"> {
   readonly cancelOwed: string;
 }
 
@@ -18,20 +9,21 @@ export interface CancelStatements {
 export function cancelStatements({ events, deliveries, owedIndex, eventIndex }: Tables): CancelStatements {
   const isIdle = (now: string) => `completed_at is null and (leased_until is null or leased_until <= ${now})`;
   const listed = (column: string, parameter: number) => `${column} in (select value from json_each(?${parameter}))`;
+  const hasName = `exists (select 1 from ${events} e where e.id = d.event_id and e.name = ?6)`;
 
   return {
     // ?1 now, ?2 last id of the previous page, ?3 limit, ?4 JSON of receivers, ?5 JSON of event ids, ?6 event name, ?7
     // JSON of ids, ?8 owed at, ?9 target. Unused filters are omitted and the narrowest index is forced, to skip
     // settled rows.
-    cancellable: (by) => `
+    cancellable: (_now, _after, _limit, receivers, eventIds, eventName, ids) => `
     select cast(id as text) as row from ${deliveries} d ${
-      by.deliveryIds ? "not indexed" : `indexed by ${by.eventIds ? eventIndex : owedIndex}`
+      ids ? "not indexed" : `indexed by ${eventIds ? eventIndex : owedIndex}`
     }
     where ${isIdle(nowOr(1))} and id > coalesce(?2, 0)
-      and ${by.receiverKeys ? listed("receiver_key", 4) : "?4 is null"}
-      and ${by.eventIds ? listed("event_id", 5) : "?5 is null"}
-      and ${by.eventName ? `exists (select 1 from ${events} e where e.id = d.event_id and e.name = ?6)` : "?6 is null"}
-      and ${by.deliveryIds ? listed("id", 7) : "?7 is null"}
+      and ${receivers ? listed("receiver_key", 4) : "?4 is null"}
+      and ${eventIds ? listed("event_id", 5) : "?5 is null"}
+      and ${eventName == null ? "?6 is null" : hasName}
+      and ${ids ? listed("id", 7) : "?7 is null"}
       and (?8 is null or owed_since <= ?8) and (?9 is null or target = ?9)
     order by id limit ?3`,
 

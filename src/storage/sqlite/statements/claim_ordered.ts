@@ -9,13 +9,13 @@ import {
   leasedRow,
   payloadSize,
 } from "./claim.ts";
-import { nowOr, type Tables, targetFragments } from "./shared.ts";
+import { nowOr, type Provided, type Tables, targetFragments } from "./shared.ts";
 
 /** Every claim checks rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE_MICROS = 10_000_000;
 
 /** Statements that deliver in order per key. */
-export interface OrderedStatements {
+export interface OrderedStatements extends Provided<"giveOrder" | "blocked" | "blocking" | "unblock"> {
   readonly claimOrdered: string;
   readonly leaseOrdered: string;
   readonly claimTargetsInOrder: string;
@@ -25,10 +25,6 @@ export interface OrderedStatements {
   readonly leaseEventsInOrder: string;
   readonly nextDueInOrder: string;
   readonly lacksOrder: string;
-  readonly giveOrder: string;
-  readonly blocked: string;
-  readonly blocking: string;
-  readonly unblock: string;
 }
 
 /** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
@@ -198,7 +194,8 @@ export function orderedStatements(tables: Tables): OrderedStatements {
       where x.completed_at is null and x.receiver_key = k.value and x.order_key is null limit ?2)
     returning 1 as row`,
 
-    // ?1 JSON of receivers, ?2 maximum keys to list. One index probe per key that has a dead row.
+    // ?1 JSON of receivers, ?2 maximum keys to list. One index probe per key that has a dead row. The
+    // concatenation turns the list into text.
     blocked: `
     with recursive dead (k, o) as (
       select k.value, (select order_key from ${deliveries} indexed by ${blockingIndex} where receiver_key = k.value
@@ -218,9 +215,9 @@ export function orderedStatements(tables: Tables): OrderedStatements {
         where d.receiver_key = dead.k and d.order_key = dead.o and d.completed_at is null and d.id > (
         select id from ${deliveries} indexed by ${blockingIndex} where receiver_key = dead.k and order_key = dead.o
           and status = 'dead' and passed_at is null order by id limit 1)))
-    select json_array(b.k, count(*), json(json_group_array(distinct
+    select json_array(b.k, count(*), '' || json_group_array(distinct
       -- The event's key: without the digest that stands for a target.
-      iif(d.target = '', d.order_key, substr(d.order_key, 1, length(d.order_key) - 65))) filter (where b.n <= ?2))) as row
+      iif(d.target = '', d.order_key, substr(d.order_key, 1, length(d.order_key) - 65))) filter (where b.n <= ?2)) as row
     from blocked b cross join ${deliveries} d on d.id = b.id group by b.k order by b.k`,
 
     // ?1 receiver, ?2 key. Includes the rows of all fan-out targets.

@@ -1,13 +1,11 @@
-import type { DeliveryLogSql, SearchPath } from "../../sql/delivery_log.ts";
-import { HAS_ENDED, nowOr, type Tables } from "./shared.ts";
-
-/** Statements that search deliveries and count them by target. */
-export type DeliveryLogStatements = DeliveryLogSql<string>;
+import type { DeliveryLogQueries, SearchPath } from "../../sql/queries.ts";
+import { lastOf } from "../../sql/runner.ts";
+import { HAS_ENDED, nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** The statements of `StorageDeliveryLog`. */
 export function deliveryLogStatements(
   { events, deliveries, eventIndex, owedIndex, endedIndex }: Tables,
-): DeliveryLogStatements {
+): Provided<keyof DeliveryLogQueries> {
   const list = (parameter: number): string => `(select value from json_each(?${parameter}))`;
   const status = `case when completed_at is not null then status when leased_until > ${nowOr(2)} then 'claimed'
       when status = 'pending' and due_at > ${nowOr(2)} then 'scheduled' else status end`;
@@ -54,16 +52,17 @@ export function deliveryLogStatements(
   }) and target <> '' and (?3 is null or target = ?3)`;
 
   return {
-    listDeliveries: (path) => `
+    listDeliveries: (...search) => `
     select json_array(json_object('id', cast(d.id as text), 'eventId', event_id, 'eventName', e.name, 'key', e.key,
         'receiverKey', receiver_key, 'target', target, 'status', ${status}, 'attempts', attempts,
         'maxAttempts', max_attempts, 'lastError', last_error),
       owed_since / 1000, available_at / 1000, completed_at / 1000) as row
-    from ${matches(path, "*")} left join ${events} e on e.id = d.event_id
+    from ${matches(lastOf(search), "*")} left join ${events} e on e.id = d.event_id
     order by d.id desc`,
 
-    listErrors: (path) => `
-    select json_group_array(json_array(cast(id as text), last_error)) as row from ${matches(path, "id, last_error")}`,
+    listErrors: (...search) => `
+    select json_group_array(json_array(cast(id as text), last_error)) as row
+    from ${matches(lastOf(search), "id, last_error")}`,
 
     countByTarget: `
     select '[' || coalesce(group_concat(counts), '') || ']' as row from (

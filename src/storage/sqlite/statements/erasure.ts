@@ -7,15 +7,13 @@ import {
   ERASED_TEXT,
   ERASING_SECONDS,
 } from "../../shared/erased.ts";
-import { ERASURE_ROWS, type ErasureSql } from "../../sql/erasure.ts";
+import { ERASURE_ROWS } from "../../sql/erasure.ts";
+import type { ErasureQueries } from "../../sql/queries.ts";
 import { EXPIRY } from "./prune.ts";
-import { nowOr, type Tables } from "./shared.ts";
+import { nowOr, type Provided, type Tables } from "./shared.ts";
 
-/** Statements that erase events and messages, and end deliveries without an event. */
-export type ErasureStatements = ErasureSql<string>;
-
-/** The statements of `StorageErasure`. `ErasureSql` lists their parameters. */
-export function erasureStatements(tables: Tables): ErasureStatements {
+/** The statements of `StorageErasure`. */
+export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries> {
   const { events, deliveries, successes, inbox, deadMessages, ranks, eventIndex, orderedIndex, blockingIndex } = tables;
   const listed = "(select value from json_each(?1))";
   const ofEvents = `${deliveries} indexed by ${eventIndex} where event_id in ${listed}`;
@@ -75,19 +73,22 @@ export function erasureStatements(tables: Tables): ErasureStatements {
       'running', count(*) filter (where not ${isIdle})) as row
     from ${ofEvents}`,
 
-    markErased: `
-    update ${events} set name = name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
-      payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
-      causation_id = null, dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
-    where id in ${listed} and not ${isErased}`,
-    // RETURNING sees only new values, so the previous statuses are read first.
-    eraseUndelivered: `
-    with c as materialized (select id, status from ${deliveries} where id in ${undelivered})
-    update ${deliveries} not indexed set ${cancel(ERASED_REASON)}, ${clear} where id in (select id from c)
-    returning id in (select id from c where status <> 'cancelled') as row`,
-    eraseSuccesses: `
-    update ${deliveries} not indexed set last_error = null, ${clear} where id in ${remaining("status = 'succeeded'")}
-    returning 1 as row`,
+    eraseEvents: [
+      `
+      update ${events} set name = name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
+        payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
+        causation_id = null, dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
+      where id in ${listed} and not ${isErased}`,
+      // RETURNING sees only new values, so the previous statuses are read first.
+      `
+      with c as materialized (select id, status from ${deliveries} where id in ${undelivered})
+      update ${deliveries} not indexed set ${cancel(ERASED_REASON)}, ${clear} where id in (select id from c)
+      returning id in (select id from c where status <> 'cancelled') as row`,
+      `
+      update ${deliveries} not indexed set last_error = null, ${clear} where id in ${remaining("status = 'succeeded'")}
+      returning 0 as row`,
+    ],
+
     finishErasure: `
     update ${events} as e set key = null, actor = null, retention_seconds = ${ERASED_SECONDS}
     where id in ${listed} and retention_seconds = ${ERASING_SECONDS}
@@ -98,15 +99,17 @@ export function erasureStatements(tables: Tables): ErasureStatements {
       and (${isUnprocessed} or coalesce(key, body, headers, last_error, failures) is not null)
     union ${messages(deadMessages, ofIds(deadMessages))}`,
     messagesOfKey: `${messages(inbox, "key = ?1")} union ${messages(deadMessages, "key = ?1")}`,
-    // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
-    // discarded message starts now.
-    eraseInbox: `
-    update ${inbox} set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
-      status = iif(${isUnprocessed}, 'discarded', status), completed_at = iif(${isUnprocessed}, ${
-      nowOr(2)
-    }, completed_at)
-    where id in ${referenced(inbox)}`,
-    eraseDeadMessages: `delete from ${deadMessages} where id in ${referenced(deadMessages)}`,
+    eraseMessages: [
+      // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
+      // discarded message starts now.
+      `
+      update ${inbox} set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
+        status = iif(${isUnprocessed}, 'discarded', status),
+        completed_at = iif(${isUnprocessed}, ${nowOr(2)}, completed_at)
+      where id in ${referenced(inbox)}`,
+      `delete from ${deadMessages} where id in ${referenced(deadMessages)}`,
+    ],
+
     ranksOfKey: `select json_quote(consumer) as row from ${ranks} where consumer in ${consumersOf(ranks)} and key = ?1`,
     eraseRanks: `delete from ${ranks} where key = ?1 and consumer in (select value from json_each(?2))`,
 
@@ -136,12 +139,14 @@ export function erasureStatements(tables: Tables): ErasureStatements {
     }), 0),
       is_last) as row
     from ids where is_stranded or is_last`,
-    rememberStranded: `
-    insert into ${successes} (receiver_key, last_succeeded_at)
-    select receiver_key, max(completed_at) from ${ofEvents} and status = 'succeeded' group by receiver_key
-    on conflict (receiver_key) do update set last_succeeded_at = max(last_succeeded_at, excluded.last_succeeded_at)`,
-    pruneStranded: `
-    delete from ${deliveries} where id in (select id from ${ofEvents} and ${isExpired(2)} limit ${ERASURE_ROWS})
-    returning 1 as row`,
+    pruneStranded: [
+      `
+      insert into ${successes} (receiver_key, last_succeeded_at)
+      select receiver_key, max(completed_at) from ${ofEvents} and status = 'succeeded' group by receiver_key
+      on conflict (receiver_key) do update set last_succeeded_at = max(last_succeeded_at, excluded.last_succeeded_at)`,
+      `
+      delete from ${deliveries} where id in (select id from ${ofEvents} and ${isExpired(2)} limit ${ERASURE_ROWS})
+      returning 1 as row`,
+    ],
   };
 }

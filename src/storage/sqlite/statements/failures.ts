@@ -1,11 +1,10 @@
 import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
-import type { Tables } from "./shared.ts";
+import type { Provided, Tables } from "./shared.ts";
 
 /** Statements that read the attempt history. */
-export interface FailureStatements {
+export interface FailureStatements extends Provided<"messageHistory"> {
   readonly failuresOfEvent: string;
   readonly failuresOfDelivery: string;
-  readonly messageHistory: string;
 }
 
 /**

@@ -1,26 +1,18 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import type { InboxQueries, InboxUpkeepQueries } from "../../sql/queries.ts";
 import { FENCE, part } from "../shapes.ts";
-import { CLOCK, nowOr, type Tables } from "./shared.ts";
+import { CLOCK, micros, nowOr, type Provided, type Tables } from "./shared.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 
 /** Statements that consumers use to process messages. */
-export interface InboxStatements {
+export interface InboxStatements extends Provided<Exclude<keyof InboxQueries, keyof InboxUpkeepQueries>> {
   readonly beginMessage: string;
   readonly beginMessageAt: string;
-  readonly holdMessage: string;
-  readonly rankMessage: string;
-  readonly outrankMessage: string;
-  readonly parkMessage: string;
-  readonly buryMessage: string;
-  readonly buryBody: string;
   readonly dueMessages: string;
   readonly claimMessages: string;
   readonly openMessage: string;
-  readonly settleDead: string;
-  readonly settleMessage: string;
   readonly renewMessages: string;
   readonly heldMessages: string;
-  readonly nextMessage: string;
 }
 
 /** ?1 consumer, ?2 message id, ?3 topic, ?4 version, ?5 key. */
@@ -50,6 +42,19 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
       max_attempts, status, failures)
     values (${MESSAGE}, ${now}, ${now}, ${now}, 1, 1, 'processed', null) ${once}`;
 
+  const insertDead = `
+    insert into ${deadMessages} (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
+    select ${DEAD_MESSAGE_COLUMNS}`;
+  const copyDead = `
+    ${insertDead}, ?9, ?8, attempts + ?5, received_at, ${nowOr(10)}, body, headers from ${inbox} where ${held}`;
+  const settle = `
+    update ${inbox} set status = ?4, attempts = attempts + ?5, leased_until = null,
+      available_at = coalesce(?7, ${nowOr(10)} + ${micros(6)}, available_at),
+      completed_at = iif(?4 = 'parked', null, ${nowOr(10)}), last_error = coalesce(?8, last_error),
+      failures = ${appendFailure("failures", "?11", nowOr(10))},
+      body = iif(?4 = 'parked', body, null), headers = iif(?4 = 'parked', headers, null)
+    where ${held} returning 1 as row`;
+
   // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
   return {
     // ?6 now. The unique constraint deduplicates, and the write lock excludes concurrent handlers. The row is inserted
@@ -63,9 +68,8 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     holdMessage: `
     insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, claimed_by,
       claimed_at, leased_until, max_attempts, status, failures)
-    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(11)}, ${nowOr(11)}, ?8, ${nowOr(11)}, ${
-      nowOr(11)
-    } + ?9, ?10, 'claimed', null)
+    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(11)}, ${nowOr(11)}, ?8, ${nowOr(11)},
+      ${nowOr(11)} + ${micros(9)}, ?10, 'claimed', null)
     ${once} returning json_array(cast(id as text), cast(claimed_at as text)) as row`,
 
     // ?1 consumer, ?2 key, ?3 rank, ?4 message id, ?5 now.
@@ -85,23 +89,23 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     parkMessage: `
     insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, attempts,
       max_attempts, last_error, status, failures)
-    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(13)}, coalesce(?11, ${nowOr(13)} + ?10), ?8, ?9, ?12, 'parked',
-      ${firstFailure("?14", nowOr(13))})
+    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(13)}, coalesce(?11, ${nowOr(13)} + ${micros(10)}), ?8, ?9, ?12,
+      'parked', ${firstFailure("?14", nowOr(13))})
     ${once} returning 1 as row`,
 
-    // ?6 attempts, ?7 max attempts, ?8 error, ?9 now, ?10 history entry. Must share a transaction with `buryBody`, or a
-    // crash could leave a dead row without its content.
-    buryMessage: `
-    insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-      max_attempts, last_error, status, failures)
-    values (${MESSAGE}, ${nowOr(9)}, ${nowOr(9)}, ${nowOr(9)}, ?6, ?7, ?8, 'dead',
-      ${firstFailure("?10", nowOr(9))}) ${once}
-    returning cast(id as text) as row`,
-    // ?1 reason, ?2 body, ?3 headers. Must directly follow `buryMessage`; does nothing if that found a duplicate.
-    buryBody: `
-    insert into ${deadMessages} (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
-    select ${DEAD_MESSAGE_COLUMNS}, ?1, last_error, attempts, received_at, completed_at, unhex(?2), ?3 from ${inbox}
-    where id = last_insert_rowid() and changes() = 1`,
+    // ?6 body, ?7 headers, ?8 attempts, ?9 max attempts, ?10 reason, ?11 error, ?12 now, ?13 history entry. The second
+    // statement does nothing if the first found a duplicate.
+    buryMessage: [
+      `
+      insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
+        max_attempts, last_error, status, failures)
+      values (${MESSAGE}, ${nowOr(12)}, ${nowOr(12)}, ${nowOr(12)}, ?8, ?9, ?11, 'dead',
+        ${firstFailure("?13", nowOr(12))}) ${once}
+      returning cast(id as text) as row`,
+      `
+      ${insertDead}, ?10, last_error, attempts, received_at, completed_at, unhex(?6), ?7 from ${inbox}
+      where id = last_insert_rowid() and changes() = 1`,
+    ],
 
     // ?1 consumer, ?2 now, ?3 limit, ?4 JSON of topics to skip. A read, so that an empty poll never takes the write lock.
     dueMessages: `select 1 as row from (${due(nowOr(2), "?4")})`,
@@ -120,22 +124,9 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     // No row lock is needed: the transaction locks the whole file.
     openMessage: `select 'held' as row from ${inbox} where ${held}`,
 
-    // ?1 id, ?2 claimed by, ?3 claimed at, ?4 reason, ?5 attempts spent, ?6 error, ?7 now. Must run before
-    // `settleMessage`, which clears the body, under the same fence and lock.
-    settleDead: `
-    insert into ${deadMessages} (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
-    select ${DEAD_MESSAGE_COLUMNS}, ?4, ?6, attempts + ?5, received_at, ${
-      nowOr(7)
-    }, body, headers from ${inbox} where ${held}`,
-
-    // ?4 status, ?5 attempts spent, ?6 delay or ?7 retry time, ?8 error, ?9 now, ?10 history entry.
-    settleMessage: `
-    update ${inbox} set status = ?4, attempts = attempts + ?5, leased_until = null,
-      available_at = coalesce(?7, ${nowOr(9)} + ?6, available_at),
-      completed_at = iif(?4 = 'parked', null, ${nowOr(9)}), last_error = coalesce(?8, last_error),
-      failures = ${appendFailure("failures", "?10", nowOr(9))},
-      body = iif(?4 = 'parked', body, null), headers = iif(?4 = 'parked', headers, null)
-    where ${held} returning 1 as row`,
+    // ?1 id, ?2 claimed by, ?3 claimed at, ?4 status, ?5 attempts spent, ?6 delay or ?7 retry time, ?8 error, ?9 reason,
+    // ?10 now, ?11 history entry. A dead message is copied first, because the settlement clears its body.
+    settleMessage: (_id, _by, _at, status) => status === "dead" ? [copyDead, settle] : [settle],
 
     // ?1 JSON of fences, ?2 lease, ?3 now.
     renewMessages: `
@@ -146,7 +137,7 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
     // ?1 consumer, ?2 now. Only leased rows that precede the first unleased one can be due sooner.
     nextMessage: `
     with unleased as (select available_at as due from ${parked} and leased_until is null order by available_at limit 1)
-    select cast(min(due) - ${nowOr(2)} as text) as row from (
+    select cast((min(due) - ${nowOr(2)} + 999) / 1000 as text) as row from (
       select due from unleased union all
       select max(available_at, leased_until) from ${parked}
         and available_at < coalesce((select due from unleased), 0x7fffffffffffffff))`,

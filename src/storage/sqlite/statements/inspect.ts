@@ -1,19 +1,14 @@
-import { EVENT_ROW, nowOr, type Tables } from "./shared.ts";
+import { EVENT_ROW, nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** Diagnostic queries. */
-export interface InspectStatements {
-  readonly causedBy: string;
-  readonly latestEvents: string;
-  readonly unknownEvents: string;
-  readonly unknownDeliveries: string;
+export interface InspectStatements
+  extends Provided<"causedBy" | "latestEvents" | "unknownEvents" | "unknownDeliveries" | "owing"> {
   readonly currentTime: string;
   readonly drawn: string;
-  readonly owing: string;
-  readonly announced: string;
 }
 
 /** The statements of `causedBy` and `inspect`. */
-export function inspectStatements({ events, deliveries, receivers, owedIndex }: Tables): InspectStatements {
+export function inspectStatements({ events, deliveries, owedIndex }: Tables): InspectStatements {
   return {
     // Uses the causation index, whose entries are in insertion order.
     causedBy: `select ${EVENT_ROW} from ${events} where causation_id = ?1 order by rowid limit ?2`,
@@ -40,8 +35,5 @@ export function inspectStatements({ events, deliveries, receivers, owedIndex }: 
       select receiver_key, (select name from ${events} e where e.id = event_id) as name
       from ${deliveries} indexed by ${owedIndex} where completed_at is null)
     group by receiver_key, name order by receiver_key, name`,
-    announced: `
-    select json_array(receiver_key, app, release, cast(last_seen as text)) as row from ${receivers}
-    order by receiver_key, app, release`,
   };
 }

@@ -1,11 +1,4 @@
-import { nowOr, type Tables } from "./shared.ts";
-
-/** Statements for global limits. */
-export interface LimitStatements {
-  readonly readLimits: string;
-  readonly writeLimits: string;
-  readonly writeTargetLimits: string;
-}
+import { nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** The deliveries `d` that still hold a slot of record `l`. */
 export function holdersOf(deliveries: string): string {
@@ -14,7 +7,9 @@ export function holdersOf(deliveries: string): string {
 }
 
 /** Builds the statements for global limits. */
-export function limitStatements({ deliveries, limits }: Tables): LimitStatements {
+export function limitStatements(
+  { deliveries, limits }: Tables,
+): Provided<"readLimits" | "writeLimits" | "writeTargetLimits"> {
   return {
     // ?1 JSON of receiver keys, ?2 now.
     readLimits: `

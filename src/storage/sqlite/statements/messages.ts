@@ -1,23 +1,8 @@
-import { nowOr, type Tables } from "./shared.ts";
-
-/** Statements for inbox administration and maintenance. */
-export interface MessageStatements {
-  readonly deadMessages: string;
-  readonly deadContent: string;
-  readonly replayMessages: string;
-  readonly forgetReplayed: string;
-  readonly discardMessages: string;
-  readonly forgetDiscarded: string;
-  readonly gapsOfMessages: string;
-  readonly reconcileMessages: string;
-  readonly pruneMessages: string;
-  readonly announceConsumer: string;
-  readonly seenConsumers: string;
-  readonly consumerHealth: string;
-}
+import type { InboxUpkeepQueries } from "../../sql/queries.ts";
+import { micros, nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** The statements for dead messages, gaps, pruning and consumer health. */
-export function messageStatements(tables: Tables): MessageStatements {
+export function messageStatements(tables: Tables): Provided<keyof InboxUpkeepQueries> {
   const { inbox, inboxOwedIndex, inboxCompletedIndex, deadMessages: dead, consumersSeen } = tables;
   const ids = "(select value from json_each(?1))";
   const within = (column: string, parameter: number) =>
@@ -41,27 +26,31 @@ export function messageStatements(tables: Tables): MessageStatements {
     // ?1 id.
     deadContent: `select json_array(hex(body), headers) as row from ${dead} where id = ?1 and body is not null`,
 
-    // ?1 JSON of ids, ?2 now. Shares a transaction with `forgetReplayed`. Dead inbox rows are never pruned, so the
-    // insert applies only after a manual delete. Keeps `claimed_at`, which the next claim must exceed.
-    replayMessages: `
-    insert into ${inbox} as i (${message}, body, headers, received_at, available_at, max_attempts, status)
-    select ${message}, body, headers, ${nowOr(2)}, ${nowOr(2)}, 5, 'parked' from ${dead} where id in ${ids}
-    on conflict (consumer, message_id) do update set
-      status = 'parked', received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
-      attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null, body = excluded.body,
-      headers = excluded.headers
-    where i.status = 'dead'`,
-    forgetReplayed: `
-    delete from ${dead} where id in ${ids} and exists (
-      select 1 from ${inbox} i where i.consumer = ${dead}.consumer and i.message_id = ${dead}.message_id
-        and i.status = 'parked')
-    returning 1 as row`,
+    replayMessages: [
+      // ?1 JSON of ids, ?2 now. Dead inbox rows are never pruned, so the insert applies only after a manual delete.
+      // Keeps `claimed_at`, which the next claim must exceed.
+      `
+      insert into ${inbox} as i (${message}, body, headers, received_at, available_at, max_attempts, status)
+      select ${message}, body, headers, ${nowOr(2)}, ${nowOr(2)}, 5, 'parked' from ${dead} where id in ${ids}
+      on conflict (consumer, message_id) do update set
+        status = 'parked', received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
+        attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null, body = excluded.body,
+        headers = excluded.headers
+      where i.status = 'dead'`,
+      `
+      delete from ${dead} where id in ${ids} and exists (
+        select 1 from ${inbox} i where i.consumer = ${dead}.consumer and i.message_id = ${dead}.message_id
+          and i.status = 'parked')
+      returning 1 as row`,
+    ],
 
-    // ?1 JSON of ids, ?2 now. Restarts the deduplication window.
-    discardMessages: `
-    update ${inbox} set status = 'discarded', completed_at = ${nowOr(2)}
-    where status = 'dead' and (consumer, message_id) in (select consumer, message_id from ${dead} where id in ${ids})`,
-    forgetDiscarded: `delete from ${dead} where id in ${ids} returning 1 as row`,
+    discardMessages: [
+      // ?1 JSON of ids, ?2 now. Restarts the deduplication window.
+      `
+      update ${inbox} set status = 'discarded', completed_at = ${nowOr(2)}
+      where status = 'dead' and (consumer, message_id) in (select consumer, message_id from ${dead} where id in ${ids})`,
+      `delete from ${dead} where id in ${ids} returning 1 as row`,
+    ],
 
     // ?7 now. Forces the small owed index; scanning by id would read the whole inbox.
     gapsOfMessages: `
@@ -81,19 +70,16 @@ export function messageStatements(tables: Tables): MessageStatements {
     pruneMessages: `
     delete from ${inbox} where id in (
       select id from ${inbox} indexed by ${inboxCompletedIndex}
-      where completed_at is not null and completed_at < ${nowOr(4)} - ?2 and consumer = ?1 and status <> 'dead'
+      where completed_at is not null and completed_at < ${nowOr(4)} - ${micros(2)} and consumer = ?1
+        and status <> 'dead'
       order by completed_at limit ?3)
     returning 1 as row`,
 
-    // ?1 consumer, ?2 JSON [[topic, version]], ?3 now. `where true` keeps ON CONFLICT from being parsed as a join.
+    // ?1 consumer, ?2 JSON [{t, v}], ?3 now. `where true` keeps ON CONFLICT from being parsed as a join.
     announceConsumer: `
     insert into ${consumersSeen} (consumer, topic, version, last_seen)
-    select ?1, value ->> 0, value ->> 1, ${nowOr(3)} from json_each(?2) where true
+    select ?1, value ->> 't', value ->> 'v', ${nowOr(3)} from json_each(?2) where true
     on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-
-    seenConsumers: `
-    select json_array(consumer, topic, version, cast(last_seen as text)) as row from ${consumersSeen}
-    order by consumer, topic, version`,
 
     // ?1 now. Reads only owed and dead rows.
     consumerHealth: `

@@ -1,14 +1,7 @@
-import { nowOr, type Tables } from "./shared.ts";
-
-/** Statements for pauses. */
-export interface PauseStatements {
-  readonly hasPauses: string;
-  readonly readPauses: string;
-  readonly writePause: string;
-}
+import { nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** Builds the statements for pauses. */
-export function pauseStatements({ pauses }: Tables): PauseStatements {
+export function pauseStatements({ pauses }: Tables): Provided<"hasPauses" | "readPauses" | "writePause"> {
   return {
     hasPauses: `select name as row from sqlite_master where name = '${pauses.replaceAll('"', "")}' collate nocase`,
 

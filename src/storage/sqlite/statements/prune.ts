@@ -1,15 +1,17 @@
 import type { PruneArm } from "../../operations.ts";
 import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import { nowOr, type Tables } from "./shared.ts";
+import { micros, nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** When an event's own retention ends. Must match the expression of the index `events_own_retention`. */
 export const EXPIRY = "recorded_at + retention_seconds * 1000000";
 
+/** The parts of a cursor. A cast reads only the leading number. */
+const AFTER_TIME = "iif(?1 = '', -9223372036854775808, cast(?1 as integer))";
+const AFTER_ROWID = "cast(substr(?1, instr(?1, ' ') + 1) as integer)";
+
 /** Statements that delete expired events. */
-export interface PruneStatements {
-  readonly prunable: Readonly<Record<PruneArm, string>>;
-  readonly countPrunable: string;
+export interface PruneStatements extends Provided<"prunable" | "countPrunable"> {
   readonly rememberPruned: Readonly<Record<PruneArm, string>>;
   readonly pruneDeliveries: Readonly<Record<PruneArm, string>>;
   readonly prune: string;
@@ -45,11 +47,10 @@ export function pruneStatements(
   // An erased event's retention is only a mark, so the default applies.
   const own = (now: number, retention: number): string =>
     `retention_seconds is not null and ${EXPIRY} < ${nowOr(now)}
-      and (retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS}) or recorded_at < ${
-      nowOr(now)
-    } - ?${retention})`;
+      and (retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS})
+        or recorded_at < ${nowOr(now)} - ${micros(retention)})`;
   const ordinary = (now: number, retention: number): string =>
-    `retention_seconds is null and recorded_at < ${nowOr(now)} - ?${retention}`;
+    `retention_seconds is null and recorded_at < ${nowOr(now)} - ${micros(retention)}`;
   const windows: Record<PruneArm, readonly [where: string, time: string]> = {
     succeeded: [policy("succeeded"), "recorded_at"],
     settled: [policy("settled"), "recorded_at"],
@@ -64,18 +65,19 @@ export function pruneStatements(
   });
 
   return {
-    // ?1 time and ?2 rowid of the cursor, ?3 limit, ?4 JSON of receivers whose dead rows block their keys, ?5 now, ?6
+    // ?1 cursor ("time rowid", or empty), ?2 limit, ?4 JSON of receivers whose dead rows block their keys, ?5 now, ?6
     // retention. The limit counts scanned events, prunable or not, because the query blocks the event loop.
-    prunable: each((arm) => {
+    prunable: (_after, _maxEvents, _maxRows, _stopping, _now, _retentionMs, arm) => {
       const [where, time] = windows[arm];
       return `
     select json_array(w.id, w.sort_time || ' ' || w.row_id,
       case when ${isPrunable(arm, "w.id", 4)} then ${deliveriesOf("w.id")} end) as row
     from (
       select id, rowid as row_id, ${time} as sort_time from ${events}
-      where ${where} and ${time} >= ?1 and (${time} > ?1 or rowid > ?2) order by ${time}, rowid limit ?3) w`;
-    }),
-    // ?1 now, ?2 retention, ?3 limit (negative for none), ?4 as above. An event matching several rules counts once.
+      where ${where} and ${time} >= ${AFTER_TIME} and (${time} > ${AFTER_TIME} or rowid > ${AFTER_ROWID})
+      order by ${time}, rowid limit ?2) w`;
+    },
+    // ?1 now, ?2 retention, ?3 limit or null, ?4 as above. An event matching several rules counts once.
     countPrunable: `
     select json_array(count(*), coalesce(sum(${deliveriesOf("g.id")}), 0)) as row
     from (select a.id from (
@@ -83,7 +85,7 @@ export function pruneStatements(
       union select id from ${events} where ${policy("settled")} and ${nothingOwed(`${events}.id`)}
       union select id from ${events} where ${own(1, 2)} and ${nothingOwed(`${events}.id`)}
       union select id from ${events} where ${ordinary(1, 2)} and ${nothingOwed(`${events}.id`)}) a
-      where not ${blocksKey("a.id", 4)} limit ?3) g`,
+      where not ${blocksKey("a.id", 4)} limit coalesce(?3, -1)) g`,
 
     // The next three statements run in one write transaction and recheck eligibility. ?1 JSON of event ids, ?2 JSON of
     // blocking receivers.

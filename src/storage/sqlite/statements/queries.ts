@@ -1,19 +1,11 @@
 import { isDue, isFree } from "./claim.ts";
-import { EVENT_ROW, HAS_ENDED, nowOr, type Tables } from "./shared.ts";
+import { EVENT_ROW, HAS_ENDED, micros, nowOr, type Provided, summaryRow, type Tables } from "./shared.ts";
 
 /** Queries on events and deliveries, and receiver announcements. */
-export interface QueryStatements {
+export interface QueryStatements
+  extends Provided<"strangers" | "announce" | "health" | "failed" | "findEvents" | "findDeliveries"> {
   readonly nextDue: string;
   readonly firstDue: string;
-  readonly strangers: string;
-  readonly announce: string;
-  readonly forget: string;
-  readonly health: string;
-  readonly failed: string;
-  readonly findEvents: (by: { readonly name: boolean; readonly ids: boolean }) => string;
-  readonly findDeliveries: (
-    by: { readonly eventId: boolean; readonly receiverKey: boolean; readonly deliveryId: boolean },
-  ) => string;
 }
 
 /** The statements of `nextDue`, `strangers`, `announce`, `health` and the two `find`s. */
@@ -46,15 +38,15 @@ export function queryStatements({ events, deliveries, receivers, owedIndex, ende
     select key as row from keys
     where key is not null and key not in (select value from json_each(?1))
       and exists (select 1 from ${deliveries} where completed_at is null and receiver_key = key
-        and available_at <= ${nowOr(2)} - ?3)
-      and not exists (select 1 from ${receivers} where receiver_key = key and last_seen > ${nowOr(2)} - ?3)`,
-    announce: `
-    insert into ${receivers} (receiver_key, app, release, last_seen)
-    select value, ?3, ?4, ${nowOr(2)} from json_each(?1) where true
-    on conflict (receiver_key, app, release) do update set last_seen = max(last_seen, excluded.last_seen)`,
-    // Deletes announcements of other releases not seen for 90 days.
-    forget: `
-    delete from ${receivers} where app = ?2 and release <> ?3 and last_seen < ${nowOr(1)} - ${90 * 86_400_000_000}`,
+        and available_at <= ${nowOr(3)} - ${micros(2)})
+      and not exists (select 1 from ${receivers} where receiver_key = key and last_seen > ${nowOr(3)} - ${micros(2)})`,
+    announce: [
+      `
+      insert into ${receivers} (receiver_key, app, release, last_seen)
+      select value, ?2, ?3, ${nowOr(4)} from json_each(?1) where true
+      on conflict (receiver_key, app, release) do update set last_seen = max(last_seen, excluded.last_seen)`,
+      `delete from ${receivers} where app = ?2 and release <> ?3 and last_seen < ${nowOr(4)} - ${90 * 86_400_000_000}`,
+    ],
 
     // Uses the partial indexes of owed and ended rows, so succeeded rows are not read. A scheduled row's age counts
     // from its due time.
@@ -71,42 +63,37 @@ export function queryStatements({ events, deliveries, receivers, owedIndex, ende
       select receiver_key, 0, 0, 0, 0, sum(status = 'dead'), sum(status = 'orphaned'), null
       from ${deliveries} indexed by ${endedIndex}
       where ${HAS_ENDED} group by receiver_key)
-    select json_object('receiverKey', key, 'owed', sum(owed), 'scheduled', sum(scheduled), 'claimed', coalesce(sum(claimed), 0),
-      'lapsed', coalesce(sum(lapsed), 0), 'dead', sum(dead), 'orphaned', sum(orphaned),
-      'oldestOwedSince', cast(min(oldest) as text)) as row
+    select json_array(key, sum(owed), sum(scheduled), coalesce(sum(claimed), 0), coalesce(sum(lapsed), 0), sum(dead),
+      sum(orphaned), cast(min(oldest) as text)) as row
     from parts group by key having sum(owed) + sum(scheduled) + sum(dead) + sum(orphaned) > 0
     order by sum(owed) desc, sum(dead) desc, key`,
     // ?1 receiver, ?2 due time and ?3 id of the previous page's last row, ?4 limit, ?5 receiver filter or null. Reads
     // the rest of that receiver, then later receivers, so all pages together scan the owed index once.
     failed: `
-    select json_object('id', cast(d.id as text), 'eventId', d.event_id,
-      'eventName', (select e.name from ${events} e where e.id = d.event_id), 'receiverKey', d.receiver_key,
-      'target', d.target, 'attempts', d.attempts, 'availableAt', cast(d.available_at as text),
-      'lastError', d.last_error) as row
+    select ${summaryRow(events, "available_at")}
     from (
-      select id from (${failed("receiver_key = ?1 and (available_at, id) > (?2, ?3)")})
+      select id from (${failed("receiver_key = ?1 and (available_at, id) > (?2, cast(?3 as integer))")})
       union all select id from (${failed("?5 is null and receiver_key > ?1")}) limit ?4) p
       cross join ${deliveries} d not indexed on d.id = p.id
     order by d.receiver_key, d.available_at, d.id`,
     // In insertion (rowid) order. Unused filters are omitted, because `? is null or ...` prevents index use.
-    findEvents: (by) => `
+    findEvents: (name, ids) => `
     select ${EVENT_ROW} from ${events}
-    where ${by.name ? "name = ?1" : "?1 is null"}
-      and ${by.ids ? "id in (select value from json_each(?2))" : "?2 is null"}
+    where ${name != null ? "name = ?1" : "?1 is null"}
+      and ${ids ? "id in (select value from json_each(?2))" : "?2 is null"}
     order by rowid`,
     // The status `claimed` is derived: owed, with a live lease. `claimed_at` is hidden once a claim has been cleared;
     // it is kept only for fencing.
-    findDeliveries: (by) => `
-    select json_object('id', cast(id as text), 'eventId', event_id, 'receiverKey', receiver_key, 'target', target,
-      'status', case when completed_at is null and leased_until > ${nowOr(4)} then 'claimed' else status end,
-      'attempts', attempts, 'maxAttempts', max_attempts, 'lapses', lapses,
-      'availableAt', cast(available_at as text), 'dueAt', cast(due_at as text),
-      'owedSince', cast(owed_since as text), 'claimedBy', claimed_by, 'claimedAt', cast(iif(claimed_by is null, null, claimed_at) as text),
-      'leasedUntil', cast(leased_until as text), 'completedAt', cast(completed_at as text),
-      'lastError', last_error) as row
+    findDeliveries: (eventId, receiver, id) => `
+    select json_array(cast(id as text), event_id, receiver_key, target,
+      case when completed_at is null and leased_until > ${nowOr(4)} then 'claimed' else status end,
+      attempts, max_attempts, lapses, cast(available_at as text), cast(due_at as text), cast(owed_since as text),
+      claimed_by, cast(iif(claimed_by is null, null, claimed_at) as text), cast(leased_until as text),
+      cast(completed_at as text), last_error) as row
     from ${deliveries}
-    where ${by.eventId ? "event_id = ?1" : "?1 is null"} and ${by.receiverKey ? "receiver_key = ?2" : "?2 is null"}
-      and ${by.deliveryId ? "id = cast(?3 as integer)" : "?3 is null"}
+    where ${eventId != null ? "event_id = ?1" : "?1 is null"}
+      and ${receiver != null ? "receiver_key = ?2" : "?2 is null"}
+      and ${id != null ? "id = cast(?3 as integer)" : "?3 is null"}
     order by id`,
   };
 }

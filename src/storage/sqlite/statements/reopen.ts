@@ -1,11 +1,10 @@
 import { DELIVERY, part } from "../shapes.ts";
-import { dueOf, isIntact, nowOr, resetToPending, type Tables } from "./shared.ts";
+import { dueOf, isIntact, nowOr, type Provided, resetToPending, type Tables } from "./shared.ts";
 
 /** Statements that make settled deliveries owed again. */
-export interface ReopenStatements {
+export interface ReopenStatements extends Provided<"countReopen"> {
   readonly rememberReopened: string;
   readonly reopen: string;
-  readonly countReopen: string;
 }
 
 /** The statements of `reopen`. `appendMissing` in fire.ts adds missing deliveries. */

@@ -1,8 +1,9 @@
-import { MESSAGE_EXAMPLES, type SampleStatements } from "../../sql/samples.ts";
-import { HAS_ENDED, nowOr, type Tables } from "./shared.ts";
+import type { SampleQueries } from "../../sql/queries.ts";
+import { MESSAGE_EXAMPLES } from "../../sql/samples.ts";
+import { HAS_ENDED, nowOr, type Provided, type Tables } from "./shared.ts";
 
 /** The statements of `StorageSamples`. */
-export function sampleStatements(tables: Tables): SampleStatements<string> {
+export function sampleStatements(tables: Tables): Provided<keyof SampleQueries> {
   const { events, deliveries, inbox, deadMessages } = tables;
   const isOwed = `${deliveries} indexed by ${tables.owedIndex} where completed_at is null`;
   const hasEnded = `${deliveries} indexed by ${tables.endedIndex} where ${HAS_ENDED}`;

@@ -1,9 +1,9 @@
 import { CLAIM, FENCE, part, RENEWAL, SETTLEMENT } from "../shapes.ts";
-import { CLOCK, nowOr, type Tables } from "./shared.ts";
+import { CLOCK, nowOr, type Provided, type Tables } from "./shared.ts";
 import { appendFailure } from "./failures.ts";
 
 /** Statements that settle, renew and release claims. */
-export interface SettleStatements {
+export interface SettleStatements extends Provided<"releaseUnknown"> {
   readonly unheld: string;
   readonly succeed: string;
   readonly forgetSucceeded: string;
@@ -15,7 +15,6 @@ export interface SettleStatements {
   readonly lockFence: string;
   readonly renew: string;
   readonly extend: string;
-  readonly releaseUnknown: string;
 }
 
 /** The statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */

@@ -1,5 +1,15 @@
+import type { Queries } from "../../sql/queries.ts";
+import type { QuerySql } from "../../sql/runner.ts";
 import type { Names } from "../identifiers.ts";
 import { DELIVERY, part } from "../shapes.ts";
+
+type MessageSteps = "buryMessage" | "settleMessage" | "replayMessages" | "discardMessages" | "eraseMessages";
+type Steps = MessageSteps | "announce" | "writeHeartbeat" | "eraseEvents" | "pruneStranded";
+type Searches = "findEvents" | "findDeliveries" | "windowEnd" | "eventHeaders" | "listDeliveries" | "listErrors";
+type Chosen = Searches | "countByStatus" | "retryable" | "cancellable" | "prunable" | "settleMessage";
+
+/** The statements of these shared queries. `Queries` lists their parameters. */
+export type Provided<Name extends keyof Queries> = Pick<QuerySql<string, Steps, Chosen>, Name>;
 
 /** The database clock in microseconds, at millisecond resolution. Rounded before scaling to avoid float error. */
 export const CLOCK = "cast(round(unixepoch('subsec') * 1000) as integer) * 1000";
@@ -9,10 +19,21 @@ export function nowOr(parameter: number): string {
   return `coalesce(?${parameter}, ${CLOCK})`;
 }
 
+/** The parameter with this number, converted from milliseconds to the unit of the time columns. */
+export function micros(parameter: number): string {
+  return `cast(round(?${parameter} * 1000) as integer)`;
+}
+
 /** An event's columns. The payload is a separate column, to avoid escaping it again. */
 export const EVENT_ROW =
   `json_array(id, name, version, key, topic, cast(occurred_at as text), actor, actor_label, scope,
     correlation_id, causation_id, trace) as row, payload`;
+
+/** The row of `ended` and `failed` for the delivery `d`. */
+export function summaryRow(events: string, time: string): string {
+  return `json_array(cast(d.id as text), d.event_id, (select e.name from ${events} e where e.id = d.event_id),
+      d.receiver_key, d.target, d.attempts, cast(d.${time} as text), d.last_error) as row`;
+}
 
 /** A new delivery's due time; null if it is due immediately. */
 export function dueOf(value: string, now: string): string {

@@ -6,59 +6,52 @@
  * selects the database clock.
  */
 import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
+import type { Queries } from "../../sql/queries.ts";
+import { portableReads } from "../../sql/reads.ts";
 import type { Names } from "../identifiers.ts";
 import { type CancelStatements, cancelStatements } from "./cancel.ts";
 import { type ClaimStatements, claimStatements } from "./claim.ts";
 import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
 import { type FailureStatements, failureStatements } from "./failures.ts";
-import { type EventLogStatements, eventLogStatements } from "./event_log.ts";
-import { type DeliveryLogStatements, deliveryLogStatements } from "./delivery_log.ts";
-import { type ErasureStatements, erasureStatements } from "./erasure.ts";
+import { eventLogStatements } from "./event_log.ts";
+import { deliveryLogStatements } from "./delivery_log.ts";
+import { erasureStatements } from "./erasure.ts";
 import { type FireStatements, fireStatements } from "./fire.ts";
 import { type InboxStatements, inboxStatements } from "./inbox.ts";
 import { type InspectStatements, inspectStatements } from "./inspect.ts";
-import { type LimitStatements, limitStatements } from "./limits.ts";
+import { limitStatements } from "./limits.ts";
 import { type HeartbeatStatements, heartbeatStatements } from "./heartbeats.ts";
-import { type PauseStatements, pauseStatements } from "./pauses.ts";
+import { pauseStatements } from "./pauses.ts";
+import { CLOCK, type Provided, tablesOf } from "./shared.ts";
 import { type TargetStatements, targetStatements } from "./targets.ts";
-import { type BacklogStatements, backlogStatements } from "./backlog.ts";
+import { backlogStatements } from "./backlog.ts";
 import { type QueryStatements, queryStatements } from "./queries.ts";
-import { type MessageStatements, messageStatements } from "./messages.ts";
+import { messageStatements } from "./messages.ts";
 import { type PruneStatements, pruneStatements } from "./prune.ts";
 import { type ReopenStatements, reopenStatements } from "./reopen.ts";
-import type { SampleStatements } from "../../sql/samples.ts";
 import { sampleStatements } from "./samples.ts";
 import { type RequeueStatements, requeueStatements } from "./requeue.ts";
 import { type SettleStatements, settleStatements } from "./settle.ts";
-import { type SuccessStatements, successStatements } from "./successes.ts";
-import { CLOCK, tablesOf } from "./shared.ts";
+import { successStatements } from "./successes.ts";
 
 /** The statements for one table prefix. SQLite has no equivalent of NOTIFY. */
 export interface Statements
   extends
+    Provided<keyof Queries>,
     FireStatements,
     ClaimStatements,
     OrderedStatements,
-    LimitStatements,
     HeartbeatStatements,
-    PauseStatements,
     TargetStatements,
-    BacklogStatements,
     SettleStatements,
     FailureStatements,
     ReopenStatements,
     RequeueStatements,
-    SampleStatements<string>,
     CancelStatements,
     QueryStatements,
-    EventLogStatements,
-    DeliveryLogStatements,
-    ErasureStatements,
     InspectStatements,
     PruneStatements,
-    InboxStatements,
-    MessageStatements,
-    SuccessStatements {
+    InboxStatements {
   readonly lock: string;
   readonly schemaOf: string;
   readonly appliedMigrations: Readonly<Record<MigrationTable, string>>;
@@ -93,6 +86,13 @@ export function statementsFor(names: Names): Statements {
     ...successStatements(tables),
     ...inboxStatements(tables),
     ...messageStatements(tables),
+    ...portableReads({
+      table: names,
+      owedRows: `${tables.deliveries} d indexed by ${tables.owedIndex} where d.completed_at is null`,
+      columns: (...expressions) => `json_array(${expressions.join(", ")}) as row`,
+      instant: (column) => `cast(${column} as text)`,
+      bytewise: (column) => column,
+    }),
 
     // Takes the write lock without changing anything. Fails if the schema is missing.
     lock: `delete from ${migrations} where false`,

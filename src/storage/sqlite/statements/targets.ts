@@ -2,15 +2,11 @@ import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { isDue, isFree } from "./claim.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";
-import { nowOr, type Tables, targetFragments } from "./shared.ts";
+import { nowOr, type Provided, type Tables, targetFragments } from "./shared.ts";
 
 /** Statements that find due targets and prune their records. Claims by target are with the other claims. */
-export interface TargetStatements {
-  readonly hasTargetIndexes: string;
-  readonly recentTargets: string;
-  readonly sweepTargets: string;
-  readonly countTarget: string;
-  readonly firstUntargeted: string;
+export interface TargetStatements
+  extends Provided<"hasTargetIndexes" | "recentTargets" | "sweepTargets" | "countTarget" | "firstUntargeted"> {
   readonly pruneTargetLimits: string;
   readonly pruneTargetPauses: string;
 }
@@ -67,8 +63,8 @@ export function targetStatements(tables: Tables): TargetStatements {
 
     // ?2 receiver, ?3 digest.
     countTarget: `
-    select json_object('owed', count(*) filter (where due_at is null or due_at <= ${now}),
-      'claimed', count(*) filter (where leased_until > ${now})) as row
+    select json_array(count(*) filter (where due_at is null or due_at <= ${now}),
+      count(*) filter (where leased_until > ${now})) as row
     ${ofTarget(targetIndex, "= unhex(?3)")}`,
 
     // ?2 receiver.

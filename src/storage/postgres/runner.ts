@@ -1,0 +1,153 @@
+import type { EventRecord } from "../records.ts";
+import type { Queries } from "../sql/queries.ts";
+import { eventAt } from "../sql/rows.ts";
+import { type Columns, type QueryRunner, type Runner, stepsOf } from "../sql/runner.ts";
+import type { StorageTransaction } from "../transaction.ts";
+import { deliveriesJson } from "./append.ts";
+import type { Connections } from "./connection/connections.ts";
+import type { CommitMode } from "./connection/relay_pools.ts";
+import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
+import { isMissingSchema, isReadOnly } from "./drivers/errors.ts";
+import { type Route, routeOf } from "./routes.ts";
+import { instant, stamp } from "./rows.ts";
+import { withSettings } from "./run_transaction.ts";
+import type { Statements } from "./statements/statements.ts";
+import { asPostgres } from "./transaction.ts";
+
+/** A parameter and its cast to text. Also matches quoted text, which may contain a dollar sign. */
+const PARAMETER = /"[^"]*"|'[^']*'|\$(\d+)(::text\b)?/g;
+
+/** Runs statements on the right pool and translates their errors. It also binds the shared queries. */
+export class PostgresRunner implements Runner {
+  readonly instant: Runner["instant"] = instant;
+  readonly connections: Connections<unknown>;
+  readonly statements: Statements;
+  readonly #missingMigrations: () => Promise<Error | undefined>;
+  /** For each parameter of a statement, whether it is sent as text. */
+  readonly #signatures = new WeakMap<Statement, boolean[]>();
+
+  /** @param missingMigrations resolves to the error to throw if any migration is pending */
+  constructor(
+    connections: Connections<unknown>,
+    statements: Statements,
+    missingMigrations: () => Promise<Error | undefined>,
+  ) {
+    this.connections = connections;
+    this.statements = statements;
+    this.#missingMigrations = missingMigrations;
+  }
+
+  on(what: string, within?: StorageTransaction): QueryRunner {
+    return {
+      rows: (name, ...args) => this.#query(what, name, args, within),
+      values: async (name, ...args) => (await this.#query(what, name, args, within)).map(([value]) => value),
+    };
+  }
+
+  event(row: Columns): EventRecord {
+    return eventAt(row, 0, instant);
+  }
+
+  /** Runs statements on `within`, or else on the relay pools. */
+  relay(what: string, within?: StorageTransaction, commit?: CommitMode): Run {
+    if (within === undefined) {
+      return this.#translating(what, (statement, values) => this.connections.hot(what, statement, values, commit));
+    }
+    const on = asPostgres(within).joined;
+    if (on.throughOrm && what !== "settle") {
+      throw new TypeError(`Cannot ${what} in a joined ORM transaction: commit it first, or use outbox.transaction`);
+    }
+    return (statement, parameters) => on.run(statement, parameters, false);
+  }
+
+  /** Runs statements on the work pool, because they may be slow and must not occupy the relay pools. */
+  background(what: string, deadlineMs: number = this.connections.longTimeoutMs): Run {
+    return this.#translating(what, (statement, values) => this.connections.cold(what, statement, values, deadlineMs));
+  }
+
+  /** Runs statements in a message's transaction. */
+  inMessage(tx: StorageTransaction): Run {
+    return (statement, parameters) => asPostgres(tx).joined.run(statement, parameters, this.connections.prepare);
+  }
+
+  /** Like `inMessage`. No handler has run that could have made it read-only, so a rejected write is an outage. */
+  beforeHandler(tx: StorageTransaction): Run {
+    return async (statement, parameters) => {
+      try {
+        return await this.inMessage(tx)(statement, parameters);
+      } catch (error) {
+        throw isReadOnly(error) ? this.connections.translateError("process a message", error) : error;
+      }
+    };
+  }
+
+  /** Translates errors caused by missing migrations or, if the statement was our `own`, by an unreachable server. */
+  async translateError(what: string, error: unknown, own: boolean): Promise<unknown> {
+    const missing = isMissingSchema(error) ? await this.#missingMigrations() : undefined;
+    return missing ?? (own ? this.connections.translateError(what, error) : error);
+  }
+
+  #translating(what: string, run: Run): Run {
+    return async (statement, parameters) => {
+      try {
+        return await run(statement, parameters);
+      } catch (error) {
+        throw await this.translateError(what, error, true);
+      }
+    };
+  }
+
+  async #query(
+    what: string,
+    name: keyof Queries,
+    args: readonly unknown[],
+    within: StorageTransaction | undefined,
+  ): Promise<readonly Row[]> {
+    const steps = stepsOf<Statement>(this.statements[name], args);
+    const work = async (run: Run): Promise<readonly Row[]> => {
+      const results: (readonly Row[])[] = [];
+      for (const statement of steps) results.push(await run(statement, this.#bind(statement, args)));
+      return results.flat();
+    };
+    const route = routeOf(name, args);
+    if (route === "byIndexes" || route === "byRanges" || route === "byHashing") {
+      return await withSettings(this.connections, this.statements[route], what, work);
+    }
+    return await work(this.#runOn(route, what, within));
+  }
+
+  #runOn(route: Route, what: string, within: StorageTransaction | undefined): Run {
+    const { connections } = this;
+    if (route === "relay" || route === "background" && within) return this.relay(what, within);
+    if (route === "background") return this.background(what);
+    if (route === "brief") return this.background(what, connections.deadlineMs);
+    if (route === "poll" || route === "heartbeat") {
+      const commit = route === "poll" ? "synchronous" : "asynchronous";
+      return (statement, parameters) => connections.hot(what, statement, parameters, commit);
+    }
+    if (within === undefined) return (statement, parameters) => connections.cold(what, statement, parameters);
+    if (route === "beforeHandler" || route === "inMessage") return this[route](within);
+    return (statement, parameters) => asPostgres(within).joined.run(statement, parameters, false);
+  }
+
+  /** The server rejects surplus parameters, and some drivers a number where the statement expects text. */
+  #bind(statement: Statement, args: readonly unknown[]): Parameter[] {
+    let isText = this.#signatures.get(statement);
+    if (isText === undefined) {
+      this.#signatures.set(statement, isText = []);
+      for (const [, position, cast] of statement.text.matchAll(PARAMETER)) {
+        if (position !== undefined) isText[Number(position) - 1] ||= cast !== undefined;
+      }
+    }
+    return Array.from(isText, (asText, index) => parameterOf(args[index], asText));
+  }
+}
+
+function parameterOf(argument: unknown, asText: boolean): Parameter {
+  if (argument === undefined || argument === null) return null;
+  if (typeof argument === "bigint") return stamp(argument);
+  if (Array.isArray(argument)) {
+    return typeof argument[0] === "object" ? deliveriesJson(argument) : JSON.stringify(argument);
+  }
+  return typeof argument === "number" && !asText ? argument : String(argument);
+}
