@@ -1,57 +1,60 @@
-import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { Histogram, type MetricFamily, NumberMetric } from "./prometheus.ts";
 
 const DURATION_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300];
 const LAG_BUCKETS = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600, 21_600, 86_400];
 
 /** Delivery gauges, labelled by receiver. */
 export interface Backlog {
-  readonly owed: Gauge;
-  readonly scheduled: Gauge;
-  readonly claimed: Gauge;
-  readonly lapsed: Gauge;
-  readonly dead: Gauge;
-  readonly orphaned: Gauge;
+  readonly owed: NumberMetric;
+  readonly scheduled: NumberMetric;
+  readonly claimed: NumberMetric;
+  readonly lapsed: NumberMetric;
+  readonly dead: NumberMetric;
+  readonly orphaned: NumberMetric;
 }
 
 /** Inbox gauges, labelled by consumer. */
 export interface Inboxes {
-  readonly parked: Gauge;
-  readonly dead: Gauge;
-  readonly gaps: Gauge;
+  readonly parked: NumberMetric;
+  readonly dead: NumberMetric;
+  readonly gaps: NumberMetric;
 }
 
 /** All metrics. Keep in sync with docs/reference/metrics.md. */
 export interface Instruments {
-  readonly fired: Counter;
-  readonly deliveries: Counter;
+  readonly fired: NumberMetric;
+  readonly deliveries: NumberMetric;
   readonly duration: Histogram;
   readonly lag: Histogram;
-  readonly leasesLost: Counter;
-  readonly ticks: Counter;
-  readonly lastSuccess: Gauge;
-  readonly stalled: Gauge;
+  readonly leasesLost: NumberMetric;
+  readonly ticks: NumberMetric;
+  readonly lastSuccess: NumberMetric;
+  readonly stalled: NumberMetric;
   readonly backlog: Backlog;
-  readonly oldestOwed: Gauge;
-  readonly blockedKeys: Gauge;
-  readonly paused: Gauge;
-  readonly messages: Counter;
+  readonly oldestOwed: NumberMetric;
+  readonly blockedKeys: NumberMetric;
+  readonly paused: NumberMetric;
+  readonly messages: NumberMetric;
   readonly inboxes: Inboxes;
-  readonly consumerSeen: Gauge;
-  readonly up: Gauge;
-  readonly buildInfo: Gauge;
+  readonly consumerSeen: NumberMetric;
+  readonly up: NumberMetric;
+  readonly buildInfo: NumberMetric;
 }
 
-/** Creates and registers the instruments. */
-export function createInstruments(registry: Registry): Instruments {
-  const registers = [registry];
+/** Creates the instruments, and appends them to `registry`. */
+export function createInstruments(registry: MetricFamily[]): Instruments {
+  const register = <M extends MetricFamily>(metric: M): M => {
+    registry.push(metric);
+    return metric;
+  };
   const counter = (name: string, help: string, labelNames: string[]) =>
-    new Counter({ name, help, labelNames, registers });
+    register(new NumberMetric(name, "counter", help, labelNames));
   const gauge = (name: string, help: string, labelNames: string[] = []) =>
-    new Gauge({ name, help, labelNames, registers });
+    register(new NumberMetric(name, "gauge", help, labelNames));
   const byReceiver = (name: string, help: string) => gauge(name, help, ["receiver"]);
   const byConsumer = (name: string, help: string) => gauge(name, help, ["consumer"]);
   const histogram = (name: string, help: string, buckets: number[]) =>
-    new Histogram({ name, help, labelNames: ["receiver"], buckets, registers });
+    register(new Histogram(name, help, ["receiver"], buckets));
   return {
     fired: counter("owed_events_fired_total", "Events that this process fired and that were committed.", ["event"]),
     deliveries: counter("owed_deliveries_total", "Attempts that ended in this process, by outcome.", [

@@ -1,10 +1,10 @@
 import { versions } from "node:process";
-import { type Histogram, Registry } from "prom-client";
 import type { Core } from "../core.ts";
 import type { AttemptOutcome, AttemptReport } from "../util/observers.ts";
 import type { BacklogSnapshot, InboxSnapshot } from "../operations/monitoring.ts";
 import { VERSION } from "../version.ts";
 import { createInstruments, type Instruments } from "./instruments.ts";
+import type { HistogramSeries, MetricFamily } from "./prometheus.ts";
 import type { CachedQuery } from "./cached_query.ts";
 
 /** The shared label of receivers that this process does not list. It bounds label cardinality. */
@@ -13,8 +13,8 @@ export const UNLISTED = "(unlisted)";
 /** One receiver's attempts. Outcomes are plain numbers, copied to counters on scrape, to keep the hot path cheap. */
 interface Tally {
   readonly outcomes: { [outcome in AttemptOutcome]?: number };
-  readonly duration: Histogram.Internal<string>;
-  readonly lag: Histogram.Internal<string>;
+  readonly duration: HistogramSeries;
+  readonly lag: HistogramSeries;
 }
 
 /**
@@ -22,7 +22,7 @@ interface Tally {
  * stored data cannot create unbounded series.
  */
 export class Metrics {
-  readonly registry: Registry = new Registry();
+  readonly registry: MetricFamily[] = [];
   readonly #core: Core;
   readonly #instruments: Instruments;
   readonly #tallies = new Map<string, Tally>();
@@ -50,13 +50,13 @@ export class Metrics {
       const [owed, inbox] = await Promise.all([health.get(), inboxes.get()]);
       this.#setBacklogGauges(owed);
       this.#setInboxGauges(inbox);
-      up.set(1);
+      up.set({}, 1);
     } catch {
       // Stale values would be mistaken for current ones.
       this.#resetGauges();
-      up.set(0);
+      up.set({}, 0);
     }
-    return await this.registry.metrics();
+    return this.registry.map((metric) => metric.text()).join("\n");
   }
 
   // Start each series at zero, so Prometheus sees its first increase.
@@ -78,12 +78,10 @@ export class Metrics {
     let tally = this.#tallies.get(receiver);
     if (tally === undefined) {
       const { duration, lag } = this.#instruments;
-      duration.zero({ receiver });
-      lag.zero({ receiver });
       tally = {
         outcomes: { succeeded: 0, failed: 0, dead: 0 },
-        duration: duration.labels({ receiver }),
-        lag: lag.labels({ receiver }),
+        duration: duration.add({ receiver }),
+        lag: lag.add({ receiver }),
       };
       this.#tallies.set(receiver, tally);
     }
@@ -103,7 +101,7 @@ export class Metrics {
     for (const receiver of this.#core.registry.durableKeys) {
       stalled.set({ receiver }, loops.some((loop) => loop.stalled.has(receiver)) ? 1 : 0);
     }
-    lastSuccess.set((liveness.lastSuccess?.getTime() ?? 0) / 1000);
+    lastSuccess.set({}, (liveness.lastSuccess?.getTime() ?? 0) / 1000);
   }
 
   #setBacklogGauges({ receivers, blockedKeys: blocked, pauses }: BacklogSnapshot): void {

@@ -26,7 +26,6 @@ const packages: Record<string, { where: string | string[]; onlyDynamic?: true }>
   "@opentelemetry/api": { where: "src/telemetry/" },
   "hono": { where: ["src/http/", "src/dashboard/"] },
   "@hono/node-server": { where: "src/http/" },
-  "prom-client": { where: "src/http/" },
 };
 
 function folderOf(path: string): string {

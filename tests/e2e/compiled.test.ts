@@ -14,9 +14,6 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const entry = "tests/e2e/compiled_relay.ts";
 const run = promisify(execFile);
 
-// A dependency's benchmark file, which the compiler parses as source, overflowing its stack.
-const UNREADABLE = "node_modules/.deno/bintrees@1.0.2/node_modules/bintrees/test";
-
 const compilers: Record<string, (file: string) => Promise<unknown>> = {
   "bun build --compile": (file) =>
     run(runtimePath("bun"), ["build", "--compile", "--outfile", file, entry], { cwd: root }),
@@ -24,9 +21,7 @@ const compilers: Record<string, (file: string) => Promise<unknown>> = {
   ...(process.env.OWED_TEST_DENO_COMPILE
     ? {
       "deno compile": (file: string) =>
-        run(runtimePath("deno"), ["compile", "-A", "--no-check", `--exclude=${UNREADABLE}`, "-o", file, entry], {
-          cwd: root,
-        }),
+        run(runtimePath("deno"), ["compile", "-A", "--no-check", "-o", file, entry], { cwd: root }),
     }
     : {}),
 };

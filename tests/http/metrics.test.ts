@@ -25,13 +25,6 @@ const outbox = createOutbox({
 });
 const app = createHealthApp(outbox);
 
-interface Instrument {
-  name: string;
-  type: string;
-  labelNames: string[];
-  help: string;
-}
-
 interface Family {
   name: string;
   type: string;
@@ -74,7 +67,7 @@ describe("the text of /metrics", () => {
 });
 
 describe("metric names", () => {
-  const all = metricsOf(coreOf(outbox, "look into it")).registry.getMetricsAsArray() as unknown as Instrument[];
+  const all = metricsOf(coreOf(outbox, "look into it")).registry;
 
   it("follow the conventions of Prometheus", () => {
     for (const { name, help, type } of all) {
