@@ -143,7 +143,7 @@ export class XaTransaction {
   #idleLimit(ms: number): string {
     this.#isIdleLimited = true;
     return `@owed_wait_timeout = @@session.wait_timeout, ` +
-      `@@session.wait_timeout = least(@@session.wait_timeout, ${Math.max(1, Math.ceil(ms / 1000))})`;
+      `@@session.wait_timeout = cast(least(@@session.wait_timeout, ${Math.max(1, Math.ceil(ms / 1000))}) as unsigned)`;
   }
 
   #release(): void {
