@@ -5,6 +5,7 @@ import type { Core } from "../core.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "../firing/ambient.ts";
 import { ownTransaction } from "../firing/own_transaction.ts";
 import { runScope, TxScope } from "../firing/transaction.ts";
+import { LockConflict } from "../storage/inbox.ts";
 import { isPromise } from "../util/realm.ts";
 import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
@@ -35,6 +36,11 @@ export function isDatabaseUnreachable(error: unknown): boolean {
 /** Whether the handler was interrupted rather than failed. Safe for any thrown value. */
 export function isInterruption(error: unknown): boolean {
   return isThrown(error, Interrupted);
+}
+
+/** Whether the inbox could not lock the message or its rank. Safe for any thrown value. */
+export function isLockConflict(error: unknown): boolean {
+  return isThrown(error, LockConflict);
 }
 
 /** The server's timeout is only for dead processes. This margin lets a live process time out first. */

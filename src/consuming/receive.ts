@@ -7,6 +7,7 @@ import {
   inTransaction,
   isDatabaseUnreachable,
   isInterruption,
+  isLockConflict,
   isStale,
   prepare,
   type PreparedMessage,
@@ -113,6 +114,7 @@ async function receiveInside(
     });
   } catch (thrown) {
     const { error } = failure ?? { error: thrown };
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
     // Not a handler failure: it never started, was interrupted, or the commit's result is unknown. The message is
     // delivered again, and is a duplicate if it did commit.
     if (!isBegun || isInterruption(error) || (failure === undefined && isDatabaseUnreachable(error))) throw error;
@@ -145,6 +147,7 @@ async function receiveOutside(
       return { fence, isStale: true };
     });
   } catch (error) {
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
     if (!isBegun || isInterruption(error) || isDatabaseUnreachable(error)) throw error;
     return await storeUnprocessed(consumer, row, decideInboxSettlement(consumer, error, info), { error });
   }

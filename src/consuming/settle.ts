@@ -5,7 +5,7 @@ import type { BoundConsumer } from "./consumer.ts";
 import { callOnDead, type ConsumeOutcome, report } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement, type SettlementContext } from "./decide_inbox_settlement.ts";
 import { Interrupted } from "./timeout.ts";
-import { isInterruption, type PreparedMessage, runHandler } from "./execute.ts";
+import { isInterruption, isLockConflict, type PreparedMessage, runHandler } from "./execute.ts";
 import type { Worker } from "./worker.ts";
 
 const log = logger(["consuming"]);
@@ -25,9 +25,9 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
   error: null,
 });
 
-/** Decides the settlement of a failed attempt. An interruption releases the message without using an attempt. */
+/** Decides the settlement of a failed attempt. An interruption or a lock conflict uses no attempt. */
 export function decideOrRelease(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
-  return isInterruption(error) ? DUE_NOW : decideInboxSettlement(consumer, error, info);
+  return isInterruption(error) || isLockConflict(error) ? DUE_NOW : decideInboxSettlement(consumer, error, info);
 }
 
 /** Runs a `site: "outside"` handler under a committed claim, then records the outcome. */

@@ -218,6 +218,18 @@ export interface ConsumerHealthRecord {
   readonly gaps: number;
 }
 
+/**
+ * `begin`, `hold` or `rank` lost a deadlock, or waited too long for another message's lock. The handler has not run, so
+ * the message is retried without using an attempt.
+ */
+export class LockConflict extends Error {
+  override readonly name = "LockConflict";
+
+  constructor(cause: unknown) {
+    super("Cannot process a message yet: another transaction has locked its id or its key's rank", { cause });
+  }
+}
+
 /** Storage methods used by consumers. */
 export interface StorageInbox {
   /**
