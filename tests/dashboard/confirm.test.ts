@@ -18,6 +18,7 @@ import {
 import { fingerprintOf } from "../../src/operations/fingerprint.ts";
 import { Preview, scopeOf } from "../../src/operations/preview.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { BACKENDS } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
 
 const mail = receiver(Placed, "mail", () => {});
@@ -28,7 +29,7 @@ function refuse(): never {
   throw new PermanentFailure("refused");
 }
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`a confirmed form on ${backend}`, () => {
     it("cancels no delivery that was fired or replayed after the preview", async () => {
       const clock = new ManualClock();
@@ -105,7 +106,7 @@ for (const backend of ["postgres", "libsql"] as const) {
 }
 
 it("a confirmed cancel spares a lower id that commits after the preview", async () => {
-  await using shop = await openShop("postgres", [mail]);
+  await using shop = await openShop(BACKENDS[0], [mail]);
   const [fired, commit] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()];
   const late = shop.outbox.transaction(async (tx) => {
     fired.resolve(await fire(tx, Placed({ id: "late" })));

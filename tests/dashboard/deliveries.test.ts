@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { attributed, deliverPending, fire, fireAll, type Outbox, PermanentFailure, receiver } from "../../mod.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { BACKENDS } from "./backends.ts";
 import { DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
@@ -20,7 +21,7 @@ async function statuses({ storage }: Outbox): Promise<Record<string, string>> {
   return Object.fromEntries([...rows].map(([target, own]) => [target, own.map(({ status }) => status).join(" ")]));
 }
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`the dashboard's deliveries and targets on ${backend}`, () => {
     it("filters deliveries, trimming what is typed", async () => {
       const clock = new ManualClock();

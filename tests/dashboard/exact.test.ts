@@ -1,13 +1,10 @@
 // Compares the pages with plain SQL. Rows come in long runs, so that no end of a table is representative of the rest.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createClient } from "@libsql/client";
 import fc from "fast-check";
-import { receiver, type Storage } from "../../mod.ts";
-import { postgresStorage } from "../../src/storage/postgres/mod.ts";
-import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
+import { receiver } from "../../mod.ts";
 import { ManualClock, testOutbox } from "../../src/testing/mod.ts";
-import { freshSchema, postgresUrls } from "../support/databases.ts";
+import { BACKENDS, openBackend } from "./backends.ts";
 import { clientOf, Placed } from "./fixture.ts";
 
 const RECEIVERS = ["hooks", "mail", "ship"];
@@ -30,33 +27,17 @@ const RUNS = fc.array(
 
 type Run = (typeof RUNS extends fc.Arbitrary<infer Runs> ? Runs : never)[number];
 
-/** A migrated database, and the differences between the dialects. */
-async function openDatabase(backend: "postgres" | "libsql") {
-  const cleanup = new AsyncDisposableStack();
-  const fresh = backend === "postgres" && cleanup.use(await freshSchema(postgresUrls().at(-1)!.url));
-  const client = cleanup.adopt(createClient({ url: ":memory:" }), (client) => client.close());
-  const storage: Storage = fresh ? postgresStorage(fresh.sql, { schema: fresh.schema }) : libsqlStorage(client);
-  await storage.migrate();
-  return {
-    storage,
-    table: (name: string) => fresh ? `"${fresh.schema}".${name}` : `owed_${name}`,
-    time: (ms: number) => fresh ? `timestamptz '${new Date(ms).toISOString()}'` : `${ms}000`,
-    async query(text: string): Promise<unknown[][]> {
-      return fresh
-        ? await fresh.sql.unsafe(text).values()
-        : (await client.execute(text)).rows.map((row) => Array.from(row));
-    },
-    [Symbol.asyncDispose]: () => cleanup.disposeAsync(),
-  };
-}
-
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   const isPostgres = backend === "postgres";
+  const isMysql = backend === "mysql";
+  const time = (ms: number) => isPostgres ? `timestamptz '${new Date(ms).toISOString()}'` : `${ms}000`;
+  const concat = (text: string, number: string) =>
+    isMysql ? `concat('${text}', ${number})` : `'${text}' || (${number})`;
 
   describe(`dashboard pages on ${backend}, on skewed data`, () => {
     it("agree with plain SQL", async () => {
-      await using database = await openDatabase(backend);
-      const { storage, table, time, query } = database;
+      await using database = await openBackend(backend);
+      const { storage, table, query } = database;
       const clock = new ManualClock();
       const nowMs = clock.date.getTime();
       const receivers = RECEIVERS.map((key) => receiver(Placed, key, () => {}));
@@ -75,26 +56,29 @@ for (const backend of ["postgres", "libsql"] as const) {
         const isOwed = ["pending", "scheduled", "failed"].includes(status);
         const isHistory = isPostgres && status === "succeeded";
         const id = `${index} * 10000 + n`;
+        const target = targets === 0 ? "''" : concat("shop-", `n % ${targets}`);
         const columns = {
           id,
           event_id: isPostgres ? "gen_random_uuid()" : id,
           receiver_key: `'${key}'`,
-          target: targets === 0 ? "''" : `'shop-' || (n % ${targets})`,
+          target,
+          ...isMysql && { target_digest: targets === 0 ? "''" : `sha2(${target}, 256)` },
           attempts: 1,
           max_attempts: 5,
           lapses: 0,
           owed_since: time(isOwed ? at : at - latencyMs),
           available_at: time(isOwed && status !== "pending" ? nowMs + 1000 + index : at),
           claimed_at: time(at),
-          last_error: `'Error: ${cause} for order ' || (10000 + n % 50)`,
+          last_error: concat(`Error: ${cause} for order `, "10000 + n % 50"),
           ...status === "scheduled" && { due_at: time(nowMs + 1000 + index) },
           ...!isOwed && { [isHistory ? "succeeded_at" : "completed_at"]: time(at) },
           ...!isHistory && { status: `'${status === "scheduled" ? "pending" : status}'` },
         };
         return query(`
-          with recursive s(n) as (select 1 union all select n + 1 from s where n < ${size})
           insert into ${table(isHistory ? "history" : "deliveries")} (${Object.keys(columns)})
-          ${isPostgres ? "overriding system value" : ""} select ${Object.values(columns)} from s`);
+          ${isPostgres ? "overriding system value" : ""}
+          with recursive s(n) as (select 1 union all select n + 1 from s where n < ${size})
+          select ${isMysql ? "/*+ set_var(cte_max_recursion_depth = 2000) */" : ""} ${Object.values(columns)} from s`);
       }
 
       async function backlogOf(scope: string) {

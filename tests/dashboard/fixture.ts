@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
-import { createClient } from "@libsql/client";
-import { event, type Outbox, type Receiver, type Storage } from "../../mod.ts";
+import { event, type Outbox, type Receiver } from "../../mod.ts";
 import { createDashboard, type CreateDashboardOptions } from "../../src/dashboard/mod.ts";
-import { postgresStorage } from "../../src/storage/postgres/mod.ts";
-import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { testOutbox } from "../../src/testing/mod.ts";
 import { type Clock, systemClock } from "../../src/util/clock.ts";
-import { freshSchema, postgresUrls } from "../support/databases.ts";
+import { type Backend, openBackend } from "./backends.ts";
 
 export const TOKEN = "correct-horse-battery";
 export const Placed = event<{ id: string; card?: string }>("order.placed", { key: ({ id }) => id, private: ["card"] });
@@ -14,13 +11,9 @@ export const Placed = event<{ id: string; card?: string }>("order.placed", { key
 export const DISTANT_BACKOFF = { base: { days: 24 }, cap: { days: 24 } };
 
 /** A migrated outbox and a client for its dashboard. */
-export async function openShop(backend: "postgres" | "libsql", receivers: Receiver[], clock: Clock = systemClock) {
+export async function openShop(backend: Backend, receivers: Receiver[], clock: Clock = systemClock) {
   const cleanup = new AsyncDisposableStack();
-  const fresh = backend === "postgres" && cleanup.use(await freshSchema(postgresUrls().at(-1)!.url));
-  const storage: Storage = fresh
-    ? postgresStorage(fresh.sql, { schema: fresh.schema })
-    : libsqlStorage(cleanup.adopt(createClient({ url: ":memory:" }), (client) => client.close()));
-  await storage.migrate();
+  const { storage } = cleanup.use(await openBackend(backend));
   const outbox = cleanup.use(testOutbox({ storage, receivers, events: [Placed], clock }));
   const client = clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
   return { outbox, ...client, [Symbol.asyncDispose]: () => cleanup.disposeAsync() };

@@ -17,6 +17,7 @@ import { formatMessageTimeline } from "../../src/cli/timeline.ts";
 import { fingerprintOf } from "../../src/operations/fingerprint.ts";
 import { foldStack } from "../../src/operations/stack_frames.ts";
 import { inProcessBroker } from "../../src/testing/mod.ts";
+import { BACKENDS } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
 
 const Noted = event<string>("order.noted");
@@ -42,7 +43,7 @@ function receive(
   return receiveMessage(billing, { topic, id, key: null, headers: {}, body: new TextEncoder().encode(text) });
 }
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`a dead message on ${backend}`, () => {
     it("shows its redacted payload on its page and before it is discarded", async () => {
       await using shop = await openShop(backend, [publish(inProcessBroker(), Placed, { topic: "orders" })]);

@@ -18,6 +18,7 @@ import {
 } from "../../mod.ts";
 import { fingerprintOf } from "../../src/operations/fingerprint.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { BACKENDS } from "./backends.ts";
 import { clientOf, openShop, Placed } from "./fixture.ts";
 
 const mail = receiver(Placed, "mail", () => {});
@@ -29,7 +30,7 @@ function failById({ id }: { id: string }): void {
   if (id !== "fine") throw new PermanentFailure(id);
 }
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`dashboard pages on ${backend}`, () => {
     it("describe an empty outbox and reject bad input", async () => {
       await using shop = await openShop(backend, [mail]);

@@ -13,6 +13,7 @@ import {
 } from "../../mod.ts";
 import { fingerprintOf } from "../../src/operations/fingerprint.ts";
 import { testOutbox } from "../../src/testing/mod.ts";
+import { BACKENDS } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 
 function without<T extends object>(inner: T, names: string[], replaced: Partial<T> = {}): T {
@@ -37,7 +38,7 @@ function refuse(): never {
   throw new PermanentFailure("refused");
 }
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`the dashboard on ${backend}, behind a storage wrapper of release 0.2.0`, () => {
     it("keeps its pages and actions, and says what to forward for the rest", async () => {
       const receivers = [

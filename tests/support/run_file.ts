@@ -18,6 +18,8 @@ export interface TestJob {
   readonly file: string;
   readonly env: Record<string, string>;
   readonly timeoutMinutes: number;
+  /** Tells apart the runs of one file on several servers. */
+  readonly server?: string;
 }
 
 export interface FileResult {

@@ -2,8 +2,9 @@
  * Starts the servers, runs the selected test files, and prints progress, failures and a total. Never retries a test.
  * Deno uses the oldest supported Postgres and Bun the newest; with --postgres, both use every listed version.
  * With --all, a runtime or a path, the repeats that `selection.ts` omits run too. --verbose prints all output.
- * Usage: runner.ts [--brokers | --quick | --install | --frameworks] [--deno | --bun | --node] [--all] [--postgres=15,18]
- *                  [--verbose] [part of a path ...]
+ * --mysql runs the MySQL tests, which every other run omits: each under one runtime, or with --all under all three.
+ * Usage: runner.ts [--brokers | --quick | --install | --frameworks | --mysql[=8.0,9]] [--deno | --bun | --node] [--all]
+ *                  [--postgres=15,18] [--verbose] [part of a path ...]
  * @module
  */
 import { globSync, statfsSync } from "node:fs";
@@ -13,12 +14,24 @@ import postgres from "postgres";
 import { installTools } from "../../tools/install.ts";
 import { brokerVariables, openBroker } from "./brokers.ts";
 import { installPackage } from "./debian.ts";
+import { DEFAULT_MYSQL_VERSION, startMysql } from "./mysql_server.ts";
 import { pgbouncer } from "./pgbouncer.ts";
 import type { Runtime } from "./processes.ts";
 import { availablePostgresVersion } from "./postgres_binaries.ts";
 import { startPostgres } from "./postgres_server.ts";
 import { runFile, type TestJob } from "./run_file.ts";
-import { isListed, needsBun, needsNode, QUICK, runsByDefault, SLOWEST, UNDER_NODE } from "./selection.ts";
+import {
+  ALSO_ON_MYSQL,
+  isListed,
+  needsBun,
+  needsMysql,
+  needsNode,
+  QUICK,
+  runsByDefault,
+  runtimesOnMysql,
+  SLOWEST,
+  UNDER_NODE,
+} from "./selection.ts";
 
 interface Summary {
   passed: number;
@@ -33,16 +46,20 @@ const SWITCHES = [
   "--brokers",
   "--install",
   "--frameworks",
+  "--mysql",
   "--deno",
   "--bun",
   "--node",
   "--all",
   "--verbose",
 ];
-const unknown = flags.filter((given) => !SWITCHES.includes(given) && !/^--postgres=[\d,]+$/.test(given));
+const unknown = flags.filter((given) =>
+  !SWITCHES.includes(given) && !/^--(postgres=[\d,]+|mysql=[\d.,]+)$/.test(given)
+);
 if (unknown.length > 0) {
   console.error(
-    `Unknown option: ${unknown.join(" ")}. Use ${SWITCHES.join(", ")}, --postgres=15,18 and parts of paths`,
+    `Unknown option: ${unknown.join(" ")}. Use ${SWITCHES.join(", ")}, --postgres=15,18, --mysql=8.0,9 and ` +
+      `parts of paths`,
   );
   process.exit(2);
 }
@@ -52,13 +69,14 @@ const only = (["deno", "bun", "node"] as const).find((runtime) => flags.includes
 const isQuick = flags.includes("--quick");
 const onBrokers = flags.includes("--brokers");
 const onFrameworks = flags.includes("--frameworks");
+const onMysql = flags.includes("--mysql") || flag("mysql") !== undefined;
 const isInstall = flags.includes("--install") || onFrameworks;
 // The install tests start every runtime themselves.
 const runtimes: Runtime[] = only
   ? [only]
   : isInstall
   ? ["node"]
-  : onBrokers
+  : onBrokers || onMysql
   ? ["deno", "bun", "node"]
   : ["deno", "bun"];
 
@@ -83,14 +101,13 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
 process.exitCode = await main();
 
 async function main(): Promise<number> {
-  const files = globSync("tests/**/*.test.ts", { exclude: ["tests/adapters/orms"] }).sort()
-    .filter((file) => file.startsWith("tests/brokers/") === onBrokers)
-    .filter((file) => file.startsWith("tests/install/") === flags.includes("--install"))
-    .filter((file) => file.startsWith("tests/frameworks/") === onFrameworks)
-    .filter((file) => !isQuick || isListed(file, QUICK))
+  const matching = globSync("tests/**/*.test.ts", { exclude: ["tests/adapters/orms"] }).sort()
     .filter((file) => paths.length === 0 || paths.some((path) => file.includes(path.replace(/^\.\//, ""))));
+  const files = matching.filter(belongsToTask);
   const sum: Summary = { passed: 0, failures: [] };
-  if (files.length === 0) {
+  if (files.length === 0 && matching.some(needsMysql)) {
+    sum.failures.push("These tests need MySQL: use `deno task test:mysql`");
+  } else if (files.length === 0) {
     sum.failures.push(`No test file has "${paths.join('" or "')}" in its path`);
   } else if (!runtimes.includes("bun") && files.every(needsBun)) {
     sum.failures.push("These tests run only under Bun: use `deno task test:bun`");
@@ -98,7 +115,11 @@ async function main(): Promise<number> {
     sum.failures.push("These tests run only under Node: use `deno task test:brokers --node`");
   } else {
     try {
-      await runAll(await prepareJobs(files), sum);
+      installTools();
+      const jobs = await (onMysql ? prepareMysqlJobs(files) : prepareJobs(files));
+      if (jobs.length === 0) throw new Error("None of these files runs under the chosen runtime");
+      // Slow files go first, so that workers finish together.
+      await runAll(jobs.sort((a, b) => Number(isListed(b.file, SLOWEST)) - Number(isListed(a.file, SLOWEST))), sum);
     } catch (error) {
       sum.failures.push(String(error instanceof Error ? error.stack : error));
     }
@@ -108,6 +129,15 @@ async function main(): Promise<number> {
   }
   console.log(`\n${sum.passed} passed, ${sum.failures.length} failed`);
   return sum.failures.length > 0 ? 1 : 0;
+}
+
+function belongsToTask(file: string): boolean {
+  if (onMysql) return needsMysql(file) || isListed(file, ALSO_ON_MYSQL);
+  return !needsMysql(file) &&
+    file.startsWith("tests/brokers/") === onBrokers &&
+    file.startsWith("tests/install/") === flags.includes("--install") &&
+    file.startsWith("tests/frameworks/") === onFrameworks &&
+    (!isQuick || isListed(file, QUICK));
 }
 
 function filesOf(runtime: Runtime, all: string[]): string[] {
@@ -121,9 +151,8 @@ function filesOf(runtime: Runtime, all: string[]): string[] {
   return files.filter((file) => runsByDefault(file, runtime));
 }
 
-/** Starts the servers and pairs each file with its runtimes. Slow files go first, so that workers finish together. */
+/** Starts the servers and pairs each file with its runtimes. */
 async function prepareJobs(files: string[]): Promise<TestJob[]> {
-  installTools();
   const shared = await sharedServers();
   const jobs: TestJob[] = [];
   for (const runtime of runtimes) {
@@ -133,8 +162,26 @@ async function prepareJobs(files: string[]): Promise<TestJob[]> {
     console.log(`${runtime} on ${names}: ${selected.length} test files`);
     jobs.push(...selected.map((file) => ({ runtime, file, env, timeoutMinutes })));
   }
-  if (jobs.length === 0) throw new Error("None of these files runs under the chosen runtime");
-  return jobs.sort((a, b) => Number(isListed(b.file, SLOWEST)) - Number(isListed(a.file, SLOWEST)));
+  return jobs;
+}
+
+/** Starts each MySQL version, and pairs each file with its runtimes on each. */
+async function prepareMysqlJobs(files: string[]): Promise<TestJob[]> {
+  const versions = flag("mysql")?.split(",");
+  const given = versions ? undefined : process.env.OWED_TEST_MYSQL_URL;
+  const pairs = files.flatMap((file) =>
+    runtimesOnMysql(file, only !== undefined || flags.includes("--all"))
+      .filter((runtime) => runtimes.includes(runtime)).map((runtime) => ({ runtime, file }))
+  );
+  const jobs: TestJob[] = [];
+  for (const version of versions ?? [DEFAULT_MYSQL_VERSION]) {
+    const url = given || cleanup.use(await startMysql({ version })).url;
+    const server = given ? "OWED_TEST_MYSQL_URL" : `MySQL ${version}`;
+    const env = { OWED_TEST_BACKEND: "mysql", OWED_TEST_MYSQL_URL: url, OWED_TEST_MYSQL_VERSION: version };
+    console.log(`${server}: ${pairs.length} runs of ${files.length} test files`);
+    jobs.push(...pairs.map((pair) => ({ ...pair, env, timeoutMinutes, ...(versions && { server }) })));
+  }
+  return jobs;
 }
 
 async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
@@ -144,7 +191,7 @@ async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
     for (const job of queue) {
       const { passed, skipped, failures, output, seconds } = await runFile(job, interrupted.signal);
       if (interrupted.signal.aborted) return;
-      const title = `${job.runtime} ${job.file}`;
+      const title = `${job.runtime} ${job.file}${job.server ? ` on ${job.server}` : ""}`;
       const counts = Object.entries({ passed, skipped, FAILED: failures.length }).filter(([, count]) => count > 0)
         .map(([state, count]) => `${count} ${state}`).join(", ");
       console.log(`[${++done}/${jobs.length}] ${title}: ${counts} (${seconds.toFixed(1)} s)`);

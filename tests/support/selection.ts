@@ -55,6 +55,7 @@ export const SLOWEST: readonly string[] = [
   "tests/docs/examples",
   "tests/e2e/ordered",
   "tests/outbox/",
+  "tests/storage/mysql_conformance",
   "tests/storage/postgres/outage",
   "tests/storage/postgres/silence",
   "tests/storage/postgres/switchover",
@@ -92,6 +93,16 @@ export const UNDER_NODE: readonly string[] = [
   "tests/util/",
 ];
 
+/** Files that test every backend. `test:mysql` runs them on MySQL, and the other tasks on the rest. */
+export const ALSO_ON_MYSQL: readonly string[] = [
+  "tests/dashboard/confirm",
+  "tests/dashboard/deliveries",
+  "tests/dashboard/exact",
+  "tests/dashboard/messages",
+  "tests/dashboard/pages",
+  "tests/dashboard/wrapper",
+];
+
 export function isListed(file: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => file.startsWith(prefix));
 }
@@ -103,6 +114,21 @@ export function needsBun(file: string): boolean {
 /** Broker tests whose client is a native addon that runs only on Node. */
 export function needsNode(file: string): boolean {
   return file.endsWith(".node.test.ts");
+}
+
+/** Only `test:mysql` runs these, because npm has no MySQL server. */
+export function needsMysql(file: string): boolean {
+  return file.includes("mysql");
+}
+
+/** The runtimes that can run a file on MySQL, or else its default one: each has a shared suite, and Bun the rest. */
+export function runtimesOnMysql(file: string, isEvery: boolean): Runtime[] {
+  if (needsBun(file)) return ["bun"];
+  // The install tests start every runtime themselves.
+  if (needsNode(file) || isListed(file, ["tests/install/", "tests/frameworks/"])) return ["node"];
+  if (isEvery) return ["deno", "bun", "node"];
+  if (file.startsWith("tests/storage/mysql_conformance")) return ["deno"];
+  return file.startsWith("tests/consuming/mysql") ? ["node"] : ["bun"];
 }
 
 export function runsByDefault(file: string, runtime: Exclude<Runtime, "node">): boolean {

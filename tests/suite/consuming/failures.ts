@@ -102,7 +102,7 @@ export const failureCases: Cases = {
       attempts: 5,
     });
     assert.deepEqual(told, [{ consumer: "billing", messageId, topic, reason, error, attempts }]);
-    const hex = given.isSqlite ? "hex(body)" : "encode(body, 'hex')";
+    const hex = given.dialect === "postgres" ? "encode(body, 'hex')" : "hex(body)";
     const [kept] = await given.database.query(
       `select ${hex} as body, headers from ${given.database.table("dead_messages")}`,
     );

@@ -73,7 +73,7 @@ export async function dead(given: Given): Promise<string[]> {
 
 /** Makes everything that is parked due. */
 export async function comeDue(given: Given): Promise<void> {
-  const past = given.isSqlite ? "0" : "now() - interval '1 hour'";
+  const past = given.hasIntegerTimes ? "0" : "now() - interval '1 hour'";
   await given.database.query(
     `update ${given.database.table("inbox")} set available_at = ${past} where status = 'parked'`,
   );
@@ -81,7 +81,7 @@ export async function comeDue(given: Given): Promise<void> {
 
 /** Expires every lease. */
 export async function lapse(given: Given): Promise<void> {
-  const past = given.isSqlite ? "1" : "now() - interval '1 hour'";
+  const past = given.hasIntegerTimes ? "1" : "now() - interval '1 hour'";
   await given.database.query(
     `update ${given.database.table("inbox")} set leased_until = ${past} where leased_until is not null`,
   );

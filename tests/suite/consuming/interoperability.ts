@@ -216,10 +216,9 @@ export const foreignCases: Cases = {
     await replay(given);
     assert.deepEqual([await again(given, generous), await again(given, generous)], [["dead"], ["dead"]]);
     assert.deepEqual(await dead(given), ["unparseable 0", "unparseable 0"]);
+    const headers = given.dialect === "postgres" ? "headers::text" : "headers";
     const rows = await given.database.query(
-      `select error, length(body) + length(cast(headers as text)) as size from ${
-        given.database.table("dead_messages")
-      }`,
+      `select error, length(body) + length(${headers}) as size from ${given.database.table("dead_messages")}`,
     );
     for (const { error, size } of rows) {
       assert.match(String(error), /truncated and cannot be replayed/);

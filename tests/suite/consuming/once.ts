@@ -52,7 +52,9 @@ export const onceCases: Cases = {
     let isThere = false;
     there.then(() => isThere = true, () => {});
     if (!given.oneWriter) {
-      const waiting = `select 1 from pg_stat_activity where wait_event_type = 'Lock' and query like '%inbox%'`;
+      const waiting = given.dialect === "mysql"
+        ? "select 1 from performance_schema.data_locks where lock_status = 'WAITING' and object_schema = database()"
+        : "select 1 from pg_stat_activity where wait_event_type = 'Lock' and query like '%inbox%'";
       await waitFor(async () => (await given.database.query(waiting)).length > 0, { what: "the other to wait" });
     }
     assert.equal(isThere, false, "It must not answer for what may yet be undone");

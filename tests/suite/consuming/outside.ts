@@ -133,7 +133,7 @@ export const outsideCases: Cases = {
 
   "renews the claim during long work": async (given) => {
     const mailing = billing(given, async () => {
-      const column = given.isSqlite ? "leased_until / 1000" : "extract(epoch from leased_until) * 1000";
+      const column = given.hasIntegerTimes ? "leased_until / 1000" : "extract(epoch from leased_until) * 1000";
       const leasedUntil = async () => {
         const [row] = await given.database.query(`select ${column} as ms from ${given.database.table("inbox")}`);
         return Number(row!.ms);

@@ -120,7 +120,9 @@ export const rankCases: Cases = {
     const counts = (outcome: string) => outcomes.filter((one) => one === outcome).length;
     assert.equal(counts("duplicate"), 6);
     assert.equal(counts("processed") + counts("stale"), 3);
-    const [{ rank } = { rank: 0 }] = await given.database.query(`select rank from ${given.database.table("ranks")}`);
+    const [{ rank } = { rank: 0 }] = await given.database.query(
+      `select r.rank from ${given.database.table("ranks")} r`,
+    );
     assert.equal(Number(rank), 3);
     assert.equal((await given.notes()).filter((note) => note === "fulfilled").length, 1);
   },

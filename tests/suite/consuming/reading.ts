@@ -165,7 +165,7 @@ export const readingCases: Cases = {
   "an older release does not immediately dead-letter a newer release's retry": async (given) => {
     const old = billing(given, noting(given));
     await receiveMessage(old, message({ version: 2 }));
-    const past = given.isSqlite ? "1" : "now() - interval '16 minutes'";
+    const past = given.hasIntegerTimes ? "1" : "now() - interval '16 minutes'";
     await given.database.query(`update ${given.database.table("inbox")} set received_at = ${past}`);
     assert.deepEqual(await again(given, old), ["parked"]);
   },

@@ -310,10 +310,10 @@ export const runningCases: Cases = {
     await comeDue(given);
     const [victim] = await inbox.claim(
       { consumer: "billing", worker: "victim", leaseMs: 1000, limit: 1, outside: false },
-      given.isSqlite ? hour : undefined,
+      given.dialect === "sqlite" ? hour : undefined,
     );
     assert.ok(victim);
-    const past = given.isSqlite ? "1" : "now() - interval '1 hour'";
+    const past = given.hasIntegerTimes ? "1" : "now() - interval '1 hour'";
     await given.database.query(`update ${given.database.table("inbox")} set lapses = 1, leased_until = ${past}`);
     const running = await start(one, source, { concurrency: 10 });
     source.publish(...upTo(others).map((n) => message({ payload: { order_id: n + 1 } })));

@@ -12,6 +12,7 @@ import {
 import { coreOf } from "../../../src/core.ts";
 import type { DeliveryRecord, EventRecord } from "../../../src/storage/records.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
+import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
@@ -50,9 +51,13 @@ export class Given {
     return this.storage.capabilities.singleWriter;
   }
 
-  /** Whether direct SQL must be in SQLite's dialect. */
-  get isSqlite(): boolean {
-    return this.storage.rolesScript() === null;
+  get dialect(): Dialect {
+    return dialectOf(this.storage);
+  }
+
+  /** Whether time columns hold microseconds since 1970, and not timestamps. */
+  get hasIntegerTimes(): boolean {
+    return this.dialect !== "postgres";
   }
 
   /** Another database, which is not migrated. */

@@ -41,7 +41,7 @@ export const drainCases: Cases = {
     const outbox = given.outbox([onOrder("stock"), onOrder("expire")]);
     await given.fire(outbox, order());
     const { table, query } = given.database;
-    const at = given.isSqlite ? String(due.getTime() * 1000) : `'${due.toISOString()}'`;
+    const at = given.hasIntegerTimes ? String(due.getTime() * 1000) : `'${due.toISOString()}'`;
     const set = `update ${table("deliveries")} set due_at = ${at}, available_at = ${at} where receiver_key = 'expire'`;
     await query(set);
     assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });

@@ -214,9 +214,9 @@ export const acknowledgeCases: Cases = {
     const event = await given.fire({ dedupeKey: "once" });
     const opened = await given.acknowledge(await given.claimOne());
     const table = given.database.table("events");
-    await assert.rejects(
-      given.database.execute(opened.tx.client, `insert into ${table} select * from ${table} where id = '${event.id}'`),
-    );
+    const columns = "id, name, version, payload, occurred_at, recorded_at";
+    const copy = `insert into ${table} (${columns}) select ${columns} from ${table} where id = '${event.id}'`;
+    await assert.rejects(given.database.execute(opened.tx.client, copy), /duplicate|unique/i);
     await assert.rejects(opened.finish(succeeded), WorkFailed);
     assert.equal(await opened.finish(dead()), "applied");
   },

@@ -5,7 +5,7 @@ import { range } from "./samples.ts";
 /** What is recorded, as `app key release`. */
 async function listed(given: Given): Promise<string[]> {
   const rows = await given.database.query(
-    `select app, receiver_key, release from ${given.database.table("receivers")}`,
+    `select app, receiver_key, r.release from ${given.database.table("receivers")} r`,
   );
   return rows.map(({ app, receiver_key: key, release }) => `${app} ${key} ${release}`).sort();
 }

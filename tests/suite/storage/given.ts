@@ -143,8 +143,8 @@ export class Given {
   }
 
   async count(table: string): Promise<number> {
-    const rows = await this.database.query(`select count(*) as rows from ${this.database.table(table)}`);
-    return Number(rows[0]!.rows);
+    const rows = await this.database.query(`select count(*) as total from ${this.database.table(table)}`);
+    return Number(rows[0]!.total);
   }
 }
 

@@ -40,6 +40,6 @@ export interface StorageHarness {
   readonly name: string;
   open(): Promise<OpenDatabase>;
   readonly skip?: readonly Skip[];
-  /** Whether a receiver's transaction locks its row alone, and not the whole database. */
-  readonly locksRows?: boolean;
+  /** Whether a receiver's transaction can record its success before the work, as it does on Postgres. */
+  readonly writesSuccessAhead?: boolean;
 }

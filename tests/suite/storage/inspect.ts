@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Owing } from "../../../src/storage/operations.ts";
 import { OWED, SETTLED } from "../../../src/storage/states.ts";
+import { dialectOf, dropIndex } from "./dialect.ts";
 import type { Cases } from "./given.ts";
 import { dead, orphaned, retryIn, succeeded } from "./samples.ts";
 
@@ -16,14 +17,17 @@ export const inspectCases: Cases = {
     await using database = await given.fresh();
     const { storage } = database;
     await storage.migrate();
-    await database.query(`drop index ${database.table("deliveries_ended")}`);
+    const index = await dropIndex(database, "deliveries_ended", "queue");
     await database.query(`drop table ${database.table("ranks")}`);
     const { missing, owing } = await storage.operations.inspect();
     const bare = missing.map((part) => part.replace("owed_", ""));
-    assert.deepEqual(bare.filter((part) => !part.startsWith("column") && part !== "index ranks_pkey").sort(), [
-      "index deliveries_ended",
-      "table ranks",
-    ]);
+    assert.deepEqual(
+      bare.filter((part) => !part.startsWith("column") && !/^index ranks(_pkey|\.primary)$/.test(part)).sort(),
+      [
+        `index ${index}`,
+        "table ranks",
+      ],
+    );
     assert.ok(bare.includes("column ranks.message_id"), bare.join());
     assert.deepEqual(owing, []);
   },
@@ -94,10 +98,7 @@ export const inspectCases: Cases = {
   },
 
   "verifies that database notifications arrive": async (given) => {
-    const { operations, capabilities } = given.storage;
-    assert.equal(
-      await operations.hears(5_000),
-      capabilities.singleWriter && given.storage.name !== "PGlite" ? null : true,
-    );
+    const hasNotifications = dialectOf(given.storage) === "postgres";
+    assert.equal(await given.storage.operations.hears(5_000), hasNotifications ? true : null);
   },
 };

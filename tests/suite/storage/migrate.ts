@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createOutbox, deliverPending, event, fire, MigrationsDiffer, receiver } from "../../../mod.ts";
 import { tableOfMigration } from "../../../src/storage/shared/migrations.ts";
 import type { Migration } from "../../../src/storage/storage.ts";
+import { dialectOf, dropIndex } from "./dialect.ts";
 import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { range } from "./samples.ts";
@@ -18,6 +19,11 @@ function steps(migrations: readonly Migration[]): Migration[] {
 /** Runs the script as a user would, with a separate client. */
 async function runScript(database: OpenDatabase, script: string): Promise<void> {
   const statements = script.split(/;\s*\n/).map((text) => text.replace(/^\s*--.*$/gm, "").trim());
+  if (dialectOf(database.storage) === "mysql") {
+    // DDL commits by itself, so the script has no transaction.
+    for (const statement of statements.filter(Boolean)) await database.query(statement);
+    return;
+  }
   assert.match(statements[0]!, /^begin/);
   assert.equal(statements.at(-2), "commit");
   await database.begin(async (client) => {
@@ -135,14 +141,19 @@ export const migrateCases: Cases = {
     assert.deepEqual(await storage.pendingMigrations(), []);
   },
 
-  "an additive migration of a newer release is accepted, but an edited one is not": async (given) => {
+  "an additive migration of a newer release is accepted": async (given) => {
     await using database = await open(given);
     await database.storage.migrate();
-    const table = database.table("migrations_additive");
-    await database.query(`insert into ${table} select 999, 'newer', checksum, applied_at from ${table} limit 1`);
+    await database.query(`insert into ${database.table("migrations_additive")}
+      select 999, 'newer', checksum, applied_at from ${database.table("migrations")} limit 1`);
     assert.deepEqual(await database.storage.pendingMigrations(), []);
     assert.deepEqual(await database.storage.migrate(), []);
-    await database.query(`update ${table} set checksum = 'differs' where version = 3`);
+  },
+
+  "an edited additive migration is refused": async (given) => {
+    await using database = await open(given);
+    await database.storage.migrate();
+    await database.query(`update ${database.table("migrations_additive")} set checksum = 'differs' where version = 3`);
     await assert.rejects(database.storage.migrate(), MigrationsDiffer);
   },
 
@@ -168,10 +179,13 @@ export const migrateCases: Cases = {
     await using database = await open(given);
     await database.storage.migrate();
     await database.query(`delete from ${database.table("migrations")}`);
-    await database.query(`drop index ${database.table("deliveries_blocking")}`);
+    const index = await dropIndex(database, "deliveries_blocking", "ordered");
+    const migration = dialectOf(database.storage) === "mysql" ? '1 "tables"' : '2 "ordered"';
     await assert.rejects(database.storage.migrate(), {
       name: "MigrationsDiffer",
-      message: /migration 2 "ordered" is not recorded.* lacks index \w*deliveries_blocking\. After a partial restore/,
+      message: new RegExp(
+        `migration ${migration} is not recorded.* lacks index \\w*${index}\\. After a partial restore`,
+      ),
     });
     assert.equal((await database.query(`select version from ${database.table("migrations")}`)).length, 0);
   },

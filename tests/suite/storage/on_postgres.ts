@@ -18,5 +18,5 @@ const DRIVERS = {
 /** A server, and one of the ways to connect to it. */
 export function onPostgres({ version, url }: PostgresUrl, driver: keyof typeof DRIVERS): StorageHarness {
   const open = () => openPostgres(url, DRIVERS[driver]);
-  return { name: `Postgres ${version} with ${driver}`, open, locksRows: true };
+  return { name: `Postgres ${version} with ${driver}`, open, writesSuccessAhead: true };
 }

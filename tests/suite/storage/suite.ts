@@ -110,7 +110,7 @@ export function storageSuite(harness: StorageHarness): void {
   const skips = reasons(harness);
   const shared = new SharedDatabase(harness);
   after(() => shared.close());
-  const lapsed = harness.locksRows ? { "acknowledge lapsed rows": acknowledgeLapsedCases } : {};
+  const lapsed = harness.writesSuccessAhead ? { "acknowledge lapsed rows": acknowledgeLapsedCases } : {};
   for (const [verb, cases] of Object.entries({ ...verbs, ...lapsed })) {
     describe(verb, () => {
       for (const [title, run] of Object.entries(cases)) {

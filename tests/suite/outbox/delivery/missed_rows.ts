@@ -47,7 +47,7 @@ export const stragglerCases: Cases = {
     await given.fire(outbox, order(1));
     const relay = await given.relay(outbox);
     await asked;
-    const anHourAgo = given.isSqlite ? "available_at - 3600000000" : "available_at - interval '1 hour'";
+    const anHourAgo = given.hasIntegerTimes ? "available_at - 3600000000" : "available_at - interval '1 hour'";
     const deliveries = given.database.table("deliveries");
     await outbox.transaction(async (tx) => {
       await fire(tx, order(2));

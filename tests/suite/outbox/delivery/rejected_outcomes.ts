@@ -2,28 +2,34 @@ import assert from "node:assert/strict";
 import { deliverPending } from "../../../../mod.ts";
 import { createHealthApp } from "../../../../src/http/mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
+import { dialectOf } from "../../storage/dialect.ts";
 import type { OpenDatabase } from "../../storage/harness.ts";
 import type { Cases } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
-  await query(
-    ["Postgres", "PGlite"].includes(storage.name)
-      ? `alter table ${table("history")} add check (receiver_key <> 'rejected')`
-      : `create trigger reject before update on ${table("deliveries")}
-         when new.status = 'succeeded' and new.receiver_key = 'rejected' begin select raise(abort, 'constraint'); end`,
-  );
+  const statements = {
+    postgres: `alter table ${table("history")} add check (receiver_key <> 'rejected')`,
+    mysql: `alter table ${table("deliveries")} add check (status <> 'succeeded' or receiver_key <> 'rejected')`,
+    sqlite: `create trigger reject before update on ${table("deliveries")}
+      when new.status = 'succeeded' and new.receiver_key = 'rejected' begin select raise(abort, 'constraint'); end`,
+  };
+  await query(statements[dialectOf(storage)]);
 }
 
 /** Breaks the statement that records successes, but not claims. Returns the repair. */
 async function breakSettlement({ storage, query, table }: OpenDatabase) {
-  if (["Postgres", "PGlite"].includes(storage.name)) {
+  const dialect = dialectOf(storage);
+  if (dialect === "postgres") {
     await query(`alter table ${table("history")} rename last_error to renamed`);
     return () => query(`alter table ${table("history")} rename renamed to last_error`);
   }
   await query(
-    `create trigger audit after update of completed_at on ${table("deliveries")} begin delete from absent; end`,
+    dialect === "mysql"
+      ? `create trigger audit after update on ${table("deliveries")} for each row
+         if new.completed_at is not null then delete from absent; end if`
+      : `create trigger audit after update of completed_at on ${table("deliveries")} begin delete from absent; end`,
   );
   return () => query("drop trigger audit");
 }

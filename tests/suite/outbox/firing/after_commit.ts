@@ -79,7 +79,7 @@ export const afterCommitCases: Cases = {
     });
     await given.fire(outbox, order());
     const listed = () =>
-      given.database.query(`select receiver_key, app, release from ${given.database.table("receivers")}`);
+      given.database.query(`select receiver_key, app, r.release from ${given.database.table("receivers")} r`);
     await waitFor(async () => (await listed()).length > 0, { what: "the announcement" });
     assert.deepEqual((await listed()).map((row) => ({ ...row })), [
       { receiver_key: "stock", app: "shop", release: "1.2.3" },

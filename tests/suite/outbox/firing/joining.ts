@@ -229,7 +229,8 @@ export const joiningCases: Cases = {
         const tx = join(client);
         await fire(tx, StockReserved({ orderId: 1 }));
         await given.note(client, "kept");
-        if (given.oneWriter) {
+        // Only Postgres can fail a transaction up to a savepoint that the outbox does not know.
+        if (given.dialect !== "postgres" || given.oneWriter) {
           assert.equal(await rejection(tx.savepoint((inner) => fire(inner, order()))), veto);
           return;
         }

@@ -368,5 +368,6 @@ export const anyEventCases: Cases = {
 };
 
 function hexOf(digest: unknown): string {
+  if (typeof digest === "string") return digest;
   return [...new Uint8Array(digest as ArrayBuffer)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -10,6 +10,7 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import type { StorageOperations } from "../../../../src/storage/operations.ts";
+import { dropIndex } from "../../storage/dialect.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
 
@@ -77,9 +78,9 @@ export const checkCases: Cases = {
   "reports a dropped index": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
-    await database.query(`drop index ${database.table("deliveries_ordered")}`);
+    const index = await dropIndex(database, "deliveries_ordered", "ordered");
     const [finding] = await found(given.outbox([], { storage: database.storage }));
-    assert.match(finding ?? "", /^S001 error the index (owed_)?deliveries_ordered is missing/);
+    assert.match(finding ?? "", new RegExp(`^S001 error the index (owed_)?${index} is missing`));
   },
 
   "reports only owed deliveries of unregistered receivers": async (given) => {

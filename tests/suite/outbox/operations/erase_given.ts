@@ -12,9 +12,10 @@ export async function change(outbox: Outbox, user: string, step = 1): Promise<st
 }
 
 /** The columns that contain the text in any row, as `table.column`. */
-export async function tracesOf({ database, isSqlite }: Given, text: string): Promise<string[]> {
+export async function tracesOf({ database, dialect }: Given, text: string): Promise<string[]> {
   const found = new Set<string>();
-  for (const table of ["events", "deliveries", ...isSqlite ? [] : ["history"], "inbox", "dead_messages", "ranks"]) {
+  const ofDialect = { postgres: ["history"], sqlite: [], mysql: ["dedupe_keys", "locks"] }[dialect];
+  for (const table of ["events", "deliveries", ...ofDialect, "inbox", "dead_messages", "ranks"]) {
     for (const row of await database.query(`select * from ${database.table(table)}`)) {
       for (const [column, value] of Object.entries(row)) {
         if (textOf(value).includes(text)) found.add(`${table}.${column}`);

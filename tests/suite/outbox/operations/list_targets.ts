@@ -80,7 +80,7 @@ export const listTargetsCases: Cases = {
     const outbox = given.outbox([hooks(["late", "recent", "scheduled"])]);
     await given.fire(outbox, order());
     const table = given.database.table("deliveries");
-    const fiveMinutes = given.isSqlite ? "300000000" : "interval '5 minutes'";
+    const fiveMinutes = given.hasIntegerTimes ? "300000000" : "interval '5 minutes'";
     await given.database.query(`update ${table} set due_at = owed_since where target = 'scheduled'`);
     await given.database.query(`update ${table} set owed_since = owed_since - ${fiveMinutes} where target <> 'recent'`);
     assert.deepEqual(await conditions(outbox), [

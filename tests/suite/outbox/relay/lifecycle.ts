@@ -162,7 +162,7 @@ export const lifecycleCases: Cases = {
     await using _relay = await given.relay(outbox);
     await waitFor(async () => (await given.outcomes())[0] === "stock pending 0", { what: "the row" });
     const table = given.database.table("deliveries");
-    const now = given.isSqlite ? "0" : "now()";
+    const now = given.hasIntegerTimes ? "0" : "now()";
     await given.database.query(`update ${table} set available_at = ${now}, due_at = null`);
     notifyRelay(outbox);
     await waitFor(() => ran.length === 1, { what: "the delivery", timeoutMs: 5000 });
