@@ -1,12 +1,18 @@
 import type { OrmAccess } from "../firing/join_orm.ts";
 
-/** A `pg` connection inside one of the outbox's transactions. It skips the ORM's own `BEGIN`, `COMMIT` and `ROLLBACK`. */
+/**
+ * A `pg` connection or mysql2 callback connection inside one of the outbox's transactions. It skips the ORM's own
+ * `BEGIN`, `COMMIT` and `ROLLBACK`. On MySQL it also has `execute` and `promise`.
+ */
 export interface LentConnection {
-  /** `pg`'s `query`, with a promise or a callback. */
+  /** The driver's `query`. */
   query(...args: never[]): unknown;
   /** Does nothing: the outbox releases the connection. */
   release(): void;
 }
+
+/** The `pg` pool or mysql2 pool that an ORM was created with. */
+export type OrmPool = { connect(): unknown } | { getConnection(...args: never[]): unknown };
 
 /** Connects an ORM whose transactions are `Trx` to a storage whose transactions are `Client`. */
 export interface OrmAdapter<Trx, Client = LentConnection> {
@@ -23,6 +29,6 @@ export interface OrmAdapter<Trx, Client = LentConnection> {
   readonly normalize?: (joined: unknown) => Trx;
   /** Writes changes that the ORM has buffered. Called before the commit, and around savepoints. */
   readonly flush?: (trx: Trx) => PromiseLike<unknown>;
-  /** Whether `transaction` accepts drivers other than `pg`. It must then keep the ORM from ending the transaction. */
+  /** Whether `transaction` accepts drivers other than `pg` and mysql2. It must then keep the ORM from committing. */
   readonly anyDriver?: boolean;
 }

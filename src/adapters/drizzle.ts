@@ -17,7 +17,8 @@ const withBegin = (handle: unknown) => ({ begin: (work: (handle: unknown) => unk
 
 /** By session kind: makes a root client whose next transaction is `handle`, or false if that is of another driver. */
 const ROOTS: Readonly<Record<string, Root>> = {
-  NodePgSession: (handle) => hasMethods(handle, "query", "release") && handle,
+  NodePgSession: (handle) => hasMethods(handle, "query", "release") && !hasMethods(handle, "execute") && handle,
+  MySql2Session: (handle) => hasMethods<{ promise(): unknown }>(handle, "promise") && handle.promise(),
   BunSQLSession: (handle) => hasMethods(handle, "beginDistributed") && withBegin(handle),
   PgliteSession: (handle) => hasMethods(handle, "query", "exec", "sql") && { transaction: withBegin(handle).begin },
   PostgresJsSession(handle, original) {
@@ -38,8 +39,8 @@ const ROOTS: Readonly<Record<string, Root>> = {
 };
 
 /**
- * The {@linkcode withOrm} adapter for Drizzle on postgres.js, `pg`, Bun.sql, PGlite or libSQL. The storage must use
- * the same driver.
+ * The {@linkcode withOrm} adapter for Drizzle on postgres.js, `pg`, Bun.sql, PGlite, libSQL or mysql2. The storage
+ * must use the same driver.
  *
  * @throws {TypeError} if `db` is not a Drizzle database on one of these drivers
  */
@@ -48,7 +49,9 @@ export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, u
   const { session, kind = "" } = drizzleSession(db) ?? {};
   const root = ROOTS[kind];
   if (session === undefined || root === undefined) {
-    throw new TypeError("Cannot make a Drizzle adapter: pass a database on postgres.js, pg, Bun.sql, PGlite or libSQL");
+    throw new TypeError(
+      "Cannot make a Drizzle adapter: pass a database on postgres.js, pg, Bun.sql, PGlite, libSQL or mysql2",
+    );
   }
   return {
     name: "Drizzle",

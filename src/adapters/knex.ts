@@ -8,7 +8,7 @@ export interface KnexDatabase<Trx> {
 }
 
 /**
- * The {@linkcode withOrm} adapter for Knex on `pg`.
+ * The {@linkcode withOrm} adapter for Knex on `pg` or mysql2.
  *
  * @throws {TypeError} if `db` is not a Knex instance
  */

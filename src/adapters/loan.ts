@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { hasMethods } from "../firing/join_orm.ts";
-import { boundaryIn } from "../storage/shared/boundaries.ts";
+import { CONNECTION_PROBE, hasMethods } from "../firing/join_orm.ts";
 import { errorType, logger } from "../util/log.ts";
-import type { LentConnection, OrmAdapter } from "./adapter.ts";
+import type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
+import { lentConnection } from "./lent_connection.ts";
 
 const log = logger(["firing"]);
 const PLAIN_BEGIN = /^\s*(?:begin|start transaction)[\s;]*$/i;
@@ -10,10 +10,7 @@ const PLAIN_BEGIN = /^\s*(?:begin|start transaction)[\s;]*$/i;
 /** Yields the connection for the ORM transaction that is starting. Application code never runs in this context. */
 const offers = new AsyncLocalStorage<() => LentConnection | undefined>();
 const lendingPools = new WeakSet<object>();
-
-interface PgHandle {
-  query(...args: unknown[]): Promise<unknown>;
-}
+const probedConnections = new WeakSet<object>();
 
 /**
  * An ORM transaction that runs inside one of the outbox's. The outbox keeps the connection, so fencing and timeouts work
@@ -33,9 +30,9 @@ export class Loan<Trx> {
   /** Starts the ORM's transaction on a driver's handle. */
   open(client: unknown): Promise<{ readonly trx: Trx }> {
     const { name, anyDriver } = this.#adapter;
-    const lent = hasMethods<PgHandle>(client, "query", "on") ? this.#lend(client) : undefined;
+    const lent = lentConnection(client, (statement) => this.#skips(statement));
     if (lent === undefined && !anyDriver) {
-      throw new TypeError(`Cannot use ${name} on this storage: create the storage from a pg Pool`);
+      throw new TypeError(`Cannot use ${name} on this storage: create the storage from a pg Pool or a mysql2 pool`);
     }
     const opened = Promise.withResolvers<{ trx: Trx }>();
     const work = async (trx: Trx): Promise<void> => {
@@ -81,48 +78,71 @@ export class Loan<Trx> {
     });
   }
 
-  #lend(client: PgHandle): LentConnection {
-    const run = (args: unknown[]): Promise<unknown> => {
-      const text = String((args[0] as { text?: unknown } | undefined)?.text ?? args[0]);
-      const command = boundaryIn(text)?.toUpperCase();
-      if (command === undefined) return client.query(...args);
-      if (this.#phase === "starting" && PLAIN_BEGIN.test(text)) this.#phase = "begun";
-      else if (this.#phase !== "ended") {
-        this.#endedByUser = true;
-        // The guarded handle refuses it.
-        return client.query(...args);
-      }
-      return Promise.resolve({ command, rowCount: null, rows: [], fields: [] });
-    };
-    const query = (...args: unknown[]): unknown => {
-      const callback = args.at(-1);
-      if (typeof callback !== "function") return run(args);
-      // The guard tracks failed statements by their promises.
-      run(args.slice(0, -1)).then((result) => callback(null, result), (error) => callback(error));
-    };
-    // The storage handles the connection's errors and releases it.
-    const ignore = (): void => {};
-    const connection = { query, release: ignore, on: ignore, once: ignore, off: ignore, removeListener: ignore };
-    return connection;
+  /** Whether a statement that begins or ends a transaction is the ORM's own. The guarded handle refuses any other. */
+  #skips(statement: string): boolean {
+    if (this.#phase === "ended") return true;
+    if (this.#phase === "starting" && PLAIN_BEGIN.test(statement)) {
+      this.#phase = "begun";
+      return true;
+    }
+    this.#endedByUser = true;
+    return false;
   }
 }
 
+interface PgPool {
+  connect(...args: unknown[]): unknown;
+}
+
+interface MysqlPool {
+  getConnection(callback: (error: unknown, connection?: LentConnection) => void): void;
+}
+
 /**
- * For adapters of ORMs that take connections only from their `pg` pool. Wraps this pool's `connect`, so that it returns
- * the outbox's connection while an adapter's `transaction` is starting. All other calls are unchanged.
+ * For adapters of ORMs that take connections only from their `pg` or mysql2 pool. Wraps this pool's `connect` or
+ * `getConnection`, so that it returns the outbox's connection while an adapter's `transaction` is starting. On MySQL it
+ * also lets the outbox join Kysely's transactions on this pool. All other calls are unchanged.
  *
- * @throws {TypeError} if `pool` is not a `pg` pool
+ * @throws {TypeError} if `pool` is not a `pg` or mysql2 pool
  */
-export function lendThrough(pool: { connect(): unknown }): void {
-  if (!hasMethods(pool, "connect", "query")) {
-    throw new TypeError("Cannot make an ORM adapter: pass the pg Pool that the ORM was created with");
-  }
-  if (lendingPools.has(pool)) return;
-  lendingPools.add(pool);
+export function lendThrough(pool: OrmPool): void {
+  // A mysql2 promise pool takes its connections from the callback pool in `pool`.
+  const core = hasMethods(pool, "getConnection") ? (pool as { pool?: object }).pool ?? pool : pool;
+  if (lendingPools.has(core)) return;
+  if (hasMethods<MysqlPool>(core, "getConnection", "promise")) lendThroughMysql(core);
+  else if (hasMethods<PgPool>(core, "connect", "query") && !hasMethods(core, "execute")) lendThroughPg(core);
+  else throw new TypeError("Cannot make an ORM adapter: pass the pg Pool or mysql2 pool that the ORM was created with");
+  lendingPools.add(core);
+}
+
+function lendThroughPg(pool: PgPool): void {
   const { connect } = pool;
-  pool.connect = (...args: unknown[]) => {
+  pool.connect = (...args) => {
     // The callback form serves `pool.query`, which is never part of a transaction.
     const lent = args.length === 0 ? offers.getStore()?.() : undefined;
     return lent === undefined ? Reflect.apply(connect, pool, args) : Promise.resolve(lent);
   };
+}
+
+function lendThroughMysql(pool: MysqlPool): void {
+  const { getConnection } = pool;
+  pool.getConnection = (callback) => {
+    const lent = offers.getStore()?.();
+    if (lent !== undefined) return callback(null, answeringProbes(lent));
+    getConnection.call(pool, (error, connection) => callback(error, connection && answeringProbes(connection)));
+  };
+}
+
+/** Makes a mysql2 connection answer `CONNECTION_PROBE` without a round trip. */
+function answeringProbes(connection: LentConnection): LentConnection {
+  if (probedConnections.has(connection)) return connection;
+  probedConnections.add(connection);
+  const { query } = connection;
+  connection.query = (...args: unknown[]) => {
+    if (args[0] !== CONNECTION_PROBE) return Reflect.apply(query, connection, args);
+    const [, [found], callback] = args as [string, [(connection: unknown) => void], (error: null, rows: []) => void];
+    found(connection);
+    callback(null, []);
+  };
+  return connection;
 }

@@ -5,7 +5,7 @@
  * @module
  */
 export type { OrmAccess, OrmQuery } from "../firing/join_orm.ts";
-export type { LentConnection, OrmAdapter } from "./adapter.ts";
+export type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
 export { drizzleAdapter, type DrizzleDatabase } from "./drizzle.ts";
 export { knexAdapter, type KnexDatabase } from "./knex.ts";
 export { kyselyAdapter, type KyselyDatabase } from "./kysely.ts";

@@ -1,4 +1,4 @@
-import { hasMethods, joinPrisma } from "../firing/join_orm.ts";
+import { hasMethods, joinPrisma, prismaOnMysql } from "../firing/join_orm.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { lendThrough } from "./loan.ts";
 
@@ -12,13 +12,14 @@ export interface PrismaDatabase<Trx> {
 const UNLIMITED_MS = 2 ** 31 - 1;
 
 /**
- * The {@linkcode withOrm} adapter for Prisma with `@prisma/adapter-pg`.
+ * The {@linkcode withOrm} adapter for Prisma with `@prisma/adapter-pg`. Prisma is not supported on MySQL.
  *
  * @param pool The pool given to `PrismaPg`; see {@linkcode lendThrough}.
  * @throws {TypeError} if an argument is of another library
  */
 export function prismaAdapter<Trx>(prisma: PrismaDatabase<Trx>, pool: { connect(): unknown }): OrmAdapter<Trx> {
   if (!hasMethods(prisma, "$transaction")) throw new TypeError("Cannot make a Prisma adapter: pass the PrismaClient");
+  if (hasMethods(pool, "getConnection")) throw prismaOnMysql();
   lendThrough(pool);
   return {
     name: "Prisma",

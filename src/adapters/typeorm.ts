@@ -12,7 +12,7 @@ interface Transactor<Manager> {
 }
 
 /**
- * The {@linkcode withOrm} adapter for TypeORM on Postgres. Transactions are its `EntityManager`.
+ * The {@linkcode withOrm} adapter for TypeORM on Postgres or MySQL. Transactions are its `EntityManager`.
  *
  * @throws {TypeError} if `dataSource` is not a `DataSource`
  */

@@ -15,6 +15,8 @@ export type OrmAccess = { readonly client: unknown } | {
   readonly rejectsAfterEnd?: boolean;
   /** Whether the outermost transaction is still open, or undefined if the ORM cannot tell. */
   readonly isOpen?: () => boolean | undefined;
+  /** Returns the transaction's mysql2 connection, or a promise of it. MySQL uses this instead of `query`. */
+  readonly connection?: () => unknown;
 };
 
 /** Joins the transaction of a driver, of a built-in ORM, or of the storage's own adapter. */
@@ -27,7 +29,7 @@ export function joinAny<Client>(storage: Storage<Client>, trx: unknown): Storage
 /** The value that a backend's `join` takes for an ORM's transaction. */
 export function joinable(trx: unknown, access: OrmAccess): unknown {
   if ("client" in access) return access.client;
-  return new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false, access.isOpen);
+  return new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false, access.isOpen, access.connection);
 }
 
 /** Drizzle has no public way to get or set a transaction's connection, so both directions use its session. */
@@ -70,17 +72,37 @@ interface Kysely {
   executeQuery(query: object): Promise<{ rows: object[] }>;
 }
 
+/**
+ * Kysely keeps its connection private. The connections of a pool given to `lendThrough` answer this query themselves,
+ * by calling its parameter. On any other connection it reaches the server and does nothing.
+ */
+export const CONNECTION_PROBE = "select 'owed: which connection?'";
+
 /** Unwraps a Kysely transaction; undefined for other libraries' values. */
 export function joinKysely(value: unknown): OrmAccess | undefined {
   if (!hasMethods<Kysely>(value, "withoutPlugins", "executeQuery")) return undefined;
   if (!value.isTransaction) throw notATransaction("Kysely", "db.transaction().execute()");
   // Plugins may rewrite results.
   const trx = value.withoutPlugins();
+  const run = async (sql: string, parameters: unknown[]): Promise<object[]> => {
+    // The result of `CompiledQuery.raw`, built without importing Kysely.
+    const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
+    return (await trx.executeQuery({ sql, parameters, query, queryId: { queryId: crypto.randomUUID() } })).rows;
+  };
   return {
-    async query(sql, parameters) {
-      // The result of `CompiledQuery.raw`, built without importing Kysely.
-      const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
-      return (await trx.executeQuery({ sql, parameters, query, queryId: { queryId: crypto.randomUUID() } })).rows;
+    query: run,
+    connection() {
+      let found: unknown;
+      const answered = run(CONNECTION_PROBE, [(connection: unknown) => found = connection]).then(() => {
+        if (found !== undefined) return found;
+        throw new TypeError(
+          "Cannot join this Kysely transaction: on MySQL the outbox needs Kysely's mysql2 pool; use " +
+            "withOrm(storage, kyselyAdapter(db, pool)), or call lendThrough(pool) once at startup",
+        );
+      });
+      // Only Kysely's log hook can still fail once the connection is found.
+      answered.catch(() => {});
+      return found ?? answered;
     },
   };
 }
@@ -94,7 +116,21 @@ export function joinPrisma(value: unknown): OrmAccess | undefined {
   if (!hasMethods<Prisma>(value, "$queryRawUnsafe")) return undefined;
   const trx = value;
   if (hasMethods(value, "$connect")) throw notATransaction("Prisma", "prisma.$transaction()");
-  return { query: (text, parameters) => trx.$queryRawUnsafe(text, ...parameters), rejectsAfterEnd: true };
+  return {
+    query: (text, parameters) => trx.$queryRawUnsafe(text, ...parameters),
+    rejectsAfterEnd: true,
+    connection() {
+      throw prismaOnMysql();
+    },
+  };
+}
+
+/** The error for Prisma on MySQL, where the outbox can neither watch its connection nor lend it one. */
+export function prismaOnMysql(): TypeError {
+  return new TypeError(
+    "Cannot use Prisma on MySQL: its adapter uses the mariadb driver, and the outbox needs mysql2; write the change " +
+      "with the client of outbox.transaction, or with Drizzle, Kysely, Knex or TypeORM",
+  );
 }
 
 interface Knex {
@@ -120,11 +156,18 @@ export function joinKnex(value: unknown): OrmAccess | undefined {
       const connection = await client.acquireConnection();
       return (await client.query(connection, query)).response.rows;
     },
+    connection() {
+      // Knex still returns the connection, which may serve another request by now.
+      if (value.isCompleted?.()) throw notATransaction("Knex", "knex.transaction()");
+      return client.acquireConnection();
+    },
   };
 }
 
 interface QueryRunner {
   readonly isTransactionActive?: boolean;
+  readonly databaseConnection?: unknown;
+  connect(): Promise<unknown>;
   query(text: string, parameters: unknown[], structured: true): Promise<{ records: object[] }>;
 }
 
@@ -141,6 +184,7 @@ export function joinTypeorm(value: unknown): OrmAccess | undefined {
   return {
     isOpen: () => runner.isTransactionActive,
     query: async (text, parameters) => (await runner.query(text, parameters, true)).records,
+    connection: () => runner.databaseConnection ?? runner.connect(),
   };
 }
 

@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
-import type { PGlite } from "@electric-sql/pglite";
-import { createClient } from "@libsql/client";
-import postgres from "postgres";
 import {
   consumer,
   createOutbox,
@@ -19,10 +16,10 @@ import {
   receiver,
 } from "../../mod.ts";
 import { withOrm } from "../../src/adapters/mod.ts";
-import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
-import { BUILT_IN, type Fixture, openOrm, type OrmName, ormsFolder } from "./fixture.ts";
+import { openDatabase, type OrmDatabase } from "./database.ts";
+import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
@@ -41,29 +38,14 @@ export function ormContract(name: OrmName): void {
   describe(name, () => {
     const isSqlite = name === "Drizzle on libSQL";
     const isPglite = name === "Drizzle on PGlite";
-    const owed = isSqlite ? "owed_" : "owed.";
     const resources = new AsyncDisposableStack();
-    let url: string, orm: Fixture, outbox: Outbox, withoutAdapter: Outbox;
-    /** Runs on a separate connection, so it sees only committed rows. */
-    let query: (text: string) => Promise<Record<string, unknown>[]>;
+    let url: string, owed: string, orm: Fixture, outbox: Outbox, withoutAdapter: Outbox;
+    let query: OrmDatabase["query"], clear: OrmDatabase["clear"];
     let handler: (ctx: DeliveryContext) => Promise<unknown>;
     let notified: number[];
 
     before(async () => {
-      ({ url } = resources.use(isSqlite || isPglite ? temporaryFile() : await freshDatabase()));
-      if (isSqlite) {
-        const client = resources.adopt(createClient({ url }), (client) => client.close());
-        query = async (text) => (await client.execute(text)).rows;
-      } else if (isPglite) {
-        query = async (text) =>
-          (await (orm.root as { $client: PGlite }).$client.query<Record<string, unknown>>(text)).rows;
-      } else {
-        const sql = resources.adopt(postgres(url, { max: 1 }), (sql) => sql.end());
-        query = (text) => sql.unsafe(text);
-      }
-      orm = resources.adopt(await openOrm(name, url), async (orm) => void await orm.close());
-      await query("create table orders (id integer primary key, details jsonb)");
-      await orm.storage.migrate();
+      ({ url, orm, owed, query, clear } = await openDatabase(name, resources));
       const receivers = [
         receiver(Placed, "durable", async (_, ctx) => void await handler(ctx)),
         receiver(Placed, "notify", ({ id }) => void notified.push(id), { mode: "on-commit" }),
@@ -75,9 +57,7 @@ export function ormContract(name: OrmName): void {
     after(() => resources.disposeAsync());
     beforeEach(async () => {
       notified = [];
-      for (const table of ["orders", `${owed}deliveries`, ...isSqlite ? [] : ["owed.history"], `${owed}events`]) {
-        await query(`delete from ${table}`);
-      }
+      await clear();
     });
 
     const orders = async () => Array.from(await query("select id from orders order by id"), ({ id }) => id);
@@ -95,7 +75,7 @@ export function ormContract(name: OrmName): void {
       await deliverPending(outbox, { limit: 1 });
     };
 
-    for (const hasAdapter of BUILT_IN.some((one) => one === name) ? [false, true] : [true]) {
+    for (const hasAdapter of RECIPES.some((one) => one === name) ? [true] : [false, true]) {
       describe(hasAdapter ? "joined with the adapter" : "joined without setup", () => {
         const joined = (work: (trx: unknown, join: Join<unknown>) => Promise<unknown>) =>
           (hasAdapter ? outbox : withoutAdapter).joining((join) =>
@@ -142,7 +122,7 @@ export function ormContract(name: OrmName): void {
           });
 
           // After an await, some drivers take a second to notice the full pool.
-          if (isSqlite || !hasAdapter || form === "joining after an await" && name !== "Kysely") continue;
+          if (isSqlite || !hasAdapter || form === "joining after an await" && !name.startsWith("Kysely")) continue;
           it(`serves more requests than connections with ${form}`, async () => {
             const ids = Array.from({ length: 15 }, (_, id) => id);
             await Promise.all(ids.map((id) => orm.transaction((trx) => placeInside(trx, id))));
@@ -407,7 +387,7 @@ export function ormContract(name: OrmName): void {
       });
     }
 
-    if (name === "Knex") {
+    if (name.startsWith("Knex")) {
       it("fails the transaction when its rollback() is called", async () => {
         const rolledBack = outbox.transaction(async ({ client }) => {
           await orm.insert(client, 1);

@@ -19,7 +19,13 @@ export const BUILT_IN = [
   "TypeORM",
 ] as const;
 export const RECIPES = ["MikroORM", "Sequelize"] as const;
-export type OrmName = (typeof BUILT_IN | typeof RECIPES)[number];
+export const ON_MYSQL = ["Drizzle on mysql2", "Kysely on mysql2", "Knex on mysql2", "TypeORM on mysql2"] as const;
+export type MysqlOrmName = (typeof ON_MYSQL)[number];
+export type OrmName = (typeof BUILT_IN | typeof RECIPES)[number] | MysqlOrmName;
+
+export function isOnMysql(name: OrmName): name is MysqlOrmName {
+  return ON_MYSQL.some((one) => one === name);
+}
 
 /** One ORM on a database with an `orders` table. */
 export interface Fixture<Trx = unknown, Client = unknown> {
@@ -31,26 +37,33 @@ export interface Fixture<Trx = unknown, Client = unknown> {
   nested(trx: Trx, work: (trx: Trx) => Promise<void>): Promise<unknown>;
   insert(trx: Trx, id: number, details?: object): unknown;
   raw(trx: Trx, text: string, values: string[]): unknown;
+  /** Streams the ids of the orders. */
+  stream?(trx: Trx): AsyncIterable<object> | Promise<AsyncIterable<object>>;
   afterCommit?(trx: Trx, hook: () => Promise<void>): void;
   close(): unknown;
 }
 
 export const ormsFolder: string = fileURLToPath(new URL("./orms/", import.meta.url));
 
-/** Installs the ORMs, and writes the guide's code and Prisma's client to `orms/generated`. Needs Bun. */
-export function prepareOrms(): void {
+/** Installs the ORMs, and writes the guide's code to `orms/generated`. */
+export function installOrms(): void {
   installTools("../tests/adapters/orms");
   mkdirSync(`${ormsFolder}generated`, { recursive: true });
   const guide = readFileSync(new URL("../../docs/guides/orms.md", import.meta.url), "utf8");
   for (const [, name, code] of guide.matchAll(/^```ts file=(\S+)\n([^]*?)^```$/gm)) {
     writeFileSync(`${ormsFolder}generated/${name}`, code!);
   }
+}
+
+/** Installs the ORMs, and generates Prisma's client. Needs Bun. */
+export function prepareOrms(): void {
+  installOrms();
   // Generating never runs the migration engine, but Prisma downloads it unless this names a file.
   const offline = { ...env, PRISMA_SCHEMA_ENGINE_BINARY: "/usr/bin/true", CHECKPOINT_DISABLE: "1" };
   execFileSync(execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: ormsFolder, env: offline });
 }
 
 export async function openOrm(name: OrmName, url: string): Promise<Fixture> {
-  const { fixtures } = await import(`${ormsFolder}fixtures.ts`);
+  const { fixtures } = await import(`${ormsFolder}${isOnMysql(name) ? "mysql_" : ""}fixtures.ts`);
   return await fixtures[name](url);
 }

@@ -6,7 +6,7 @@ import { postgresStorage } from "@owed/outbox/postgres";
 import type { PgDatabase, PgQueryResultHKT } from "drizzle-orm/pg-core";
 import type { Storage } from "@owed/outbox";
 import { newBunSql } from "../../support/bun_sql.ts";
-import type { Fixture, OrmName } from "../fixture.ts";
+import type { Fixture, MysqlOrmName, OrmName } from "../fixture.ts";
 
 const typed = <Trx, Client>(fixture: Fixture<Trx, Client>) => fixture;
 
@@ -187,4 +187,4 @@ export const fixtures = {
       close: () => Promise.all([db.close(), pool.end()]),
     });
   },
-} satisfies Record<OrmName, (url: string) => Promise<unknown>>;
+} satisfies Record<Exclude<OrmName, MysqlOrmName>, (url: string) => Promise<unknown>>;
