@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { sourceFiles } from "./source_files.ts";
 
 // Option types of methods and client factories, which have no matching exported function.
-const OF_OTHERS = ["TransactionOptions", "PostgresClientOptions", "SendOptions", "SubscriptionRunOptions"];
+const OF_OTHERS = ["TransactionOptions", "PostgresClientOptions", "MysqlPoolOptions", "SendOptions", "SubscriptionRunOptions"];
 const DECLARED = /^export (?:async )?(?:abstract )?(interface|type|class|function|const) (\w+)/gm;
 
 const declared = sourceFiles("src").flatMap(({ path, text }) =>
@@ -29,11 +29,11 @@ describe("names", () => {
     assert.ok(options.length > 25, `${options.length} types of options`);
   });
 
-  it("type names are unique, except between Postgres and SQLite", () => {
+  it("type names are unique, except between backends", () => {
     const places = new Map<string, string[]>();
     for (const { path, kind, name } of declared) {
       if (isType(kind)) {
-        places.set(name, [...places.get(name) ?? [], path.replace(/^src\/storage\/(postgres|sqlite)\//, "")]);
+        places.set(name, [...places.get(name) ?? [], path.replace(/^src\/storage\/(postgres|sqlite|mysql)\//, "")]);
       }
     }
     const shared = [...places].filter(([, paths]) => new Set(paths).size > 1);

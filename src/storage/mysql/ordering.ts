@@ -162,14 +162,14 @@ export async function scanKeys(
 ): Promise<KeyToCheck[]> {
   if (scans.length === 0) return [];
   const selects = scans.map(({ receiverKey, digest, after = "" }, scan) => {
-    const [index, prefix, condition] = digest
-      ? ["target_ordered", "d.receiver_key, d.owed_target", sql`d.owed_target = ${digest}`]
-      : ["ordered", "d.order_phase, d.receiver_key", sql`d.order_phase = 'owed'`];
+    const [index, prefix, key, condition] = digest
+      ? ["target_ordered", "d.receiver_key, d.owed_target", raw("d.target_key"), sql`d.owed_target = ${digest}`]
+      : ["ordered", "d.order_phase, d.receiver_key", raw("d.queue_key"), sql`d.order_phase = 'owed'`];
     return sql`select ${columns(sql`${scan}`, "k.order_key", "1")} from (
-      select d.order_key from ${deliveries} d force index (${raw(index)})
-      where ${condition} and d.receiver_key = ${receiverKey} and d.order_key > ${after}
+      select ${key} as order_key from ${deliveries} d force index (${raw(index)})
+      where ${condition} and d.receiver_key = ${receiverKey} and ${key} > ${after}
         and ${digest !== "" || raw("d.target_digest = ''")}
-      group by ${raw(prefix)}, d.order_key order by ${raw(prefix)}, d.order_key limit ${window}) k`;
+      group by ${raw(prefix)}, ${key} order by ${raw(prefix)}, ${key} limit ${window}) k`;
   });
   const counts = scans.map(() => 0);
   return (await session.query(unionAll([...selects, ...others]))).map(([index, orderKey, isScanned]) => {
@@ -203,7 +203,7 @@ export function isUnblocked(tables: MysqlTables, receivers: readonly OrderedRece
 /** Whether no other row of the key has a live lease. Several are leased if they were claimed before it was ordered. */
 function isAlone({ deliveries }: MysqlTables, now: Instant | undefined): SqlText {
   return sql`(d.leased_until is null or (select 1 from ${deliveries} r force index (ordered)
-    where r.order_phase = 'owed' and r.receiver_key = d.receiver_key and r.order_key = d.order_key and r.is_waiting = 0
+    where r.order_phase = 'owed' and r.receiver_key = d.receiver_key and r.queue_key = d.order_key and r.is_waiting = 0
       and r.id <> d.id and r.leased_until > ${clock(now)} limit 1) is null)`;
 }
 

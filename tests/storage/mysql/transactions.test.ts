@@ -166,27 +166,24 @@ describe("transactions on MySQL", () => {
       await outbox.transaction((tx) => assert.throws(() => tx.client.release(), /the outbox begins and ends it/));
     });
 
-    it("keeps payloads out of its errors", async () => {
+    it("reports a fire after a caught deadlock as retryable", async () => {
       await using outbox = outboxOf();
-      const error = await outbox.transaction(async (tx) => {
-        const deadlock = await prepareDeadlock(tx.client);
-        await deadlock().catch(ignore);
+      const work = outbox.transaction(async (tx) => {
+        await (await prepareDeadlock(tx.client))().catch(ignore);
         await fire(tx, Placed({ n: 1 }));
-      }).catch((error) => error);
-      assert.equal(error.code, "ER_XAER_RMFAIL");
-      assert.equal(error.sql, undefined);
+      });
+      await assert.rejects(work, DEADLOCK);
     });
   });
 
   describe("a receiver's transaction", () => {
     for (const [name, fault] of Object.entries(ownFaults)) {
       it(`acknowledges nothing after ${name}`, async () => {
-        const faulty = receiver(Placed, "faulty", (_, ctx) =>
-          ctx.transaction(async (tx) => {
-            const client = tx.client as PoolConnection;
-            await change(client);
-            await fault(client, () => change(client, 2));
-          }).then(ignore));
+        const faulty = receiver(Placed, "faulty", async (_, ctx) => {
+          const client = (await ctx.transaction()).client as PoolConnection;
+          await change(client);
+          await fault(client, () => change(client, 2));
+        });
         await using outbox = outboxOf([faulty]);
         await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
         assert.deepEqual(await deliverPending(outbox), { failed: 1 });
@@ -201,12 +198,15 @@ describe("transactions on MySQL", () => {
       for (const dedupeKey of [undefined, "once"]) {
         it(`commits nothing after ${name}${dedupeKey ? ", with a dedupe key" : ""}`, async () => {
           await using outbox = outboxOf();
-          await assert.rejects(outbox.joining((join) =>
+          const work = outbox.joining((join) =>
             inTransaction(async (connection) => {
               const tx = join(connection);
               await change(connection);
               await fault(connection, () => fire(tx, Placed({ n: 1 }), dedupeKey ? { dedupeKey } : {}));
-            })));
+            })
+          );
+          // An application that catches every error commits an empty transaction.
+          await (/caught|allSettled/.test(name) ? work : assert.rejects(work, /Deadlock|undo|Duplicate/));
           assert.deepEqual(await stored(), NOTHING);
           assert.deepEqual(await db.query("select * from owed_dedupe_keys"), []);
         });
@@ -276,7 +276,9 @@ describe("transactions on MySQL", () => {
           await change(connection);
           const tx = outbox.storage.join(connection);
           const one = anEvent({ dedupeKey: "once" });
-          await assert.rejects(outbox.storage.append(tx, [one], [aDelivery(one)]), /nobody/);
+          const error = await outbox.storage.append(tx, [one], [aDelivery(one)]).catch((error) => error);
+          assert.match(error.message, /nobody/);
+          assert.equal(error.sql, undefined, "a statement contains payloads");
         });
       } finally {
         await db.query("alter table owed_deliveries drop check nobody");
@@ -350,7 +352,7 @@ describe("transactions on MySQL", () => {
     });
 
     it("are free again once their event is deleted by hand", async () => {
-      await using outbox = outboxOf([]);
+      await using outbox = outboxOf();
       const once = () => outbox.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "same" }));
       await once();
       await db.query("delete from owed_events");

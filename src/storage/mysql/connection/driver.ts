@@ -13,7 +13,7 @@ export interface DriverConnection {
   destroy(): void;
   release?(): void;
   readonly threadId: number;
-  readonly stream?: { destroy(error: Error): void };
+  readonly stream?: { emit(event: "error", error: Error): unknown; destroy(): void };
 }
 
 /** A callback pool. */
@@ -32,7 +32,7 @@ export interface DriverPool {
 }
 
 /** The server's reply to a statement without rows. */
-export interface WriteResult {
+export interface OkPacket {
   readonly affectedRows: number;
   readonly serverStatus: number;
 }
@@ -83,7 +83,7 @@ export function sendStatement(
 
 /** Whether a reply says that no transaction is open. Replies with rows say nothing. */
 export function isOutsideTransaction(result: unknown): boolean {
-  const status = (result as Partial<WriteResult> | undefined)?.serverStatus;
+  const status = (result as Partial<OkPacket> | undefined)?.serverStatus;
   return status !== undefined && (status & 1) === 0;
 }
 
@@ -117,6 +117,8 @@ export function callObserved(call: (...args: unknown[]) => unknown, args: readon
 /** Closes the socket and fails the waiting statements. `destroy` alone would leave them waiting for the server. */
 export function cutConnection(connection: DriverConnection): void {
   connection.on("error", () => {});
-  connection.stream?.destroy(new Error("The outbox closed this connection"));
+  // Emitted directly, because destroying a socket that has just ended would report nothing.
+  connection.stream?.emit("error", new Error("The outbox closed this connection"));
+  connection.stream?.destroy();
   connection.destroy();
 }

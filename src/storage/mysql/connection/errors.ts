@@ -7,6 +7,7 @@ export const DUPLICATE_KEY = 1062;
 export const ACCESS_TO_TABLE_DENIED = 1142;
 export const NO_SUCH_TABLE = 1146;
 export const DEADLOCK = 1213;
+export const ROLLED_BACK_BY_DEADLOCK = 1614;
 
 /** The server is shutting down, or ended the session on request or because it was idle. */
 const SESSION_ENDED: readonly unknown[] = [1053, 1927, 3169, 4031];

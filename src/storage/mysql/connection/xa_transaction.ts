@@ -1,6 +1,6 @@
 import { CommitUnanswered, DEADLINE_MS, NoAnswer, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
 import { cutConnection, type DriverConnection, sendStatement } from "./driver.ts";
-import { DUPLICATE_KEY, errnoOf, isConnectionLoss, isReadOnly } from "./errors.ts";
+import { DUPLICATE_KEY, errnoOf, isConnectionLoss, isReadOnly, ROLLED_BACK_BY_DEADLOCK } from "./errors.ts";
 
 /** A failed statement. The wrapper tells a thrown `undefined` from no failure. */
 export interface StatementFailure {
@@ -77,7 +77,8 @@ export class XaTransaction {
         this.observe(text, error);
         this.cut();
       }
-      throw error;
+      // The deadlock itself is the error that callers know to retry.
+      throw errnoOf(error) === ROLLED_BACK_BY_DEADLOCK ? this.failure!.cause : error;
     }
   }
 

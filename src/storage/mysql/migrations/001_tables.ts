@@ -8,6 +8,8 @@
  * - `ordered`: each order key's owed rows, the leased one first, and its blocking dead rows.
  * - `target` and `target_ordered`: the same for the owed rows of one target.
  *
+ * The other rows have no key in these indexes. MySQL jumps from key to key only if its statistics show few keys.
+ *
  * There are no foreign keys and no unique secondary indexes on the tables that a fire writes, because their checks lock
  * gaps in which unrelated fires would wait. `dedupe_keys` and `locks` are described in `key_locks.ts`.
  */
@@ -70,15 +72,17 @@ export function createTables(prefix: string): string {
   queue_at bigint as (if(completed_at is null, available_at, if(status = 'succeeded', completed_at, 0))) stored,
   order_phase varchar(8) as (case when order_key is null then null when completed_at is null then 'owed'
     when status = 'dead' and passed_at is null then 'blocking' end) stored,
+  queue_key varchar(320) as (if(order_phase is null, null, order_key)) stored,
   is_waiting tinyint as (order_key is null or leased_until is null) stored,
   owed_target varchar(64) as (if(completed_at is null and target_digest <> '', target_digest, null)) stored,
   target_at bigint as (if(completed_at is null and target_digest <> '', available_at, null)) stored,
+  target_key varchar(320) as (if(owed_target is null, null, order_key)) stored,
   primary key (id),
   index event (event_id),
   index queue (phase, receiver_key, queue_at, id),
-  index ordered (order_phase, receiver_key, order_key, is_waiting, id),
+  index ordered (order_phase, receiver_key, queue_key, is_waiting, id),
   index target (receiver_key, owed_target, target_at, id),
-  index target_ordered (receiver_key, owed_target, order_key)`,
+  index target_ordered (receiver_key, owed_target, target_key)`,
   ) + table(
     "dedupe_keys",
     `  digest binary(32) not null,

@@ -238,8 +238,8 @@ function strandedQueries(
         sql`(select d.receiver_key, d.order_key, d.id, d.event_id from ${deliveries} d force index (ordered)
           where d.order_phase = ${phase} and d.is_waiting = 1
             and (d.receiver_key > ${receiver} or d.receiver_key = ${receiver}
-              and (d.order_key > ${orderKey} or d.order_key = ${orderKey} and d.id > ${BigInt(id)}))
-          order by d.receiver_key, d.order_key, d.is_waiting, d.id limit ${ERASURE_ROWS})`;
+              and (d.queue_key > ${orderKey} or d.queue_key = ${orderKey} and d.id > ${BigInt(id)}))
+          order by d.receiver_key, d.queue_key, d.is_waiting, d.id limit ${ERASURE_ROWS})`;
       const rows = await session.query(sql`select ${columns(isStranded, "p.receiver_key", "p.order_key", "p.id")}
         from (${pageOf("owed")} union all ${pageOf("blocking")}) p
         order by p.receiver_key, p.order_key, p.id limit ${ERASURE_ROWS}`);

@@ -54,14 +54,14 @@ export const KEY_SLOT: SqlText = raw("x'01'");
  */
 export function candidateOf({ deliveries }: MysqlTables, receiver: SqlValue, orderKey: SqlValue): SqlText {
   return sql`(select c.id from ${deliveries} c force index (ordered)
-    where c.order_phase = 'owed' and c.receiver_key = ${receiver} and c.order_key = ${orderKey}
-    order by c.order_phase, c.receiver_key, c.order_key, c.is_waiting, c.id limit 1)`;
+    where c.order_phase = 'owed' and c.receiver_key = ${receiver} and c.queue_key = ${orderKey}
+    order by c.order_phase, c.receiver_key, c.queue_key, c.is_waiting, c.id limit 1)`;
 }
 
 /** Whether a dead row of its key precedes row `d`, and `d` has not started. */
 export function isBlocked({ deliveries }: MysqlTables): SqlText {
   return sql`(d.leased_until is null and (select 1 from ${deliveries} z force index (ordered)
-    where z.order_phase = 'blocking' and z.receiver_key = d.receiver_key and z.order_key = d.order_key and z.id < d.id
+    where z.order_phase = 'blocking' and z.receiver_key = d.receiver_key and z.queue_key = d.order_key and z.id < d.id
     limit 1) is not null)`;
 }
 

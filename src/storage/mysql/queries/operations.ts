@@ -22,7 +22,16 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
   const { events, deliveries, inbox, successes } = tables;
   const queue = sql`${deliveries} d force index (queue)`;
   const record = (time: string): SqlText =>
-    columns("d.id", "d.event_id", eventNameOf(tables), "d.receiver_key", "d.target", "d.attempts", time, "d.last_error");
+    columns(
+      "d.id",
+      "d.event_id",
+      eventNameOf(tables),
+      "d.receiver_key",
+      "d.target",
+      "d.attempts",
+      time,
+      "d.last_error",
+    );
   // The `queue_at` of a row that ended without success is 0.
   const ended = (source: SqlText, [status, receiver, id, limit]: OperationQueries["ended"], only?: string | null) =>
     sql`select ${record("d.completed_at")} from ${source}
@@ -30,8 +39,8 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
   // A fan-out's order keys are the key, `#` and a digest. `$` is the character after `#`.
   const blocking = (receiver: string, key: string): SqlText =>
     sql`${deliveries} d force index (ordered) where d.order_phase = 'blocking' and d.receiver_key = ${receiver}
-      and (d.order_key = ${key} or d.order_key > ${`${key}#`} and d.order_key < ${`${key}$`})
-      and d.order_key = concat(${key}, if(d.target_digest = '', '', '#'), d.target_digest)`;
+      and (d.queue_key = ${key} or d.queue_key > ${`${key}#`} and d.queue_key < ${`${key}$`})
+      and d.order_key = concat(${key}, if(d.target_digest = '', ${""}, ${"#"}), d.target_digest)`;
 
   return {
     ended: (session, ...page) => session.query(ended(queue, page)),
@@ -58,9 +67,11 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
     },
 
     cancellable: (session, now, after, limit, receivers, eventIds, eventName, ids, owedAt, target) =>
-      session.query(sql`select ${columns("d.id")} from ${selected(tables, { receivers, eventIds, eventName, ids, target })}
+      session.query(
+        sql`select ${columns("d.id")} from ${selected(tables, { receivers, eventIds, eventName, ids, target })}
         and d.completed_at is null and ${isFree(clock(now))} and ${when(after, (id) => sql`d.id > ${BigInt(id)}`)}
-        and ${when(owedAt, (at) => sql`d.owed_since <= ${at}`)} order by d.id limit ${limit}`),
+        and ${when(owedAt, (at) => sql`d.owed_since <= ${at}`)} order by d.id limit ${limit}`,
+      ),
 
     async countReopen(session, wanted) {
       const { reopened, added } = await countReopen(session, tables, wanted);
@@ -97,12 +108,12 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
       const key = "if(d.target_digest = '', d.order_key, left(d.order_key, char_length(d.order_key) - 65))";
       const rows = await session.query(sql`select ${columns("w.receiver_key", "w.total", key)} from (
         select b.receiver_key, b.id, count(*) over (partition by b.receiver_key) as total,
-          row_number() over (partition by b.receiver_key order by b.order_key) as position
+          row_number() over (partition by b.receiver_key order by b.queue_key) as position
         from (
-          select z.receiver_key, z.order_key, min(z.id) as id from ${deliveries} z force index (ordered)
-          where z.order_phase = 'blocking' and z.receiver_key in (${receivers}) group by z.receiver_key, z.order_key) b
+          select z.receiver_key, z.queue_key, min(z.id) as id from ${deliveries} z force index (ordered)
+          where z.order_phase = 'blocking' and z.receiver_key in (${receivers}) group by z.receiver_key, z.queue_key) b
         where (select 1 from ${deliveries} o force index (ordered) where o.order_phase = 'owed'
-          and o.receiver_key = b.receiver_key and o.order_key = b.order_key and o.id > b.id limit 1) is not null) w
+          and o.receiver_key = b.receiver_key and o.queue_key = b.queue_key and o.id > b.id limit 1) is not null) w
       straight_join ${deliveries} d force index (primary) on d.id = w.id
       where w.position <= ${Math.max(named, 1)} order by w.receiver_key, w.position`);
       return [...Map.groupBy(rows, ([receiver]) => receiver)].map(([receiver, keys]) => {
@@ -134,7 +145,9 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
         from ${inbox} d force index (message) where d.message_id = ${messageId} order by d.consumer`);
       return rows.map(([consumer, topic, status, attempts, lastError, history]) => {
         const failures = JSON.parse(history ?? "[]");
-        return [JSON.stringify({ consumer, topic: topic ?? "", status, attempts: Number(attempts), lastError, failures })];
+        return [
+          JSON.stringify({ consumer, topic: topic ?? "", status, attempts: Number(attempts), lastError, failures }),
+        ];
       });
     },
 
@@ -152,7 +165,9 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
         where ${when(name, (name) => sql`e.name = ${name}`)} order by e.id desc limit ${limit}`),
 
     async unknownEvents(session, ids) {
-      const known = new Set((await session.query(sql`select ${columns("e.id")} from ${listedEvents(tables, ids)}`)).flat());
+      const known = new Set(
+        (await session.query(sql`select ${columns("e.id")} from ${listedEvents(tables, ids)}`)).flat(),
+      );
       return ids.filter((id) => !known.has(id)).map((id) => [id]);
     },
 

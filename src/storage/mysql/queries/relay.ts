@@ -36,7 +36,7 @@ export function relayQueries(tables: MysqlTables): MysqlQueries<Omit<RelayQuerie
 
     predecessor(session, id) {
       const dead = sql`(select min(z.id) from ${deliveries} z force index (ordered) where z.order_phase = 'blocking'
-        and z.receiver_key = d.receiver_key and z.order_key = d.order_key and z.id < d.id)`;
+        and z.receiver_key = d.receiver_key and z.queue_key = d.order_key and z.id < d.id)`;
       const candidate = sql`nullif(${candidateOf(tables, raw("d.receiver_key"), raw("d.order_key"))}, d.id)`;
       return session.query(sql`select ${columns(dead, candidate)} from ${listedDeliveries(tables, [id])}`);
     },
@@ -75,9 +75,13 @@ export function relayQueries(tables: MysqlTables): MysqlQueries<Omit<RelayQuerie
 
     async writeHeartbeat(session, worker, report, keepMs, now) {
       await session.execute(sql`insert into ${heartbeats} (worker, seen_at, report)
-        values (${worker}, ${clock(now)}, ${report}) as n on duplicate key update seen_at = n.seen_at, report = n.report`);
+        values (${worker}, ${
+        clock(now)
+      }, ${report}) as n on duplicate key update seen_at = n.seen_at, report = n.report`);
       const isExpired = sql`seen_at < ${clock(now)} - ${micros(keepMs)}`;
-      for (const [expired] of await session.query(sql`select ${columns("worker")} from ${heartbeats} where ${isExpired}`)) {
+      for (
+        const [expired] of await session.query(sql`select ${columns("worker")} from ${heartbeats} where ${isExpired}`)
+      ) {
         await session.execute(sql`delete from ${heartbeats} where worker = ${expired} and ${isExpired}`);
       }
       return [];
