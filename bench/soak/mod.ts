@@ -6,6 +6,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import postgres from "postgres";
 import { idle, outboxAt } from "../contestants/owed.ts";
 import { Resources } from "../harness/resources.ts";
 import { runtime } from "../harness/report.ts";
@@ -41,6 +42,10 @@ async function main(): Promise<number> {
   }
   mkdirSync(folder, { recursive: true });
   await using resources = new Resources();
+  if (!await hasAutovacuum(resources)) {
+    console.error("Cannot run the soak: autovacuum is off on this server; unset OWED_TEST_POSTGRES_URL to start one");
+    return 2;
+  }
   let soak = options.resume ? readState() : null;
   soak ??= {
     date: new Date().toISOString().slice(0, 10),
@@ -60,6 +65,14 @@ async function main(): Promise<number> {
   for (const { summary, passed } of judgements) console.log(`${passed ? "ok    " : "MISSED"} ${summary}`);
   console.log(`${soak.rate} events per second; samples: ${STATE}; chart: ${PICTURE}`);
   return judgements.every(({ passed }) => passed) ? 0 : 1;
+}
+
+/** Without it both runs only accumulate dead rows, and comparing them shows nothing. */
+async function hasAutovacuum(resources: Resources): Promise<boolean> {
+  await using db = await resources.postgres();
+  const sql = postgres(db.url, { max: 1 });
+  const [row] = await sql`show autovacuum`.finally(() => sql.end());
+  return row!.autovacuum === "on";
 }
 
 function readState(): Soak | null {
