@@ -103,7 +103,9 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
       ? deliveriesOfEvents(this.#tables, [eventId])
       : listedDeliveries(this.#tables, [deliveryId]);
     const rows = await this.#session("read failed attempts").query(
-      sql`select ${columns("d.id", "d.failures")} from ${source} where d.event_id = ${eventId} and d.failures is not null`,
+      sql`select ${
+        columns("d.id", "d.failures")
+      } from ${source} where d.event_id = ${eventId} and d.failures is not null`,
     );
     return new Map(rows.map(([id, failures]) => [id!, JSON.parse(failures!)]));
   }

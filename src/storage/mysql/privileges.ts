@@ -89,7 +89,13 @@ function neededBy({ prunes, ordered, limited }: RelayNeeds): Map<string, Set<Mys
 async function accountOf(session: MysqlSession): Promise<{ database: string; user: string; readOnly?: MissingRight }> {
   const isFrozen = `(select options like '%READ ONLY=1%' from information_schema.schemata_extensions
     where schema_name = database())`;
-  const fields = ["database()", "current_user()", "@@read_only or @@innodb_read_only", "@@transaction_read_only", isFrozen];
+  const fields = [
+    "database()",
+    "current_user()",
+    "@@read_only or @@innodb_read_only",
+    "@@transaction_read_only",
+    isFrozen,
+  ];
   const [[name, account, ...flags]] = await session.query(sql`select ${columns(...fields)}`) as [[string, string]];
   const at = account.lastIndexOf("@");
   const database = quoted(name);

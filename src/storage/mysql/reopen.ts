@@ -31,7 +31,9 @@ export function reopen(
     await rememberSuccesses(
       tx,
       tables,
-      settled.flatMap(({ receiverKey, succeededAt }) => succeededAt === null ? [] : [[receiverKey, succeededAt] as const]),
+      settled.flatMap(({ receiverKey, succeededAt }) =>
+        succeededAt === null ? [] : [[receiverKey, succeededAt] as const]
+      ),
     );
     for (const batch of batchesOf(settled)) {
       await writeRows(tx, tables.deliveries, batch.map((one) => ({ id: one.id, ...RESET, ...owedFields(one, at) })));
@@ -73,7 +75,9 @@ export function requeue(
   ids: readonly string[],
   now: Instant | undefined,
 ): Promise<number> {
-  const dead = sql`select ${columns("d.id", "d.event_id")} from ${listedDeliveries(tables, ids)} where d.status = 'dead'`;
+  const dead = sql`select ${columns("d.id", "d.event_id")} from ${
+    listedDeliveries(tables, ids)
+  } where d.status = 'dead'`;
   return session.atomically(async (tx) => {
     const locked = await lockEvents(tx, tables, (await tx.query(dead)).map(([, eventId]) => eventId!));
     if (locked.size === 0) return 0;

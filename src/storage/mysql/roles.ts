@@ -57,7 +57,9 @@ export function rolesScript({ prefix }: MysqlTables): string {
   const producer = `\`${roleOf(prefix, "producer")}\``;
   const relay = `\`${roleOf(prefix, "relay")}\``;
   const granted = (grants: MysqlGrants, role: string, start = ""): string =>
-    grants.map(([table, rights]) => `${start}grant ${rights.join(", ")} on \`${prefix}${table}\` to ${role};`).join("\n");
+    grants.map(([table, rights]) => `${start}grant ${rights.join(", ")} on \`${prefix}${table}\` to ${role};`).join(
+      "\n",
+    );
   return `-- Run this in the application's database, after migrating. Roles belong to the server, so outboxes in its other
 -- databases share these two unless their prefix differs.
 -- Neither may create, alter or drop anything. Give the user of each process one of them:

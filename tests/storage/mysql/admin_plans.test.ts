@@ -106,7 +106,10 @@ async function costly(database: MysqlDatabase, calls: Calls): Promise<string[]> 
   const pool = cleanup.adopt(createPool({ uri: database.url, connectionLimit: 1 }), (pool) => pool.end());
   const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
   const reads = async (): Promise<number> =>
-    rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce((sum, { Value }) => sum + Number(Value), 0);
+    rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce(
+      (sum, { Value }) => sum + Number(Value),
+      0,
+    );
   await storage.pendingMigrations();
   const overhead = -await reads() + await reads();
   const found: string[] = [];
@@ -127,7 +130,9 @@ describe("the cost of administrative queries, MySQL", () => {
       const storage = mysqlStorage(database.pool);
       await storage.migrate();
       await storage.close();
-      for (const table of ["events", "deliveries"]) await database.query(`alter table owed_${table} stats_auto_recalc = 0`);
+      for (const table of ["events", "deliveries"]) {
+        await database.query(`alter table owed_${table} stats_auto_recalc = 0`);
+      }
       const analyze = () => statistics === "current" && database.query("analyze table owed_events, owed_deliveries");
       await insert(database, 1, MANY, { status: "succeeded" });
       await insert(database, MANY + 1, 10, { status: "dead" });
@@ -139,6 +144,25 @@ describe("the cost of administrative queries, MySQL", () => {
       assert.deepEqual(await costly(database, BOUNDED), []);
     });
   }
+});
+
+describe("large changes, MySQL", () => {
+  it("add, cancel, reopen and prune a fan-out that spans several statements", async () => {
+    await using database = await freshMysqlDatabase();
+    await using cleanup = new AsyncDisposableStack();
+    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    const { operations } = storage;
+    await storage.migrate();
+    await insert(database, 1, 1, { status: "succeeded" });
+    const deliveries = range(2500).map((n) => aDelivery({ id: eventId(1) }, { target: `customer-${n}` }));
+    const ids = range(5 * MANY).map(String);
+    assert.equal(await operations.eventLog!.addMissing(deliveries.slice(1)), 2499);
+    assert.equal((await operations.cancel(ids, "not wanted")).length, 2499);
+    assert.deepEqual(await storage.reopen([{ eventId: eventId(1), deliveries }]), { reopened: 2499, added: 1 });
+    assert.equal((await operations.cancel(ids, "not wanted")).length, 2500);
+    const pruned = await operations.prune(request("ordinary", { retentionMs: 1 }), NOW + 10_000n);
+    assert.deepEqual(pruned, { events: 1, deliveries: 2501, next: null });
+  });
 });
 
 describe("limit records, MySQL", () => {

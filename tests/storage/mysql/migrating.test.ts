@@ -127,7 +127,9 @@ describe("migrating, MySQL", () => {
     const pool = cleanup.adopt(createPool({ uri: database.url, connectionLimit: 1 }), (pool) => pool.end());
     const migrator = migratorOn(pool, { lockTimeoutMs: 300 });
     const state = async () =>
-      rowsOf(await pool.query(`select @@lock_wait_timeout as wait, is_free_lock(${migrationLock("owed_").text}) as free`));
+      rowsOf(
+        await pool.query(`select @@lock_wait_timeout as wait, is_free_lock(${migrationLock("owed_").text}) as free`),
+      );
     await pool.query("set lock_wait_timeout = 123");
     await holder.query(statementsOf(migrator.script())[0]!);
     await holder.query("lock tables owed_migrations read");

@@ -34,7 +34,7 @@ import { startMysql } from "../../support/mysql_server.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const EVERYTHING = { prunes: true, ordered: true, limited: true };
-const Placed = event<{ n: number }>("orders.placed", { key: ({ n }) => `order-${n}`, topic: "orders" });
+const Placed = event<{ n: number }>("orders.placed", { key: ({ n }) => `order-${n}` });
 
 interface Login extends AsyncDisposable {
   readonly database: MysqlDatabase;

@@ -124,7 +124,9 @@ async function create(tx: MysqlSession, tables: MysqlTables, writes: readonly Li
   await tx.execute(sql`insert into ${locks} (digest, slot, used_at)
     values ${intents.map((intent) => sql`(${intent}, ${DATABASE_CLOCK})`)}`);
   const isUncontested = async (some: readonly LimitWrite[]): Promise<boolean> => {
-    const probe = sql`select ${columns("count(*)")} from ${valuesTable("v (digest)", some.map((one) => [digestOf(one)]))}
+    const probe = sql`select ${columns("count(*)")} from ${
+      valuesTable("v (digest)", some.map((one) => [digestOf(one)]))
+    }
       straight_join ${locks} k force index (primary) on k.digest = v.digest for update of k nowait`;
     return await tx.tryQuery(probe, LOCK_NOWAIT) !== null;
   };

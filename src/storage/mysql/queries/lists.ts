@@ -44,7 +44,10 @@ export interface MysqlSelection {
 }
 
 /** The `from` and `where` of the selected deliveries `d`. Without either list of ids, only owed ones match. */
-export function selected(tables: MysqlTables, { receivers, eventIds, eventName, ids, target }: MysqlSelection): SqlText {
+export function selected(
+  tables: MysqlTables,
+  { receivers, eventIds, eventName, ids, target }: MysqlSelection,
+): SqlText {
   let source = sql`${tables.deliveries} d force index (queue) where d.phase = 'owed'`;
   if (ids) source = sql`${listedDeliveries(tables, ids)} where ${eventIds ? sql`d.event_id in (${eventIds})` : true}`;
   else if (eventIds) source = sql`${deliveriesOfEvents(tables, eventIds)} where true`;

@@ -82,7 +82,9 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         }
         const isStale = sql`r.app = ${app} and r.release <> ${release}
           and r.last_seen < ${clock(now)} - ${micros(ANNOUNCEMENT_RETENTION_MS)}`;
-        const stale = sql`select ${columns("r.receiver_key", "r.app", "r.release")} from ${receivers} r where ${isStale}`;
+        const stale = sql`select ${
+          columns("r.receiver_key", "r.app", "r.release")
+        } from ${receivers} r where ${isStale}`;
         if ((await tx.query(stale)).length === 0) return [];
         const locked = await tx.query(sql`${stale} for update skip locked`);
         await deleteRows(tx, receivers, "receiver_key, app, `release`", locked);
@@ -99,7 +101,10 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
       return await session.atomically(async (tx) => {
         const fields = columns("d.id", key, "d.target_digest");
         const rows = await lockRows(tx, deliveries, found.map(([id]) => id!), fields, lacksOrder);
-        const keyed = rows.map(([id, key, digest]) => ({ id: BigInt(id!), order_key: digest ? `${key}#${digest}` : key }));
+        const keyed = rows.map(([id, key, digest]) => ({
+          id: BigInt(id!),
+          order_key: digest ? `${key}#${digest}` : key,
+        }));
         await writeRows(tx, deliveries, keyed);
         return rows;
       });
