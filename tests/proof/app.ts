@@ -1,21 +1,22 @@
 import { env } from "node:process";
 import { createOutbox, event, type Outbox, receiver, type Storage } from "../../mod.ts";
-import { execute } from "../e2e/app.ts";
 import { takeTime } from "../support/wait_for.ts";
 import type { ClaimWindow } from "./database_state.ts";
 import type { Expectations } from "./checker.ts";
-import { directSqlOf, Ledger, tablesOf } from "./ledger.ts";
+import { CONTENDING, contendingReceivers } from "./contention.ts";
+import { directSqlIn, Ledger, LONGEST_OUTAGE_MS, type Owed } from "./ledger.ts";
 
 /** The event that a storm's relays deliver. */
-export const Happened = event<{ n: number }>("proof.happened");
+export const Happened = event<{ n: number }>("proof.happened", { key: ({ n }) => `key-${Math.abs(n) % 5}` });
 
 const LEASE_MS = 1_000;
 const POLL_MS = 50;
 const CAP_MS = 100;
 
-/** The receivers to which each event is owed. */
-export const OWED = ["capped", "flaky", "mail", "rated", "stock"] as const;
-export const expectations: Expectations = { transactional: ["stock", "flaky", "capped"], longestWaitMs: CAP_MS };
+export const expectations: Expectations = {
+  transactional: ["stock", "flaky", "capped", ...CONTENDING],
+  longestWaitMs: CAP_MS,
+};
 export const claimWindow: ClaimWindow = { leaseAndPollMs: LEASE_MS + POLL_MS };
 /** A process frozen for this long has lost its leases. */
 export const FROZEN_MS = LEASE_MS * 1.5;
@@ -36,7 +37,12 @@ if (aheadMs !== 0) {
 
 /** The ledger in the database of a storage. */
 export function ledgerOf(storage: Storage): Ledger {
-  return new Ledger(directSqlOf({ storage, table: tablesOf(storage), execute }));
+  return new Ledger(directSqlIn(storage));
+}
+
+/** The receivers to which each event is owed. */
+export function owedOn({ name }: Storage): Owed {
+  return ["capped", "flaky", "mail", "rated", "stock", ...name === "MySQL" ? CONTENDING : []];
 }
 
 /** The application shared by a storm's relays and producer. Its receivers write to the ledger. */
@@ -68,16 +74,18 @@ export function outbox(storage: Storage): Outbox {
   const rated = receiver(Happened, "rated", (payload, ctx) => mail.handler(payload as never, ctx), {
     rateLimit: { max: 5, per: { milliseconds: 100 } },
   });
+  const isMysql = storage.name === "MySQL";
+  const contending = isMysql ? contendingReceivers(Happened, ledger, directSqlIn(storage)) : [];
   return createOutbox({
     storage,
-    receivers: [stock, mail, flaky, capped, rated],
+    receivers: [stock, mail, flaky, capped, rated, ...contending],
     settings: {
       lease: { milliseconds: LEASE_MS },
       poll: { milliseconds: POLL_MS },
       backoff: { base: { milliseconds: 20 }, cap: { milliseconds: CAP_MS } },
       // Each kill adds a lapse, which must not dead-letter a healthy delivery.
       maxLapses: 1_000,
-      timeout: { seconds: 30 },
+      timeout: isMysql ? { milliseconds: LONGEST_OUTAGE_MS } : { seconds: 30 },
     },
   });
 }

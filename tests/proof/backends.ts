@@ -1,11 +1,14 @@
 import type { OpenDatabase } from "../suite/storage/harness.ts";
 import { openLibsqlFile, openLibsqlMemory } from "../suite/outbox/open_libsql.ts";
+import { openMysql } from "../suite/storage/open_mysql.ts";
 import { openPostgres, postgresJs } from "../suite/storage/open_postgres.ts";
 import { postgresUrls } from "../support/databases.ts";
 
+export type BackendName = "Postgres" | "libSQL" | "MySQL";
+
 /** A database backend to verify. */
 export interface Backend {
-  readonly name: "Postgres" | "libSQL";
+  readonly name: BackendName;
   /** Creates a private, migrated database with a notes table. */
   open(): Promise<OpenDatabase>;
   /** A faster `open` for callers that need only one connection. */
@@ -19,11 +22,21 @@ async function migrated(opening: Promise<OpenDatabase>): Promise<OpenDatabase> {
   return database;
 }
 
-/** Both backends. The storage suites cover differences between Postgres versions. */
+/** The backends that need only npm. The storage suites cover differences between Postgres versions. */
 export function backends(): readonly Backend[] {
   const openOnPostgres = () => migrated(openPostgres(postgresUrls().at(-1)!.url, postgresJs));
   return [
     { name: "Postgres", open: openOnPostgres, openForOne: openOnPostgres },
     { name: "libSQL", open: () => migrated(openLibsqlFile()), openForOne: () => migrated(openLibsqlMemory()) },
   ];
+}
+
+const openOnMysql = () => migrated(openMysql("a factory"));
+
+/** Needs the server of `OWED_TEST_MYSQL_URL`. */
+export const mysqlBackend: Backend = { name: "MySQL", open: openOnMysql, openForOne: openOnMysql };
+
+/** Finds any backend, MySQL included. */
+export function backendNamed(name: string | undefined): Backend | undefined {
+  return [...backends(), mysqlBackend].find((backend) => backend.name === name);
 }

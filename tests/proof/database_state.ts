@@ -53,8 +53,8 @@ export interface ClaimWindow {
 /** Reads the state. The ledger tables must exist, and there must be no concurrent writes. */
 export async function readState(outbox: Outbox, beside: DirectSql, claimWindow: ClaimWindow): Promise<DatabaseState> {
   const { storage, registry } = coreOf(outbox, "read the account");
-  const { table, query } = beside;
-  const columns = "cast(id as varchar(20)) as id, cast(event_id as varchar(36)) as event_id, receiver_key, target";
+  const { table, query, textType } = beside;
+  const columns = `cast(id as ${textType}) as id, cast(event_id as ${textType}) as event_id, receiver_key, target`;
   const rows = await query(`select ${columns}, status, attempts from ${table("deliveries")}`);
   const past = beside.hasHistory ? await query(`select ${columns}, attempts from ${table("history")}`) : [];
   const all: Row[] = [...rows, ...past.map((row) => ({ ...row, status: "succeeded" }))];
@@ -68,7 +68,7 @@ export async function readState(outbox: Outbox, beside: DirectSql, claimWindow: 
   const health = await outboxHealth(outbox);
   return {
     changes: new Map(changes.map(({ event_id, owed }) => [String(event_id), String(owed).split(",").filter(Boolean)])),
-    events: (await query(`select cast(id as varchar(36)) as id from ${table("events")}`)).map(({ id }) => String(id)),
+    events: (await query(`select cast(id as ${textType}) as id from ${table("events")}`)).map(({ id }) => String(id)),
     rows: all.map((row) => ({
       id: String(row.id),
       eventId: String(row.event_id),

@@ -8,7 +8,7 @@ import { fire } from "../../mod.ts";
 import { surviveDriverCrashes } from "../../src/cli/crashes.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
-import { Happened, ledgerOf, outbox as bind, OWED } from "./app.ts";
+import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
 
 const MOST_OWED = 60;
 // postgres.js throws from an internal timer when a connection is lost mid-statement.
@@ -16,12 +16,13 @@ using _crashes = surviveDriverCrashes();
 const { storage } = await openStorage();
 const outbox = bind(storage);
 const ledger = ledgerOf(storage);
+const owed = owedOn(storage);
 console.log("ready");
 
 const undone = new Error("undone");
 // Errors do not matter here: the checker verifies that each change and its event committed together.
 const ignore = () => {};
-const isLittle = () => storage.health().then(({ owed }) => owed < MOST_OWED, () => false);
+const isLittle = () => storage.health().then((health) => health.owed < MOST_OWED, () => false);
 for (let n = process.pid * 1_000;; n++) {
   if (n % 10 === 0) {
     await waitFor(isLittle, { what: "the backlog to shrink", timeoutMs: 120_000 });
@@ -31,13 +32,14 @@ for (let n = process.pid * 1_000;; n++) {
       if ((n + i) % 4 === 0) {
         await tx.savepoint(async (inner) => {
           const id = await fire(inner, Happened({ n: -n }));
-          await ledger.changed(inner.client, id!, OWED);
+          await ledger.changed(inner.client, id!, owed);
           throw undone;
         }).catch(ignore);
         continue;
       }
-      const id = await fire(tx, Happened({ n }));
-      await ledger.changed(tx.client, id!, OWED);
+      // A commit whose connection was cut may still be running. The lock keeps each key's ids in commit order.
+      const id = await fire(tx, Happened({ n }), { serialize: true });
+      await ledger.changed(tx.client, id!, owed);
     }
     if (n % 4 === 1) throw undone;
   }).catch(ignore);

@@ -1,5 +1,7 @@
+import type { Connection } from "mysql2/promise";
 import type { DeliveryContext } from "../../mod.ts";
 import type { Storage } from "../../src/storage/storage.ts";
+import { execute } from "../e2e/app.ts";
 import type { OpenDatabase, Row } from "../suite/storage/harness.ts";
 import { takeTime, waitFor } from "../support/wait_for.ts";
 
@@ -13,6 +15,8 @@ export interface DirectSql {
   execute(client: unknown, sql: string): Promise<readonly Row[]>;
   /** Whether successes are in a table of their own. */
   readonly hasHistory: boolean;
+  /** The type to cast an id to. */
+  readonly textType: string;
 }
 
 /** Direct access to a storage's database. Writes are serialized with the outbox's. */
@@ -23,17 +27,34 @@ export function directSqlOf(
     table,
     execute,
     query: (sql) => storage.transaction((tx) => execute(tx.client, sql)),
-    hasHistory: !storage.capabilities.singleWriter,
+    hasHistory: hasSchema(storage),
+    textType: storage.name === "MySQL" ? "char" : "text",
   };
+}
+
+/** Direct access to the database of a storage that `openStorage` opened. */
+export function directSqlIn(storage: Storage): DirectSql {
+  return directSqlOf({ storage, table: tablesOf(storage), execute: storage.name === "MySQL" ? onMysql : execute });
+}
+
+async function onMysql(client: unknown, sql: string): Promise<Row[]> {
+  const [rows] = await (client as Connection).query(sql);
+  return Array.isArray(rows) ? rows as Row[] : [];
 }
 
 /** Resolves a storage's default table names. */
 export function tablesOf(storage: Storage): (name: string) => string {
-  return storage.capabilities.singleWriter ? (name) => `"owed_${name}"` : (name) => `owed.${name}`;
+  return (name) => hasSchema(storage) ? `owed.${name}` : `owed_${name}`;
+}
+
+function hasSchema({ name, capabilities }: Storage): boolean {
+  return name !== "MySQL" && !capabilities.singleWriter;
 }
 
 /** How long to wait for a ledger write before repeating it. */
 const WRITE_TIMEOUT_MS = 3_000;
+/** Covers the recovery of a crashed server on a slow machine. */
+export const LONGEST_OUTAGE_MS = 120_000;
 
 /** The deliveries expected for a change, as `key` or `key target`. */
 export type Owed = readonly string[];
@@ -83,7 +104,7 @@ export class Ledger {
     const insert = `insert into ${this.#beside.table("ledger_attempts")} values ${valuesOf(who)}`;
     const tell = () => this.#beside.query(insert).then(() => true, () => false);
     const isTold = () => Promise.race([tell(), takeTime(WRITE_TIMEOUT_MS).then(() => false)]);
-    await waitFor(isTold, { what: "the ledger", timeoutMs: 5 * WRITE_TIMEOUT_MS });
+    await waitFor(isTold, { what: "the ledger", timeoutMs: LONGEST_OUTAGE_MS });
   }
 
   /** Records an effect in the receiver's transaction. */

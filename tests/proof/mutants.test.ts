@@ -14,6 +14,9 @@ function candidateTitles(test: string): string[] {
   const suites = new Set(text.match(/suite\/\w+(?=\/(suite|topics)\.ts)/g));
   const shared = [...suites].flatMap((suite) => sourceFiles(`tests/${suite}`)).map((file) => file.text);
   const imported = text.match(/suite\/storage\/postgres_\w+\.ts/g)?.map((path) => readText(`tests/${path}`)) ?? [];
+  for (const [path] of text.matchAll(/progress\/examples\.ts|races\/\w+\.ts/g)) {
+    imported.push(readText(`tests/proof/${path}`));
+  }
   // Suites also name groups with bare keys, as in `claim: claimCases`.
   const title = /(?<=\b(?:it|test|describe)\(\s*["`]).*|(?<=")[^"\n]+(?=":)|\w+(?=: \w+Cases)/g;
   return [text, ...shared, ...imported].flatMap((source) => source.match(title) ?? []);

@@ -1,19 +1,19 @@
 /**
  * One part of a proof, in a process of its own so that either runtime can run it. Started by prove.ts.
- * Usage: phase.ts model|storm|faults Postgres|libSQL SEED COUNT
+ * Usage: phase.ts model|storm|faults Postgres|libSQL|MySQL SEED COUNT
  *
  * Progress goes to stderr; the last line of stdout is the result, as JSON.
  * @module
  */
 import { argv, exit } from "node:process";
 import type { Kind } from "../e2e/deployment.ts";
-import { backends } from "./backends.ts";
+import { type BackendName, backendNamed } from "./backends.ts";
 import { explore } from "./faults/explore.ts";
 import { REACHED } from "./play.ts";
 import { proveModel } from "./prove_model.ts";
 import { storm } from "./storm.ts";
 
-const [part, backend, seed, count] = [argv[2], argv[3] as Kind, Number(argv[4]), Number(argv[5])];
+const [part, backend, seed, count] = [argv[2], argv[3] as BackendName, Number(argv[4]), Number(argv[5])];
 const say = (done: number, of: number, what: string) => {
   if (done % Math.ceil(of / 10) === 0) console.error(`${part} on ${backend}, seed ${seed}: ${done} of ${of} ${what}`);
 };
@@ -30,10 +30,10 @@ async function run(): Promise<{ figures: Record<string, number>; violations: rea
   }
   if (part === "faults") {
     const onFault = (done: number, of: number) => say(done, of, "faults");
-    const { violations, ...figures } = await explore(backend, { seed, faults: count, onFault });
+    const { violations, ...figures } = await explore(backend as Kind, { seed, faults: count, onFault });
     return { figures, violations };
   }
-  await using database = await backends().find(({ name }) => name === backend)!.openForOne();
+  await using database = await backendNamed(backend)!.openForOne();
   try {
     const onRun = (done: number) => say(done, count, "scripts");
     const { runs, reached } = await proveModel(database, { seed, runs: count, onRun });

@@ -1,7 +1,8 @@
 /**
  * Runs model-based tests, storms of killed and frozen processes, fault injection between statements and the progress
- * checker, on both backends and runtimes. A failure prints its seed, which `--seed` reproduces.
- * Usage: prove.ts [--quick] [--seed=N] [--only=model|storm|faults|progress]
+ * checker, under Deno and Bun. It uses Postgres and libSQL, or with `--mysql` MySQL, which has no fault injection.
+ * A failure prints its seed, which `--seed` reproduces.
+ * Usage: prove.ts [--quick] [--mysql] [--seed=N] [--only=model|storm|faults|progress]
  *
  * Progress goes to stderr, the summary to stdout. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
  * @module
@@ -10,13 +11,14 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { bunPath } from "../../tools/install.ts";
 import type { Runtime } from "../support/processes.ts";
+import type { BackendName } from "./backends.ts";
 import { type Servers, serversForProof } from "./servers.ts";
 
 const PARTS = ["model", "storm", "faults", "progress"] as const;
 
 interface Part {
   readonly part: typeof PARTS[number];
-  readonly backend: "Postgres" | "libSQL";
+  readonly backend: BackendName;
   readonly runtime: Runtime;
   readonly seed: number;
   readonly count: number;
@@ -28,9 +30,9 @@ const SIZES = {
   whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000, scenarios: 500 },
 } as const;
 
-function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number): Part[] {
+function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number, onMysql: boolean): Part[] {
   const parts: Part[] = [];
-  for (const backend of ["Postgres", "libSQL"] as const) {
+  for (const backend of onMysql ? ["MySQL"] as const : ["Postgres", "libSQL"] as const) {
     // Each backend plays the same scripts, half of them under each runtime.
     for (const [i, runtime] of (["deno", "bun"] as const).entries()) {
       parts.push({ part: "model", backend, runtime, seed: seed + i, count: size.scripts / 2 });
@@ -39,7 +41,7 @@ function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number): Part[] {
       parts.push({ part: "storm", backend, runtime: i % 2 === 0 ? "deno" : "bun", seed: seed + i, count: size.faults });
     }
     // One fault per statement comes first. A full run's limit exceeds the number of points.
-    parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
+    if (!onMysql) parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
     parts.push({ part: "progress", backend, runtime: "bun", seed, count: size.scenarios });
   }
   return parts;
@@ -70,10 +72,15 @@ async function run({ part, backend, runtime, seed, count }: Part, servers: Serve
   }
 }
 
-function asked(): { size: keyof typeof SIZES; seed: number; only: string | undefined } | undefined {
+function asked(): { size: keyof typeof SIZES; seed: number; only: string | undefined; onMysql: boolean } | undefined {
   try {
     const { values } = parseArgs({
-      options: { quick: { type: "boolean" }, seed: { type: "string" }, only: { type: "string" } },
+      options: {
+        quick: { type: "boolean" },
+        mysql: { type: "boolean", default: false },
+        seed: { type: "string" },
+        only: { type: "string" },
+      },
     });
     const seed = values.seed === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(values.seed);
     if (!Number.isSafeInteger(seed)) {
@@ -82,7 +89,10 @@ function asked(): { size: keyof typeof SIZES; seed: number; only: string | undef
     if (values.only !== undefined && !PARTS.some((part) => part === values.only)) {
       throw new TypeError(`Cannot use --only "${values.only}": it must be one of "${PARTS.join('", "')}"`);
     }
-    return { size: values.quick ? "quick" : "whole", seed, only: values.only };
+    if (values.mysql && values.only === "faults") {
+      throw new TypeError("Cannot use --only=faults with --mysql: faults are injected only into Postgres and libSQL");
+    }
+    return { size: values.quick ? "quick" : "whole", seed, only: values.only, onMysql: values.mysql };
   } catch (error) {
     console.error((error as Error).message);
     return undefined;
@@ -92,13 +102,14 @@ function asked(): { size: keyof typeof SIZES; seed: number; only: string | undef
 async function main(): Promise<number> {
   const request = asked();
   if (request === undefined) return 2;
-  const { size, seed, only } = request;
-  const options = [size === "quick" ? "--quick" : "", only === undefined ? "" : `--only=${only}`, `--seed=${seed}`];
+  const { size, seed, only, onMysql } = request;
+  const options = [size === "quick" && "--quick", onMysql && "--mysql", only && `--only=${only}`, `--seed=${seed}`];
   const again = `deno task proof ${options.filter(Boolean).join(" ")}`;
   console.error(`Seed ${seed}; to reproduce: ${again}`);
-  await using servers = await serversForProof();
+  await using servers = await serversForProof(onMysql);
   let failed = 0;
-  for (const part of partsOf(SIZES[size], seed).filter((one) => only === undefined || one.part === only)) {
+  for (const part of partsOf(SIZES[size], seed, onMysql)) {
+    if (only !== undefined && part.part !== only) continue;
     const startedAt = performance.now();
     const { figures, violations } = await run(part, servers);
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(0);

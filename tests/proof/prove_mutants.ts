@@ -1,6 +1,7 @@
 /**
  * Applies each mutant of `mutants/` to a temporary copy of the tree, and runs the test that must fail under it.
- * Usage: prove_mutants.ts [--jobs=N] [part of a mutant's name, its file's or its test's ...]
+ * With `--mysql` it applies the mutants whose tests need MySQL, and otherwise the rest.
+ * Usage: prove_mutants.ts [--mysql] [--jobs=N] [part of a mutant's name, its file's or its test's ...]
  *
  * Progress goes to stderr, the summary to stdout. Exit codes: 0 all mutants detected, 1 a mutant survived or is stale,
  * 2 invalid arguments.
@@ -93,18 +94,19 @@ class Copy implements Disposable {
 }
 
 async function main(): Promise<number> {
-  const { parts, jobs } = asked();
-  const chosen = MUTANTS.filter((mutant) =>
+  const { parts, jobs, onMysql } = asked();
+  const chosen = MUTANTS.filter(({ test }) => test.includes("mysql") === onMysql).filter((mutant) =>
     parts.length === 0 ||
     parts.some((part) => [mutant.name, mutant.file, mutant.test].some((text) => text.includes(part)))
   );
   if (chosen.length === 0 || !(jobs >= 1)) {
     console.error(
-      `No mutant has "${parts.join('" or "')}" in its name, its file or its test, or --jobs is not a number`,
+      `No mutant has "${parts.join('" or "')}" in its name, its file or its test (MySQL's need --mysql), ` +
+        `or --jobs is not a number`,
     );
     return 2;
   }
-  await using servers = await serversForProof();
+  await using servers = await serversForProof(onMysql);
   using stack = new DisposableStack();
   const copies = Array.from({ length: jobs }, () => stack.use(new Copy(servers)));
 
@@ -157,10 +159,11 @@ async function share<T>(
 
 process.exitCode = await main();
 
-function asked(): { readonly parts: string[]; readonly jobs: number } {
+function asked(): { readonly parts: string[]; readonly jobs: number; readonly onMysql: boolean } {
   try {
-    const { values, positionals } = parseArgs({ options: { jobs: { type: "string" } }, allowPositionals: true });
-    return { parts: positionals, jobs: Number(values.jobs ?? 2) };
+    const options = { jobs: { type: "string" }, mysql: { type: "boolean", default: false } } as const;
+    const { values, positionals } = parseArgs({ options, allowPositionals: true });
+    return { parts: positionals, jobs: Number(values.jobs ?? 2), onMysql: values.mysql };
   } catch (error) {
     console.error((error as Error).message);
     process.exit(2);

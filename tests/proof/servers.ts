@@ -1,5 +1,6 @@
 import { env } from "node:process";
 import { bunPath, installTools } from "../../tools/install.ts";
+import { startMysql } from "../support/mysql_server.ts";
 import { availablePostgresVersion } from "../support/postgres_binaries.ts";
 import { startPostgres } from "../support/postgres_server.ts";
 
@@ -8,19 +9,30 @@ export interface Servers extends AsyncDisposable {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** A private server of the newest version, or the one of `OWED_TEST_POSTGRES_URL`, and both runtimes. */
-export async function serversForProof(): Promise<Servers> {
+const RUNTIMES = { OWED_TEST_DENO: Deno.execPath(), OWED_TEST_BUN: bunPath };
+
+/** Both runtimes and a private server, unless `OWED_TEST_POSTGRES_URL` or `OWED_TEST_MYSQL_URL` names one. */
+export function serversForProof(onMysql: boolean): Promise<Servers> {
   installTools();
+  return onMysql ? mysqlServer() : postgresServer();
+}
+
+async function mysqlServer(): Promise<Servers> {
+  const given = env.OWED_TEST_MYSQL_URL;
+  const server = given ? undefined : await startMysql();
+  return {
+    env: { ...RUNTIMES, OWED_TEST_MYSQL_URL: given || server!.url },
+    [Symbol.asyncDispose]: async () => await server?.[Symbol.asyncDispose](),
+  };
+}
+
+async function postgresServer(): Promise<Servers> {
   const given = env.OWED_TEST_POSTGRES_URL;
   const server = given ? undefined : await startPostgres(availablePostgresVersion(18));
   // The version only appears in test titles.
   const servers = [{ version: 18, url: given ?? server!.url }];
   return {
-    env: {
-      OWED_TEST_POSTGRES_SERVERS: JSON.stringify(servers),
-      OWED_TEST_DENO: Deno.execPath(),
-      OWED_TEST_BUN: bunPath,
-    },
+    env: { ...RUNTIMES, OWED_TEST_POSTGRES_SERVERS: JSON.stringify(servers) },
     [Symbol.asyncDispose]: async () => await server?.[Symbol.asyncDispose](),
   };
 }

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "../../src/cli/exit_codes.ts";
-import { execute } from "../e2e/app.ts";
 import { DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
-import { exitOf, type Kind } from "../e2e/deployment.ts";
+import { exitOf } from "../e2e/deployment.ts";
 import { type Runtime, type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { readState } from "./database_state.ts";
 import { claimWindow, expectations, FROZEN_MS, outbox as bind } from "./app.ts";
+import type { BackendName } from "./backends.ts";
 import { checkInvariants, formatViolations } from "./checker.ts";
-import { directSqlOf, tablesOf } from "./ledger.ts";
+import { checkContention, DEADLOCK_LINE } from "./contention.ts";
+import { directSqlIn } from "./ledger.ts";
+import { openMysqlStormDatabase } from "./mysql_storm_database.ts";
 import { Random } from "./random.ts";
 import { openStormDatabase } from "./storm_database.ts";
 
@@ -26,6 +28,10 @@ export interface Storm {
   readonly freezes: number;
   /** Database and network faults. */
   readonly troubles: number;
+  /** How often the server was killed and restarted; MySQL only. */
+  readonly crashes?: number;
+  /** Deadlocks that receivers lost; MySQL only. */
+  readonly deadlocks?: number;
   readonly events: number;
   readonly attempts: number;
   /** Attempts that began and were never recorded, since their process died or lost its claim. */
@@ -35,12 +41,21 @@ export interface Storm {
 }
 
 const RUNTIMES: readonly Runtime[] = ["deno", "bun"];
+/** Each relay's time zone and clock. MySQL has a relay for each, other backends for the first two. */
+const ODDITIES = [
+  { TZ: "Pacific/Kiritimati", PROOF_AHEAD_MS: "3600000" },
+  { TZ: "America/St_Johns" },
+  { TZ: "Asia/Tehran", PROOF_AHEAD_MS: "-3600000" },
+];
+/** A server crashes halfway through each run of this many faults. */
+const FAULTS_PER_CRASH = 8;
 const script = (name: string) => new URL(name, import.meta.url);
 
 /** A supervised process. It restarts after a kill, or if the database was unavailable at startup. */
 class Slot implements AsyncDisposable {
   readonly #start: () => StartedProcess;
   readonly #ready: string;
+  readonly #started: StartedProcess[] = [];
   process: StartedProcess;
   /** Set while it is frozen. A timer thaws it, since the storm itself may wait for a lock that it holds. */
   #thaws: ReturnType<typeof setTimeout> | undefined;
@@ -53,15 +68,24 @@ class Slot implements AsyncDisposable {
 
   #begin(): StartedProcess {
     const started = this.#start();
+    this.#started.push(started);
     started.exited.then(({ code }) => {
-      if (code === exitCodes.unreachable) this.process = this.#begin();
+      if (code === exitCodes.unreachable && !this.#hasStarted(started)) this.process = this.#begin();
     });
     return started;
   }
 
+  #hasStarted({ stdout, stderr }: StartedProcess): boolean {
+    return [...stdout, ...stderr].some((line) => line.includes(this.#ready));
+  }
+
   get isReady(): boolean {
-    const { stdout, stderr } = this.process;
-    return this.#thaws === undefined && [...stdout, ...stderr].some((line) => line.includes(this.#ready));
+    return this.#thaws === undefined && this.#hasStarted(this.process);
+  }
+
+  /** What this process and its predecessors have printed. */
+  get stdout(): string[] {
+    return this.#started.flatMap(({ stdout }) => stdout);
   }
 
   ready(): Promise<string> {
@@ -91,28 +115,32 @@ class Slot implements AsyncDisposable {
 /**
  * Runs a producer and relays of both runtimes on one database. Every few attempts it kills a process, freezes one past
  * its lease, or disrupts the database. One relay's clock is an hour ahead, and each has a different time zone. Finally
- * it drains the backlog and checks the invariants.
+ * it drains the backlog and checks the invariants. On MySQL, receivers also deadlock and the server crashes.
  */
-export async function storm(kind: Kind, { seed, faults, onFault }: StormOptions): Promise<Storm> {
+export async function storm(kind: BackendName, { seed, faults, onFault }: StormOptions): Promise<Storm> {
   await using stack = new AsyncDisposableStack();
-  const { storage, url, troubles: possible } = stack.use(await openStormDatabase(kind));
+  const isMysql = kind === "MySQL";
+  const database = stack.use(await (isMysql ? openMysqlStormDatabase() : openStormDatabase(kind)));
+  const { storage, url, troubles: possible, crash } = database;
   const outbox = stack.use(bind(storage));
-  const beside = directSqlOf({ storage, table: tablesOf(storage), execute });
+  const beside = directSqlIn(storage);
 
   const env = { DATABASE_URL: url };
-  const oddities = [{ TZ: "Pacific/Kiritimati", PROOF_AHEAD_MS: "3600000" }, { TZ: "America/St_Johns" }];
-  const relays = RUNTIMES.map((runtime, i) => {
+  const relays = ODDITIES.slice(0, isMysql ? 3 : 2).map((oddity, i) => {
+    const runtime = i === 0 ? "deno" : "bun";
     const args = [script("app.ts").pathname, "--batch-size", "10"];
     return stack.use(
       new Slot(
-        () => startProcess(script("../../relay.ts"), { runtime, args, env: { ...env, ...oddities[i] } }),
+        () => startProcess(script("../../relay.ts"), { runtime, args, env: { ...env, ...oddity } }),
         "the relay is ready",
       ),
     );
   });
   const random = new Random(seed);
+  // The number of restarts depends on timing, so they must not shift the sequence of faults.
+  const restarts = new Random(random.below(2 ** 32));
   const firer = stack.use(
-    new Slot(() => startProcess(script("firer.ts"), { runtime: random.pick(RUNTIMES), env }), "ready"),
+    new Slot(() => startProcess(script("firer.ts"), { runtime: restarts.pick(RUNTIMES), env }), "ready"),
   );
   const slots = [...relays, firer];
   await Promise.all(slots.map((slot) => slot.ready()));
@@ -121,7 +149,10 @@ export async function storm(kind: Kind, { seed, faults, onFault }: StormOptions)
     const [row] = await beside.query(`select count(*) as begun from ${beside.table("ledger_attempts")}`);
     return Number(row!.begun);
   };
-  let [kills, freezes, troubles] = [0, 0, 0];
+  const deadlocks = () => relays.flatMap(({ stdout }) => stdout).filter((line) => line === DEADLOCK_LINE).length;
+  const nextDeadlock = (seen = deadlocks()) =>
+    waitFor(() => deadlocks() > seen, { what: "a deadlock between receivers", timeoutMs: 120_000 });
+  let [kills, freezes, troubles, crashes] = [0, 0, 0, 0];
   for (let fault = 0; fault < faults; fault++) {
     const enough = await begun() + 1 + random.below(40);
     const goOn = async () => await begun() >= enough && slots.filter(({ isReady }) => isReady).length >= 2;
@@ -138,6 +169,13 @@ export async function storm(kind: Kind, { seed, faults, onFault }: StormOptions)
     } else {
       await victim.kill();
       kills++;
+    }
+    if (crash && (fault + 1) % FAULTS_PER_CRASH === FAULTS_PER_CRASH / 2) {
+      // A new deadlock shows that transactions are running before the crash, and again after it.
+      await nextDeadlock();
+      await crash();
+      crashes++;
+      await nextDeadlock();
     }
     onFault?.(fault + 1);
   }
@@ -170,9 +208,14 @@ export async function storm(kind: Kind, { seed, faults, onFault }: StormOptions)
     kills,
     freezes,
     troubles,
+    ...isMysql && { crashes, deadlocks: deadlocks() },
     events: account.events.length,
     attempts: account.attempts.length,
     restartedAttempts: account.attempts.length - distinct.size,
-    violations: [...formatViolations(checkInvariants(account, expectations)), ...unpaid],
+    violations: [
+      ...formatViolations(checkInvariants(account, expectations)),
+      ...unpaid,
+      ...isMysql ? await checkContention(beside, account.rows) : [],
+    ],
   };
 }

@@ -18,10 +18,12 @@ export interface StormDatabase extends AsyncDisposable {
   readonly url: string;
   /** Faults by name. Each has ended when its promise resolves. */
   readonly troubles: Readonly<Record<string, () => Promise<void>>>;
+  /** Kills the server and starts it again. Absent if the server is shared. */
+  readonly crash?: () => Promise<void>;
 }
 
 /** The duration of a sustained fault. */
-const TROUBLE_MS = 300;
+export const TROUBLE_MS = 300;
 
 /** A migrated database with a ledger. */
 export async function openStormDatabase(kind: Kind): Promise<StormDatabase> {

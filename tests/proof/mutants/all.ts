@@ -1,6 +1,9 @@
 import { connectionMutants } from "./connections.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
+import { mysqlMutants } from "./mysql.ts";
+import { mysqlOperationMutants } from "./mysql_operations.ts";
+import { mysqlTransactionMutants } from "./mysql_transactions.ts";
 import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
@@ -14,6 +17,9 @@ import { sqliteMutants } from "./sqlite.ts";
 export const MUTANTS: readonly Mutant[] = [
   ...postgresMutants,
   ...sqliteMutants,
+  ...mysqlMutants,
+  ...mysqlOperationMutants,
+  ...mysqlTransactionMutants,
   ...ruleMutants,
   ...connectionMutants,
   ...limitMutants,

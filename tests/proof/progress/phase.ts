@@ -5,12 +5,12 @@
  */
 import { check, report } from "./check.ts";
 import { argv, exit } from "node:process";
-import { backends } from "../backends.ts";
+import { backendNamed } from "../backends.ts";
 import type { Rule } from "./rules.ts";
 import { generate } from "./scenario.ts";
 
 async function run(backend: string, first: number, count: number): Promise<object> {
-  await using database = await backends().find(({ name }) => name === backend)!.openForOne();
+  await using database = await backendNamed(backend)!.openForOne();
   const applied = new Set<Rule>();
   const violations: string[] = [];
   for (let seed = first; seed < first + count; seed++) {

@@ -7,18 +7,18 @@
  */
 import { run } from "./run.ts";
 import process from "node:process";
-import { backends } from "../backends.ts";
+import { backendNamed } from "../backends.ts";
 import { serversForProof } from "../servers.ts";
 import { judge } from "./oracle.ts";
 import { generate } from "./scenario.ts";
 
 async function main([name, text, flag]: string[]): Promise<number> {
-  const backend = backends().find((one) => one.name === name);
+  const backend = backendNamed(name);
   if (!backend || !text) {
-    console.error(`Usage: replay.ts ${backends().map((one) => one.name).join("|")} JSON|SEED [--statements]`);
+    console.error("Usage: replay.ts Postgres|libSQL|MySQL JSON|SEED [--statements]");
     return 2;
   }
-  await using servers = backend.name === "libSQL" ? undefined : await serversForProof();
+  await using servers = backend.name === "libSQL" ? undefined : await serversForProof(backend.name === "MySQL");
   Object.assign(process.env, servers?.env);
   await using database = await backend.openForOne();
   const given = JSON.parse(text);

@@ -1,0 +1,283 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const RACES = "tests/proof/mysql_races.test.ts";
+const FENCES = "tests/proof/mysql_fences.test.ts";
+const SUITE = "tests/storage/mysql_conformance.test.ts";
+const OUTBOX = "tests/outbox/mysql.test.ts";
+const ERASURE = "tests/storage/mysql/erasure_locks.test.ts";
+const INBOX = "tests/storage/mysql/inbox.test.ts";
+const MIGRATING = "tests/storage/mysql/migrating.test.ts";
+
+/** The locks and rechecks of MySQL's operations, pruning, erasure and inbox. */
+export const mysqlOperationMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/mysql/operations.ts", RACES, [
+    ["MySQL: a retry rechecks that its rows wait", ", isWaiting(at));", ");", "a retry and an early claim"],
+    [
+      "MySQL: a retry skips rescheduled rows",
+      "seenAt.get(BigInt(id!)) === BigInt(due!)",
+      "true",
+      "rescheduled after it was read",
+      OUTBOX,
+    ],
+    [
+      "MySQL: a cancel rechecks its rows under the lock",
+      'columns("d.id"), isIdle)',
+      'columns("d.id"))',
+      "a claim and a cancel",
+    ],
+    ["MySQL: a cancel invalidates the last claim", " d.claimed_by = null,", "", "invalidates a lapsed claim", SUITE],
+    [
+      "MySQL: a cancel depends on the joined transaction",
+      'caller?.isCurrent ?? raw("true")',
+      'raw("true")',
+      "a lost transaction cancels nothing",
+      FENCES,
+    ],
+    [
+      "MySQL: a cancel leaves out the rows that its transaction acknowledges",
+      "ownClaims(acknowledges)",
+      "[]",
+      "cannot cancel or claim the lapsed row",
+      SUITE,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/queries/operations.ts", RACES, [
+    ["MySQL: an unblocking locks its rows", "'blocking' for update of d", "'blocking'", "two unblockings"],
+    [
+      "MySQL: an unblocking rechecks its rows",
+      "where d.order_phase = 'blocking' for update",
+      "for update",
+      "two unblockings",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/reopen.ts", RACES, [
+    ["MySQL: a replay locks its events", " for update of e", "", "two replays that add"],
+    [
+      "MySQL: a requeue rechecks its rows under the lock",
+      "(await tx.query(dead)).filter(",
+      "ids.map((id) => [id, [...locked][0]]).filter(",
+      "two requeues",
+    ],
+    [
+      "MySQL: a partly pruned event counts as deleted",
+      " where ${IS_INTACT}",
+      "",
+      "a partly deleted event cannot be replayed",
+      SUITE,
+    ],
+    [
+      "MySQL: reopening a row invalidates its last claim",
+      "  claimed_by: null,\n",
+      "",
+      "rejects an outcome from before reopening",
+      SUITE,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/event_locks.ts", RACES, [
+    ["MySQL: a prune locks its events", " for update of e skip locked", "", "a prune and a replay"],
+    ["MySQL: a prune skips locked events", "for update of e skip locked", "for update of e", "a prune and a replay"],
+    [
+      "MySQL: a prune locks the dedupe keys of its events",
+      "for update of k skip locked",
+      "",
+      "a prune and a duplicate fire",
+    ],
+    [
+      "MySQL: a prune skips locked dedupe keys",
+      "for update of k skip locked",
+      "for update of k",
+      "a prune and a duplicate fire",
+    ],
+    ["MySQL: a prune keeps an event whose key it missed", "!missed.has(id)", "true", "a prune and a duplicate fire"],
+  ]),
+  ...mutantsOf("src/storage/mysql/prune.ts", RACES, [
+    [
+      "MySQL: a prune rechecks its events under the lock",
+      " where ${isPrunable(tables, arm, stopping)}",
+      "",
+      "a prune and a requeue",
+    ],
+    [
+      "MySQL: a prune keeps owed deliveries",
+      "(d.completed_at is null",
+      "(false",
+      "keeps an event with owed deliveries",
+      SUITE,
+    ],
+    [
+      "MySQL: a prune keeps unsuccessful deliveries",
+      "d.status <> 'succeeded'",
+      "d.completed_at is null",
+      "a dead delivery keeps the event",
+      SUITE,
+    ],
+    [
+      "MySQL: a prune keeps a dead row that blocks its key",
+      "d.order_phase = 'blocking'",
+      "false",
+      "dead delivery that blocks its key",
+      OUTBOX,
+    ],
+    [
+      "MySQL: a prune of limits checks the version",
+      "versions.get(key!) === version",
+      "versions.has(key!)",
+      "a prune of a target's limit",
+    ],
+    ["MySQL: a prune of limits locks its records", ', "lock")', ")", "a prune of a target's limit"],
+    [
+      "MySQL: a prune of pauses checks the version",
+      " and version = ${BigInt(version!)}",
+      "",
+      "a prune of a target's pause",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/queries/batches.ts", RACES, [
+    [
+      "MySQL: a batch is rechecked under its locks",
+      "selected, search.condition)",
+      "selected)",
+      "two claims of a message",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/queries/erasure.ts", RACES, [
+    [
+      "MySQL: an erasure skips a leased row",
+      "${REMAINS} and ${isFree(clock(now))}",
+      "${REMAINS}",
+      "a claim and an erasure",
+    ],
+    [
+      "MySQL: an erasure skips an event that it did not mark",
+      "select ${IS_ERASED} from",
+      "select true from",
+      "whose dedupe key a transaction holds",
+      ERASURE,
+    ],
+    [
+      "MySQL: an erasure waits for a locked event",
+      "${id} for share",
+      "${id}",
+      "waits for an event that is locked",
+      ERASURE,
+    ],
+    [
+      "MySQL: an erased event is marked",
+      " e.retention_seconds = ${ERASING_SECONDS}, e.delete_when",
+      " e.delete_when",
+      "an erased event is never owed again",
+      OUTBOX,
+    ],
+    [
+      "MySQL: an erasure stays open while a delivery remains",
+      "${isErasing} and ${nothingRemains}",
+      "${isErasing}",
+      "a running delivery keeps its key",
+      OUTBOX,
+    ],
+    [
+      "MySQL: an erasure clears a lapsed claim",
+      "if(d.completed_at is null, null, d.claimed_by)",
+      "d.claimed_by",
+      "revoked once it lapses",
+      OUTBOX,
+    ],
+    [
+      "MySQL: an erasure skips a locked message",
+      'idsOf(await lockRows(tx, table, idsOf(found), columns("d.id")))',
+      "idsOf(found)",
+      "a locked dead message or rank",
+      ERASURE,
+    ],
+    [
+      "MySQL: an erasure skips a locked rank",
+      "${rank} for update skip locked",
+      "${rank} for update",
+      "a locked dead message or rank",
+      ERASURE,
+    ],
+    [
+      "MySQL: a row without an event is rechecked before it is cancelled",
+      'columns("d.id"), isOpen)',
+      'columns("d.id"))',
+      "the cancel of a row without an event",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/inbox.ts", RACES, [
+    ["MySQL: message claims skip live leases", " and ${isFree(at)}", "", "two claims of a message"],
+    [
+      "MySQL: claims of a message have distinct timestamps",
+      "greatest(${at}, coalesce(d.claimed_at, 0) + 1)",
+      "${at}",
+      "fences are unique under a frozen clock",
+      SUITE,
+    ],
+    [
+      "MySQL: an open message keeps its row locked",
+      "([fence])} for update",
+      "([fence])}",
+      "a message's claim and a late transaction",
+    ],
+    [
+      "MySQL: a message's renewal requires the claim",
+      'columns("d.id"), isHeldUnder(fences))',
+      'columns("d.id"))',
+      "a message's claim and a late renewal",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/queries/inbox.ts", RACES, [
+    [
+      "MySQL: a message's fence checks the claim",
+      "(d.id, d.claimed_by, d.claimed_at) in (${fences})",
+      "true",
+      "a message's claim and a late settlement",
+    ],
+    [
+      "MySQL: a message's fence checks that the claim is active",
+      "and d.completed_at is null and d.leased_until is not null",
+      "",
+      "a settlement parks, completes or dead-letters",
+      SUITE,
+    ],
+    [
+      "MySQL: a copy of a message waits in a read",
+      "messageId)} for share",
+      "messageId)}",
+      "blocks no other message while a copy waits",
+      INBOX,
+    ],
+    [
+      "MySQL: a message's settlement locks its row",
+      "claimedAt]])} for update",
+      "claimedAt]])}",
+      "a message's claim and a late settlement",
+    ],
+    ["MySQL: a rank is locked", "${consumer} for update", "${consumer}", "two later ranks"],
+    ["MySQL: a lower rank is stale", "if (stored !== undefined && stored > rank) return [];", "", "two later ranks"],
+    ["MySQL: a key's first rank is rechecked", "await lock() === rank", "true", "the first two ranks"],
+    ["MySQL: a reconciliation locks its rows", "${isGap(now)} for update", "${isGap(now)}", "a reconciliation and"],
+    [
+      "MySQL: a reconciliation rechecks its rows",
+      " and ${isGap(now)} for update",
+      " for update",
+      "a reconciliation and",
+    ],
+    [
+      "MySQL: dead messages are locked",
+      "(${integers(ids)}) for update",
+      "(${integers(ids)})",
+      "a replay and a discard",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/migrations/001_tables.ts", RACES, [
+    ["MySQL: a message is recorded once", "unique index message", "index message", "two copies of a message"],
+  ]),
+  ...mutantsOf("src/storage/mysql/migrations/migrator.ts", MIGRATING, [
+    [
+      "MySQL: migrators exclude each other",
+      "await this.#lock(session, lock);",
+      "",
+      "times out with advice behind another migrator",
+    ],
+  ]),
+];

@@ -1,0 +1,148 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const RACES = "tests/proof/mysql_races.test.ts";
+const FENCES = "tests/proof/mysql_fences.test.ts";
+const SUITE = "tests/storage/mysql_conformance.test.ts";
+const TRANSACTIONS = "tests/storage/mysql/transactions.test.ts";
+
+/** What keeps an event or acknowledgement from committing without its change on MySQL. */
+export const mysqlTransactionMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/mysql/connection/xa_transaction.ts", TRANSACTIONS, [
+    ["MySQL: transactions read committed rows", "'READ-COMMITTED'", "'REPEATABLE-READ'", "two requeues", RACES],
+    ["MySQL: a failed statement is remembered", "this.failure ??= { cause: error };", "", "commits nothing after"],
+    [
+      "MySQL: a savepoint forgives no earlier failure",
+      "this.#failureAtSavepoint.get(key)",
+      "undefined",
+      "forgives a failure",
+    ],
+    ["MySQL: a commit waits for running statements", "this.running > 0", "false", "commits nothing after"],
+    [
+      "MySQL: the server ends a hung transaction",
+      'idleMs === undefined ? ""',
+      'true ? ""',
+      "a hung transaction is terminated",
+      SUITE,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/connection/guarded_connection.ts", SUITE, [
+    [
+      "MySQL: a client is unusable after its transaction",
+      "if (message !== null) throw new TypeError(message);",
+      "",
+      "the client is unusable after the transaction ends",
+    ],
+    [
+      "MySQL: a client cannot be released",
+      "!RESERVED.has(property)",
+      "true",
+      "from releasing its connection",
+      TRANSACTIONS,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/connection/joined_transaction.ts", TRANSACTIONS, [
+    [
+      "MySQL: a marker detects a lost transaction",
+      "digest = ${marker} and slot = ${KEY_SLOT})`",
+      "digest = ${marker} and slot = ${KEY_SLOT}) is not null`",
+      "a lost transaction fires nothing",
+      FENCES,
+    ],
+    [
+      "MySQL: nothing is sent after a joined transaction ends",
+      "if (watched.isEnding) return",
+      "if (false) return",
+      "refuses a fire after",
+    ],
+    ["MySQL: a veto fails later writes", '"start transaction read only"', '"do 0"', "later writes after a veto"],
+  ]),
+  ...mutantsOf("src/storage/mysql/connection/transaction_watch.ts", TRANSACTIONS, [
+    [
+      "MySQL: a joined transaction with events cannot commit implicitly",
+      "early !== undefined && tx.hasWritten",
+      "false",
+      "commits nothing after",
+    ],
+    [
+      "MySQL: a reply shows that no transaction is open",
+      " || isOutsideTransaction(reply)",
+      "",
+      "refuses a connection without a transaction",
+    ],
+    [
+      "MySQL: a queued COMMIT ends a joined transaction",
+      "tx.isEnding = ends;",
+      "",
+      "a fire behind a queued COMMIT",
+      FENCES,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/transaction.ts", SUITE, [
+    [
+      "MySQL: a vetoed transaction does not commit",
+      "this.#isDoomed = true;",
+      "",
+      "an aborted transaction does not commit",
+    ],
+    [
+      "MySQL: the fires of a transaction take dedupe keys in turn",
+      "this.#lastTurn.then(work, work)",
+      "work()",
+      "fired concurrently in one transaction",
+      TRANSACTIONS,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/append.ts", FENCES, [
+    [
+      "MySQL: a fire depends on the joined transaction",
+      " where ${tx.isCurrent}",
+      "",
+      "a lost transaction fires nothing",
+    ],
+    [
+      "MySQL: half a fire is retracted",
+      "await retract(session, tables, events.map(({ id }) => id))",
+      "await Promise.resolve()",
+      "removes an event whose deliveries were rejected",
+      TRANSACTIONS,
+    ],
+    [
+      "MySQL: deliveries are unique per event, receiver and target",
+      "  requireDistinct(deliveries);\n",
+      "",
+      "rejects a duplicate delivery",
+      SUITE,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/key_locks.ts", FENCES, [
+    [
+      "MySQL: a dedupe key depends on the joined transaction",
+      "${source} where ${tx.isCurrent}",
+      "${source} where true",
+      "a lost transaction fires nothing",
+    ],
+    ["MySQL: a duplicate's key is read past the snapshot", "]))} for share", "]))}", "newer than its snapshot"],
+    ["MySQL: a duplicate's event is read past the snapshot", "v.id for share", "v.id", "newer than its snapshot"],
+    [
+      "MySQL: a serialized key is locked exclusively",
+      "insert into ${rows} on duplicate key update used_at = v.value",
+      "insert ignore into ${rows}",
+      "two fires of a serialized key",
+      RACES,
+    ],
+    [
+      "MySQL: guard rows confine the gap of a contested key",
+      "[...guards, KEY_SLOT]",
+      "[KEY_SLOT]",
+      "hold up no other fire",
+      TRANSACTIONS,
+    ],
+    [
+      "MySQL: keys are locked in order",
+      "[...values.keys()].sort()",
+      "[...values.keys()]",
+      "keys in opposite order do not deadlock",
+      SUITE,
+    ],
+  ]),
+];

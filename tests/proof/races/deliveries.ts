@@ -1,0 +1,195 @@
+/** Calls that compete for a delivery or an event. */
+import assert from "node:assert/strict";
+import type { ClaimedDelivery, NewEvent } from "../../../src/storage/records.ts";
+import type { Fired, Given } from "../../suite/storage/given.ts";
+import { fireKeys, heads } from "../../suite/storage/ordered_given.ts";
+import { aDelivery, anEvent, dead, retryIn, succeeded } from "../../suite/storage/samples.ts";
+import { type Contender, type Race, twice } from "./interleave.ts";
+
+/** After every lease and retention of these races. */
+const LATER_MS = 3_600_000;
+
+const claims = (given: Given): Contender => ({
+  run: async (by) => (await given.claim({ by, worker: "worker-b", now: given.later(LATER_MS) })).length > 0,
+});
+
+const takes = (given: Given, { fence }: ClaimedDelivery): Contender => ({
+  waits: true,
+  run: async (by) => await by.take({ fence, worker: "worker-b", leaseMs: 60_000, now: given.now }) !== null,
+});
+
+const settles = (given: Given, { fence }: ClaimedDelivery): Contender => ({
+  run: async (by) => (await by.settle([{ fence, settlement: succeeded }], given.now))[0] === "applied",
+});
+
+const acknowledges = ({ fence }: ClaimedDelivery): Contender => ({
+  waits: true,
+  async run(by) {
+    const opened = await by.acknowledge(fence, { timeoutMs: 60_000, success: succeeded });
+    if (opened !== null) assert.equal(await opened.finish(succeeded), "applied", "An open transaction keeps its claim");
+    return opened !== null;
+  },
+});
+
+const reopens = (given: Given, event: NewEvent, receiverKey = "stock.reserve"): Contender => ({
+  waits: true,
+  async run(by) {
+    const deliveries = [aDelivery(event, { receiverKey })];
+    const { reopened, added } = await by.reopen([{ eventId: event.id, deliveries }], given.now);
+    return reopened + added > 0;
+  },
+});
+
+const requeues = (given: Given, id: string): Contender => ({
+  waits: true,
+  run: async (by) => await by.operations.requeue([id], given.now) > 0,
+});
+
+const prunes = (given: Given): Contender => ({
+  async run(by) {
+    const request = { arm: "ordinary", retentionMs: 1, maxRows: 10, maxEvents: 10, stopping: [] } as const;
+    return (await by.operations.prune(request, given.later(LATER_MS))).events > 0;
+  },
+});
+
+async function deadDelivery(given: Given, fields: Fired = {}): Promise<{ event: NewEvent; id: string }> {
+  const event = await given.fire(fields);
+  const claimed = await given.claimOne();
+  await given.settled(claimed, dead());
+  return { event, id: claimed.fence.id };
+}
+
+export const deliveryRaces: Readonly<Record<string, Race>> = {
+  "two claims of a delivery": async (given) => {
+    await given.fire();
+    return twice(claims(given));
+  },
+
+  "a claim and a cancel": async (given) => {
+    await given.fire();
+    const { id } = await given.row();
+    const cancels: Contender = { run: async (by) => (await by.operations.cancel([id], "no", given.now)).length > 0 };
+    return { contenders: [claims(given), cancels] };
+  },
+
+  "a claim and a late settlement": async (given) => ({
+    contenders: [claims(given), settles(given, await given.held())],
+  }),
+
+  "a claim and a late renewal": async (given) => {
+    const renewals = [{ fence: (await given.held()).fence, leaseMs: 60_000 }];
+    const renews: Contender = { run: async (by) => (await by.renew(renewals, given.later(LATER_MS))).size > 0 };
+    return { contenders: [claims(given), renews] };
+  },
+
+  "a claim and a late receiver's transaction": async (given) => ({
+    contenders: [claims(given), acknowledges(await given.held({ leaseMs: 1 }))],
+  }),
+
+  "a takeover and a receiver's transaction": async (given) => {
+    const held = await given.held();
+    return { contenders: [takes(given, held), acknowledges(held)] };
+  },
+
+  "two takeovers": async (given) => twice(takes(given, await given.held())),
+
+  "a takeover and a release of unknown claims": async (given) => ({
+    contenders: [takes(given, await given.held()), { run: async (by) => await by.releaseUnknown("worker-a", []) > 0 }],
+  }),
+
+  "an ordered claim and that of a requeued earlier row": async (given) => {
+    const [first] = await fireKeys(given, "a", "a");
+    await given.settled((await heads(given))[0]!, dead());
+    const claimsHead: Contender = { run: async (by) => (await heads(given, { by })).length > 0 };
+    const requeuesFirst: Contender = {
+      run: async (by) => await requeues(given, first!).run(by) && await claimsHead.run(by),
+    };
+    return { contenders: [claimsHead, requeuesFirst] };
+  },
+
+  "two backfills of an order key": async (given) => {
+    await given.fire();
+    return twice({ run: async (by) => await by.giveOrder(["stock.reserve"]) > 0 });
+  },
+
+  "a retry and an early claim": async (given) => {
+    await given.settled(await given.held(), retryIn(60_000));
+    const row = await given.row();
+    const retries: Contender = { run: async (by) => await by.operations.retry!([row], given.now) > 0 };
+    const claimsEarly: Contender = {
+      run: async (by) => (await given.claim({ by, ignoreBackoff: true }))[0]?.availableAt === row.availableAt,
+    };
+    return { contenders: [retries, claimsEarly] };
+  },
+
+  "two requeues": async (given) => twice(requeues(given, (await deadDelivery(given)).id)),
+
+  "two replays that add a delivery": async (given) => twice(reopens(given, await given.fire(), "mail")),
+
+  "two unblockings": async (given) => {
+    await deadDelivery(given, { key: "a", orderKey: "a" });
+    return twice({ waits: true, run: async (by) => await by.operations.unblock("stock.reserve", "a", given.now) > 0 });
+  },
+
+  "a prune and a replay": async (given) => ({
+    contenders: [prunes(given), reopens(given, (await deadDelivery(given)).event)],
+  }),
+
+  "a prune and a requeue": async (given) => ({
+    contenders: [prunes(given), requeues(given, (await deadDelivery(given)).id)],
+  }),
+
+  "a prune and a duplicate fire": async (given) => {
+    await deadDelivery(given, { dedupeKey: "a" });
+    const fires: Contender = {
+      waits: true,
+      run: (by) =>
+        by.transaction(async (tx) => {
+          const event = anEvent({ dedupeKey: "a" });
+          const existing = (await by.append(tx, [event], [], given.now)).duplicates.get(event.id);
+          assert.deepEqual((await by.findEvents({}, tx)).map(({ id }) => id), [existing ?? event.id]);
+          return existing === undefined;
+        }),
+    };
+    const check = async () => assert.equal(await given.count("dedupe_keys"), await given.count("events"));
+    return { contenders: [prunes(given), fires], check };
+  },
+
+  "two fires of a dedupe key": (given) =>
+    Promise.resolve(twice({
+      waits: true,
+      run: (by) =>
+        by.transaction(async (tx) =>
+          (await by.append(tx, [anEvent({ dedupeKey: "a" })], [], given.now)).duplicates.size === 0
+        ),
+    })),
+
+  "two fires of a serialized key that exists": async (given) => {
+    await given.storage.transaction((tx) => given.storage.serialize(tx, ["a"]));
+    return twice({
+      waits: true,
+      run: (by) =>
+        by.transaction(async (tx) => {
+          await by.serialize(tx, ["a"]);
+          if ((await by.findEvents({}, tx)).length > 0) return false;
+          await by.append(tx, [anEvent()], [], given.now);
+          return true;
+        }),
+    });
+  },
+
+  "a claim and an erasure": async (given) => {
+    const { id } = await given.fire();
+    const erases: Contender = { run: async (by) => await by.operations.erasure!.eraseEvents([id], given.now) > 0 };
+    return { contenders: [claims(given), erases] };
+  },
+
+  "a claim and the cancel of a row without an event": async (given) => {
+    await fireKeys(given, "a");
+    await given.database.query(`delete from ${given.database.table("events")}`);
+    const cancels: Contender = {
+      run: async (by) => (await by.operations.erasure!.cancelStranded(null, given.now)).deliveries > 0,
+    };
+    return { contenders: [claims(given), cancels] };
+  },
+};
