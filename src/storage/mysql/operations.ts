@@ -75,7 +75,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     const isIdle = sql`d.completed_at is null and ${isFree(clock(now))}`;
     if (within !== undefined) await this.renewOwnClaims(within, now);
     const cancelled = await this.#connections.sessionOf(what, within, "work").atomically(async (tx) => {
-      // A caller at REPEATABLE READ would keep the lock of a row that does not match, and the gap of one that is absent.
+      // At REPEATABLE READ, the caller would keep a lock on each row that does not match, or on the gap in its place.
       const found = await tx.query(
         sql`select ${columns("d.id")} from ${listedDeliveries(this.#tables, deliveryIds)} where ${isIdle}`,
       );
@@ -102,11 +102,8 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     const source = deliveryId === undefined
       ? deliveriesOfEvents(this.#tables, [eventId])
       : listedDeliveries(this.#tables, [deliveryId]);
-    const rows = await this.#session("read failed attempts").query(
-      sql`select ${
-        columns("d.id", "d.failures")
-      } from ${source} where d.event_id = ${eventId} and d.failures is not null`,
-    );
+    const rows = await this.#session("read failed attempts").query(sql`select ${columns("d.id", "d.failures")}
+      from ${source} where d.event_id = ${eventId} and d.failures is not null`);
     return new Map(rows.map(([id, failures]) => [id!, JSON.parse(failures!)]));
   }
 

@@ -15,7 +15,6 @@ const NEEDED: MysqlGrants = [
   ["events", ["select"]],
   ["deliveries", ["select", "update", "delete"]],
   ["receivers", ["select", "insert", "update", "delete"]],
-  ["locks", ["select", "delete"]],
   ["pauses", ["select"]],
   ["receiver_successes", ["select", "insert", "update"]],
 ];
@@ -31,7 +30,7 @@ const NEEDED_IN_ORDER: MysqlGrants = [["ordered_turns", ["select", "insert", "up
 
 const NEEDED_FOR_LIMITS: MysqlGrants = [
   ["receiver_limits", ["select", "insert", "update"]],
-  ["locks", ["insert"]],
+  ["locks", ["select", "insert", "delete"]],
 ];
 
 /** Lists what a relay with these needs may not do. Ignores tables that do not exist. */

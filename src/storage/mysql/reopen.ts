@@ -75,9 +75,8 @@ export function requeue(
   ids: readonly string[],
   now: Instant | undefined,
 ): Promise<number> {
-  const dead = sql`select ${columns("d.id", "d.event_id")} from ${
-    listedDeliveries(tables, ids)
-  } where d.status = 'dead'`;
+  const dead = sql`select ${columns("d.id", "d.event_id")}
+    from ${listedDeliveries(tables, ids)} where d.status = 'dead'`;
   return session.atomically(async (tx) => {
     const locked = await lockEvents(tx, tables, (await tx.query(dead)).map(([, eventId]) => eventId!));
     if (locked.size === 0) return 0;

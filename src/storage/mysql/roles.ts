@@ -60,8 +60,8 @@ export function rolesScript({ prefix }: MysqlTables): string {
     grants.map(([table, rights]) => `${start}grant ${rights.join(", ")} on \`${prefix}${table}\` to ${role};`).join(
       "\n",
     );
-  return `-- Run this in the application's database, after migrating. Roles belong to the server, so outboxes in its other
--- databases share these two unless their prefix differs.
+  return `-- Run this in the application's database, after migrating. Roles belong to the server, so outboxes in its
+-- other databases share these two unless their prefix differs.
 -- Neither may create, alter or drop anything. Give the user of each process one of them:
 -- grant ${relay} to shop_worker;
 -- set default role all to shop_worker;

@@ -48,7 +48,7 @@ export function limitQueries(
         { key, version, firstVersion: BigInt(version) + 1n, holders, starts, expiresAtMs: null },
       ]),
 
-    // A new record's version comes from the clock, so that a writer who read a pruned record cannot match its successor.
+    // A first version comes from the clock, so that a writer who read a pruned record cannot match its successor.
     writeTargetLimits(session, records) {
       const byKey: Record<string, { version: number; holders: unknown; starts: unknown; expires: number }> = JSON.parse(
         records,
@@ -124,9 +124,8 @@ async function create(tx: MysqlSession, tables: MysqlTables, writes: readonly Li
   await tx.execute(sql`insert into ${locks} (digest, slot, used_at)
     values ${intents.map((intent) => sql`(${intent}, ${DATABASE_CLOCK})`)}`);
   const isUncontested = async (some: readonly LimitWrite[]): Promise<boolean> => {
-    const probe = sql`select ${columns("count(*)")} from ${
-      valuesTable("v (digest)", some.map((one) => [digestOf(one)]))
-    }
+    const digests = valuesTable("v (digest)", some.map((one) => [digestOf(one)]));
+    const probe = sql`select ${columns("count(*)")} from ${digests}
       straight_join ${locks} k force index (primary) on k.digest = v.digest for update of k nowait`;
     return await tx.tryQuery(probe, LOCK_NOWAIT) !== null;
   };

@@ -12,7 +12,7 @@ import { inFiringOrder } from "./outbox.ts";
 
 const IN_QUEUE_ORDER = raw("order by d.receiver_key, d.queue_at, d.id");
 
-/** Whether row `d` waits for its time. The lease excludes rows that were claimed early or parked with a task backend. */
+/** Whether row `d` waits for its time. The lease excludes rows claimed early or parked with a task backend. */
 export function isWaiting(now: SqlText): SqlText {
   return sql`d.phase = 'owed' and d.queue_at > ${now} and ${isFree(now)}`;
 }
@@ -36,7 +36,8 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
   const ended = (source: SqlText, [status, receiver, id, limit]: OperationQueries["ended"], only?: string | null) =>
     sql`select ${record("d.completed_at")} from ${source}
       where d.phase = ${status} and ${isAfter(receiver, 0n, id)} and ${isOf(only)} ${IN_QUEUE_ORDER} limit ${limit}`;
-  // A fan-out's order keys are the key, `#` and a digest. `$` is the character after `#`.
+  // A fan-out's order keys are the key, `#` and a digest. `$` is the character after `#`. Plain literals would have the
+  // connection's collation, which conflicts with the key's.
   const blocking = (receiver: string, key: string): SqlText =>
     sql`${deliveries} d force index (ordered) where d.order_phase = 'blocking' and d.receiver_key = ${receiver}
       and (d.queue_key = ${key} or d.queue_key > ${`${key}#`} and d.queue_key < ${`${key}$`})
@@ -82,16 +83,11 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
 
     // Sorts by the whole index; see `candidateOf`.
     async lastSuccesses(session, receivers, now) {
+      const ofRows = sql`(select d.queue_at from ${queue} where d.phase = 'succeeded' and d.receiver_key = v.item
+        order by d.phase desc, d.receiver_key desc, d.queue_at desc limit 1)`;
+      const ofRecord = sql`(select s.last_succeeded_at from ${successes} s where s.receiver_key = v.item)`;
       const rows = await session.query(sql`select ${columns("null", clock(now), "null")}
-        union all
-        select ${
-        columns(
-          "v.item",
-          sql`(select d.queue_at from ${queue} where d.phase = 'succeeded' and d.receiver_key = v.item
-            order by d.phase desc, d.receiver_key desc, d.queue_at desc limit 1)`,
-          sql`(select s.last_succeeded_at from ${successes} s where s.receiver_key = v.item)`,
-        )
-      } from ${textList(receivers)}`);
+        union all select ${columns("v.item", ofRows, ofRecord)} from ${textList(receivers)}`);
       return rows.map(([key, stored, remembered]) => {
         const isStoredLater = !remembered || !!stored && BigInt(stored) > BigInt(remembered);
         return [key, isStoredLater ? stored : remembered];
@@ -155,7 +151,8 @@ export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQue
       return inFiringOrder(
         await session.query(sql`select ${EVENT_COLUMNS} from (
           select c.id from ${events} c force index (causation) where c.causation_id = ${eventId}
-          order by c.recorded_at, c.id limit ${limit}) p straight_join ${events} e force index (primary) on e.id = p.id`),
+          order by c.recorded_at, c.id limit ${limit}) p
+          straight_join ${events} e force index (primary) on e.id = p.id`),
       );
     },
 

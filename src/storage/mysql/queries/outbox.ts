@@ -82,9 +82,8 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         }
         const isStale = sql`r.app = ${app} and r.release <> ${release}
           and r.last_seen < ${clock(now)} - ${micros(ANNOUNCEMENT_RETENTION_MS)}`;
-        const stale = sql`select ${
-          columns("r.receiver_key", "r.app", "r.release")
-        } from ${receivers} r where ${isStale}`;
+        const stale = sql`select ${columns("r.receiver_key", "r.app", "r.release")}
+          from ${receivers} r where ${isStale}`;
         if ((await tx.query(stale)).length === 0) return [];
         const locked = await tx.query(sql`${stale} for update skip locked`);
         await deleteRows(tx, receivers, "receiver_key, app, `release`", locked);

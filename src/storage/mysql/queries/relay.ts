@@ -75,13 +75,11 @@ export function relayQueries(tables: MysqlTables): MysqlQueries<Omit<RelayQuerie
 
     async writeHeartbeat(session, worker, report, keepMs, now) {
       await session.execute(sql`insert into ${heartbeats} (worker, seen_at, report)
-        values (${worker}, ${
-        clock(now)
-      }, ${report}) as n on duplicate key update seen_at = n.seen_at, report = n.report`);
+        values (${worker}, ${clock(now)}, ${report}) as n
+        on duplicate key update seen_at = n.seen_at, report = n.report`);
       const isExpired = sql`seen_at < ${clock(now)} - ${micros(keepMs)}`;
-      for (
-        const [expired] of await session.query(sql`select ${columns("worker")} from ${heartbeats} where ${isExpired}`)
-      ) {
+      const rows = await session.query(sql`select ${columns("worker")} from ${heartbeats} where ${isExpired}`);
+      for (const [expired] of rows) {
         await session.execute(sql`delete from ${heartbeats} where worker = ${expired} and ${isExpired}`);
       }
       return [];
