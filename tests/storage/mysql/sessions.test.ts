@@ -127,7 +127,7 @@ async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void
   assert.deepEqual(sorted(delivered), sorted([...expected, ...expected]));
 
   const { deliveries: scheduled } = await listDeliveries(outbox, { receivers: ["later"] });
-  assert.deepEqual(scheduled.map(({ dueAt }) => dueAt), KEYS.map(() => DUE_AT));
+  assert.deepEqual(scheduled.map(({ availableAt }) => availableAt), KEYS.map(() => DUE_AT));
   // The smallest offset that a time zone could add is fifteen minutes.
   assert.ok(scheduled.every(({ owedSince }) => Math.abs(owedSince.getTime() - Date.now()) < 600_000));
   assert.deepEqual(await drainOutbox(outbox, { now: new Date(DUE_AT.getTime() - 1) }), {});

@@ -5,7 +5,8 @@ import { inspect } from "node:util";
 import { createPool, type Pool, type PoolConnection, type QueryOptions } from "mysql2";
 import { createOutbox, DatabaseUnreachable, event, fire, type Outbox, receiver, runRelay } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
+import { freshMysqlDatabase, type MysqlDatabase, queryOnce } from "../../support/mysql.ts";
+import { startMysql } from "../../support/mysql_server.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 
 const Placed = event<null>("order.placed");
@@ -68,17 +69,17 @@ describe("first use of MySQL", () => {
   });
   after(() => database[Symbol.asyncDispose]());
 
-  async function countEvents(): Promise<unknown> {
-    return (await database.query("select count(*) as total from owed_events"))[0]!.total;
+  async function countEvents(url = database.url): Promise<unknown> {
+    return (await queryOnce(url, "select count(*) as total from owed_events"))[0]!.total;
   }
 
   /** Every way to start fails, each time, and writes no event. */
-  async function assertRejected(app: App, message: RegExp): Promise<void> {
-    const events = await countEvents();
+  async function assertRejected(app: App, message: RegExp, url = database.url): Promise<void> {
+    const events = await countEvents(url);
     await assert.rejects(fireOne(app), { name: "TypeError", message });
     await assert.rejects(app.outbox.storage.migrate(), { name: "TypeError", message });
     await assert.rejects(runRelay(app.outbox), { name: "TypeError", message });
-    assert.equal(await countEvents(), events);
+    assert.equal(await countEvents(url), events);
   }
 
   it("rejects a table that is not InnoDB, until the suggested statement has run", async () => {
@@ -118,15 +119,12 @@ describe("first use of MySQL", () => {
   });
 
   it("rejects a statement-based binary log, and accepts a mixed one", async () => {
-    assert.deepEqual(
-      await database.query("select @@log_bin as is_on"),
-      [{ is_on: 1 }],
-      "the server needs a binary log",
-    );
-    await using app = openApp(database.url, (connection) => connection.query("set binlog_format = STATEMENT"));
-    await assertRejected(app, /binlog_format is STATEMENT.*set it to ROW/);
-    await using mixed = openApp(database.url, (connection) => connection.query("set binlog_format = MIXED"));
+    await using server = await startMysql({ options: ["--binlog-format=STATEMENT"] });
+    await using mixed = openApp(server.url, (connection) => connection.query("set binlog_format = MIXED"));
+    await mixed.outbox.storage.migrate();
     assert.ok(await fireOne(mixed));
+    await using app = openApp(server.url);
+    await assertRejected(app, /binlog_format is STATEMENT.*set it to ROW/, server.url);
   });
 
   describe("with a stand-in for the server's version", () => {
@@ -176,6 +174,7 @@ describe("first use of MySQL", () => {
 
   it("reports a wrong password without showing it, and not as an outage", async () => {
     const url = Object.assign(new URL(database.url), { password: "not-the-password" });
+    url.searchParams.set("allowPublicKeyRetrieval", "true");
     await using app = openApp(url.href);
     for (const start of [() => fireOne(app), () => runRelay(app.outbox)]) {
       await assert.rejects(start, (error) => {
@@ -200,10 +199,14 @@ describe("first use of MySQL", () => {
   it("rejects what is not a pool, without showing a URL's password", async () => {
     const connection = await database.pool.getConnection();
     connection.release();
-    for (const source of [undefined, null, {}, "mysql://app:secret@127.0.0.1/shop", connection, () => ({})]) {
+    for (const source of [undefined, null, {}, "mysql://app:secret@127.0.0.1/shop", connection]) {
       assert.throws(() => mysqlStorage(source as never), { name: "TypeError", message: /^(?!.*secret).*createPool/ });
     }
-    assert.throws(() => mysqlStorage(() => database.pool), /must make a new pool each time/);
+  });
+
+  it("rejects a factory that makes no new pool, at first use", async () => {
+    await assert.rejects(mysqlStorage(() => ({}) as never).migrate(), { name: "TypeError", message: /createPool/ });
+    await assert.rejects(mysqlStorage(() => database.pool).migrate(), /must make a new pool each time/);
   });
 
   it("rejects invalid options", () => {

@@ -209,7 +209,8 @@ export const deliverRequestCases: Cases = {
     const missing = given.changed({ pendingMigrations: () => Promise.resolve([...given.storage.migrations]) });
     const early = await post(given.outbox([onOrder("stock")], { storage: missing }), "/deliver", `Bearer ${token}`);
     assert.equal(early.status, 503);
-    assert.match(await early.text(), /the database lacks migration 1 \\"tables\\", migration 2 \\"ordered\\"/);
+    const names = given.storage.migrations.map(({ version, name }) => `migration ${version} "${name}"`);
+    assert.equal((await early.json()).problem, `the database lacks ${names.join(", ")}`);
     assert.deepEqual(await given.outcomes(), ["stock pending 0"]);
   },
 };

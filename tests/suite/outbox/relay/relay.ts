@@ -259,10 +259,9 @@ export const relayCases: Cases = {
     const outbox = given.outbox([onOrder("stock")], { storage: database.storage });
     const error = await rejection(runRelay(outbox, { signal: AbortSignal.abort() }));
     assert.ok(error instanceof MigrationsMissing);
-    assert.match(
-      error.message,
-      /database at \S+: migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing; run the relay's command "migrate"/,
-    );
+    const names = database.storage.migrations.map(({ version, name }) => `${version} "${name}"`);
+    const missing = names.length === 1 ? `migration ${names[0]} is` : `migrations ${names.join(", ")} are`;
+    assert.match(error.message, new RegExp(`database at \\S+: ${missing} missing; run the relay's command "migrate"`));
   },
 
   "stops completely if onReady fails": async (given) => {
