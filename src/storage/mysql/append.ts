@@ -106,7 +106,8 @@ function deliveryRow({ eventId, receiverKey, target, maxAttempts, orderKey, dueA
  * `available_at` is never in the past, where a claim's cursor could skip the row.
  */
 function insertDeliveries({ events, deliveries }: MysqlTables, rows: readonly SqlText[]): SqlText {
-  const due = raw("coalesce(v.due_at, e.recorded_at + v.delay)");
+  // A column of nulls has no numeric type, and would turn the sum into a floating-point number.
+  const due = raw("coalesce(cast(v.due_at as signed), e.recorded_at + cast(v.delay as signed))");
   return sql`insert into ${deliveries} (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at,
       available_at, owed_since)
     select e.id, v.receiver, v.target, v.digest, v.attempts, v.order_key, ${due},

@@ -101,6 +101,14 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#open instanceof JoinedTransaction ? this.#open.isOpen : this.#whyRefused === null;
   }
 
+  get id(): string | undefined {
+    return this.#open instanceof JoinedTransaction ? this.#open.id : undefined;
+  }
+
+  get endedEarly(): boolean {
+    return this.#open instanceof JoinedTransaction && this.#open.endedEarly;
+  }
+
   get hadForeignSavepoints(): boolean {
     return this.#open.hadForeignSavepoints;
   }

@@ -205,8 +205,9 @@ describe("transactions on MySQL", () => {
               await fault(connection, () => fire(tx, Placed({ n: 1 }), dedupeKey ? { dedupeKey } : {}));
             })
           );
-          // An application that catches every error commits an empty transaction.
-          await (/caught|allSettled/.test(name) ? work : assert.rejects(work, /Deadlock|undo|Duplicate/));
+          // There the application has seen the fire itself fail.
+          if (name === "a caught deadlock") await work;
+          else await assert.rejects(work, /Deadlock|undo|Duplicate|TransactionEndedEarly/);
           assert.deepEqual(await stored(), NOTHING);
           assert.deepEqual(await db.query("select * from owed_dedupe_keys"), []);
         });

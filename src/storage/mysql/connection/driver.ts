@@ -87,6 +87,11 @@ export function isOutsideTransaction(result: unknown): boolean {
   return status !== undefined && (status & 1) === 0;
 }
 
+/** Whether a reply says that autocommit is on. */
+export function isAutocommitting(result: unknown): boolean {
+  return (((result as Partial<OkPacket> | undefined)?.serverStatus ?? 0) & 2) !== 0;
+}
+
 /** The SQL in the arguments of `query` or `execute`. */
 export function statementTextOf([statement]: readonly unknown[]): string {
   return String((statement as { readonly sql?: unknown } | undefined)?.sql ?? statement);

@@ -36,6 +36,7 @@ export class JoinedTransaction {
   #watched: WatchedTransaction | undefined;
   /** Takes the place of the watch. */
   #owner: OwningScope | undefined;
+  #hasFailed = false;
 
   constructor(
     connections: Connections,
@@ -56,11 +57,19 @@ export class JoinedTransaction {
     };
     // Synchronously if possible, so that the marker precedes the application's next statement.
     this.ready = connection instanceof Promise ? connection.then(mark) : mark(connection);
-    this.ready.catch(() => {});
+    this.ready.catch(() => this.#hasFailed = true);
   }
 
   get isOpen(): boolean {
-    return this.#owner?.isOpen ?? !this.#watched?.hasEnded;
+    return !this.#hasFailed && (this.#owner?.isOpen ?? !this.#watched?.hasEnded);
+  }
+
+  get id(): string | undefined {
+    return this.#watched?.id;
+  }
+
+  get endedEarly(): boolean {
+    return this.#watched?.endedEarly ?? false;
   }
 
   get hadForeignSavepoints(): boolean {

@@ -4,11 +4,14 @@
  */
 import { errorMonitor } from "node:events";
 import { boundariesIn, implicitCommitIn } from "../../shared/boundaries.ts";
-import { callObserved, type DriverConnection, isOutsideTransaction, statementTextOf } from "./driver.ts";
+import { callObserved, type DriverConnection, isAutocommitting, isOutsideTransaction, statementTextOf } from "./driver.ts";
 import { DEADLOCK, errnoOf, isConnectionLoss } from "./errors.ts";
+
+let transactionCount = 0;
 
 /** What is known about one transaction. */
 export class WatchedTransaction {
+  readonly id: string = String(++transactionCount);
   /** Whether a statement that ends it has been queued. Later statements run outside it. */
   isEnding = false;
   /** Whether it is over, so that other sessions see what it committed. */
@@ -18,6 +21,10 @@ export class WatchedTransaction {
   /** Whether a statement failed, which under some settings rolls everything back. */
   hasFailed = false;
   hadSavepoints = false;
+  /** Whether its owner committed after something else had ended it, so that the rest of the change autocommitted. */
+  endedEarly = false;
+  /** Whether the connection has gone on to another transaction or user. */
+  isSuperseded = false;
 
   end(): void {
     this.isEnding = this.hasEnded = true;
@@ -38,12 +45,13 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
   watched.set(connection, watch);
   for (const method of ["query", "execute"] as const) {
     const original = connection[method].bind(connection);
-    connection[method] = (...args) => watch.current.isEnding ? original(...args) : run(watch.current, original, args);
+    connection[method] = (...args) => (watch.current.isEnding ? runAfterEnd : run)(watch.current, original, args);
   }
   for (const method of DETACHING) {
     const original: unknown = Reflect.get(connection, method);
     if (typeof original !== "function") continue;
     Reflect.set(connection, method, (...args: unknown[]): unknown => {
+      watch.current.isSuperseded = true;
       if (!watch.current.isEnding) watch.current.end();
       return original.apply(connection, args);
     });
@@ -54,7 +62,8 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
 
 function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
   const text = statementTextOf(args);
-  const [boundary] = boundariesIn(text, "mysql");
+  const boundaries = boundariesIn(text, "mysql");
+  const [boundary] = boundaries;
   const implicit = boundary?.ends ? undefined : implicitCommitIn(text);
   // After a failure, a BEGIN is probably the application's retry.
   const early = implicit ?? (boundary?.ends === false && !tx.hasFailed ? boundary.command : undefined);
@@ -66,10 +75,20 @@ function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, 
   }
   const ends = boundary !== undefined || implicit !== undefined;
   tx.isEnding = ends;
+  tx.isSuperseded = boundaries.at(-1)?.begins ?? false;
   tx.hadSavepoints ||= /^\s*savepoint\b/i.test(text);
   return callObserved(original, args, (error, result) => {
     tx.hasFailed ||= Boolean(error);
     const reply = Array.isArray(result) && /^\s*call\b/i.test(text) ? result.at(-1) : result;
     if (ends || errnoOf(error) === DEADLOCK || isConnectionLoss(error) || isOutsideTransaction(reply)) tx.end();
   });
+}
+
+function runAfterEnd(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
+  const [boundary] = tx.isSuperseded || !tx.hasWritten ? [] : boundariesIn(statementTextOf(args), "mysql");
+  if (boundary === undefined) return original(...args);
+  tx.isSuperseded = true;
+  if (!/^commit/i.test(boundary.command)) return original(...args);
+  // Without autocommit, each COMMIT is followed by a new transaction.
+  return callObserved(original, args, (_error, result) => tx.endedEarly = isAutocommitting(result));
 }
