@@ -202,7 +202,8 @@ export interface Migration {
 }
 
 /**
- * The database of an outbox, created by `postgresStorage` or `libsqlStorage`. `Client` is the driver's transaction type.
+ * The database of an outbox, created by `postgresStorage`, `mysqlStorage` or `libsqlStorage`. `Client` is the driver's
+ * transaction type.
  *
  * You may call or wrap a storage. Third-party implementations are unsupported: the delivery guarantees depend on
  * locking behaviour that these types cannot express.

@@ -47,6 +47,7 @@ describe("docs/reference/configuration.md", () => {
     runRelay: "RunRelayOptions",
     deliverPending: "DeliverPendingOptions",
     postgresStorage: "PostgresStorageOptions",
+    mysqlStorage: "MysqlStorageOptions",
     libsqlStorage: "LibsqlStorageOptions",
     createHealthApp: "CreateHealthAppOptions",
   };
