@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
+import { createPool } from "mysql2/promise";
 import postgres from "postgres";
 import { libsqlStorage } from "@owed/outbox/libsql";
+import { mysqlStorage } from "@owed/outbox/mysql";
 import { postgresStorage } from "@owed/outbox/postgres";
 
 /** Version, name and SHA-256 of the SQL. Append a line to pin a new migration; never change a line. */
@@ -20,6 +22,9 @@ const PINNED = {
     "9 target_indexes 179f1bee5a73168865514e49bbcc697e05dd4afdfe201385d7702f7a9824f105",
     "10 heartbeats fd39f108c8a414617354ddc1915797a8851a6e0e9ce2460b64b1f44c158e1d62",
   ],
+  mysql: [
+    "1 tables d21739cda0b0c0c88283cf30627dcdf5e3173b92ad5fea0a77df1230ef6382c5",
+  ],
   libsql: [
     "1 tables 676fe7784fdf1bdbb186b55fcc2d438dd9a4368541ba2d477a7ffed2f06651c7",
     "2 ordered 3711ee381bc3f791cda232cf9c7487e7bc8589125888c8b5a263d044d8936386",
@@ -33,14 +38,15 @@ const PINNED = {
   ],
 };
 
-// Neither client connects: listing migrations runs no query.
+// No client connects: listing migrations runs no query.
 const storages = {
   postgres: postgresStorage(postgres()),
+  mysql: mysqlStorage((options) => createPool(options)),
   libsql: libsqlStorage(() => createClient({ url: ":memory:" })),
 };
 
 describe("pinned migrations", () => {
-  for (const backend of ["postgres", "libsql"] as const) {
+  for (const backend of ["postgres", "mysql", "libsql"] as const) {
     it(`keep their text on ${backend}`, () => {
       const pinned = PINNED[backend];
       const current = storages[backend].migrations.map(({ version, name, sql }) =>

@@ -139,6 +139,16 @@ describe("installing", { concurrency: 2 }, () => {
       assert.ok(existsSync(join(app, "shop.db")));
     });
 
+    it("says what to install for MySQL, whose driver is no dependency", async () => {
+      const print = run(app, "env", "DATABASE_URL=mysql://app@localhost/shop", ...RELAY.node, "migrate", "--print");
+      await assert.rejects(print, /mysql2 does not load; add it to your application with "npm install mysql2"/);
+    });
+
+    it("compiles into an executable without mysql2", async () => {
+      await run(app, "bun", "build", "--compile", "--outfile=relay", "node_modules/@owed/outbox/relay.ts");
+      assert.match(await run(app, "./relay", "--help"), /migrate/);
+    });
+
     describe("environment files", () => readsEnvFiles(app));
   });
 
@@ -152,6 +162,8 @@ describe("installing", { concurrency: 2 }, () => {
     });
     worksUnder("node", app, ["node", "node_modules/@owed/outbox/relay.js"]);
     worksUnder("bun", app, ["bun", "node_modules/@owed/outbox/relay.js"]);
+
+    it("does not install mysql2", () => assert.ok(!existsSync(join(app, "node_modules/mysql2"))));
 
     it("uses the application's Hono 5 with the documented override", async () => {
       const copies: { version: string }[] = JSON.parse(await run(app, "npm", "query", "#hono"));

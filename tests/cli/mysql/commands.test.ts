@@ -36,9 +36,9 @@ describe("the command on MySQL", () => {
     assert.deepEqual({ succeeded, dead }, { succeeded: 1, dead: 1 });
     assert.match(await run("dead"), /no mail server/);
     assert.match(await run("show", String(id)), /cli\.noted/);
-    await run("retry", "--receiver", "fail", "--yes");
+    await run("requeue", "--receiver", "fail", "--yes");
     assert.equal(JSON.parse(await run("status")).owed, 1);
-    await run("cancel", "--receiver", "fail", "--yes");
+    await run("cancel", "--receiver", "fail", "--reason", "test", "--yes");
     assert.equal(JSON.parse(await run("status")).owed, 0);
     await run("prune", "--yes");
     assert.equal(JSON.parse(await run("check")).ok, true);
