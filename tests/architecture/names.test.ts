@@ -3,7 +3,14 @@ import { describe, it } from "node:test";
 import { sourceFiles } from "./source_files.ts";
 
 // Option types of methods and client factories, which have no matching exported function.
-const OF_OTHERS = ["TransactionOptions", "PostgresClientOptions", "MysqlPoolOptions", "SendOptions", "SubscriptionRunOptions"];
+const OF_OTHERS = [
+  "TransactionOptions",
+  "PostgresClientOptions",
+  "MysqlPoolOptions",
+  "MysqlPoolOptions",
+  "SendOptions",
+  "SubscriptionRunOptions",
+];
 const DECLARED = /^export (?:async )?(?:abstract )?(interface|type|class|function|const) (\w+)/gm;
 
 const declared = sourceFiles("src").flatMap(({ path, text }) =>

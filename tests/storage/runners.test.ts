@@ -27,7 +27,7 @@ async function checkArguments(storage: Storage): Promise<void> {
   assert.deepEqual(await operations.unknownDeliveries(deliveryIds), MALFORMED);
   assert.deepEqual(await operations.eventLog!.countByStatus({ deliveryIds }), [["dead", 1]]);
   assert.equal(await inbox.replay(MALFORMED), 0);
-  assert.equal(await inbox.deadContent("x"), null);
+  assert.equal(await inbox.deadContent!("x"), null);
 }
 
 it("shared queries take fractional durations and malformed ids, libSQL", async () => {

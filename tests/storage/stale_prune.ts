@@ -7,7 +7,7 @@ export async function pruneAmong(
   candidates: PruneCandidate[],
   request: PruneRequest,
 ): Promise<PruneBatch> {
-  const { pruneCandidates } = operations;
+  const pruneCandidates = operations.pruneCandidates!;
   operations.pruneCandidates = () => Promise.resolve(candidates);
   try {
     return await operations.prune(request);
