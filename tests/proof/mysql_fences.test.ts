@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import type { PoolConnection } from "mysql2/promise";
+import type { ClaimedDelivery } from "../../src/storage/records.ts";
 import type { Settlement } from "../../src/storage/settlement.ts";
 import type { StorageTransaction } from "../../src/storage/storage.ts";
 import { Given } from "../suite/storage/given.ts";
@@ -99,6 +100,27 @@ describe("fences on MySQL", () => {
     const { fence } = await given.held();
     const answers = await given.storage.settle([{ fence, settlement: succeeded }, { fence, settlement: dead() }]);
     assert.deepEqual([answers, (await given.row()).status], [["applied", "already"], "succeeded"]);
+  });
+
+  it("a transaction cannot claim the lapsed row that it acknowledges", async () => {
+    const given = await emptyDatabase();
+    const opened = await given.acknowledge(await given.held({ leaseMs: 1 }));
+    const claimed = given.claim({ now: given.later(60_000), within: opened.tx });
+    assert.deepEqual(await claimed.finally(() => opened.abandon()), []);
+  });
+
+  it("a success is written before the work only under a lease that never lapsed", async () => {
+    const given = await emptyDatabase();
+    given.limits = { ...given.limits, success: succeeded };
+    const isWrittenAhead = async (held: ClaimedDelivery): Promise<boolean> => {
+      const opened = await given.acknowledge(held);
+      const rows = given.storage.findDeliveries({ deliveryId: held.fence.id }, given.now, opened.tx);
+      return (await rows.finally(() => opened.abandon()))[0]!.status === "succeeded";
+    };
+    assert.equal(await isWrittenAhead(await given.held({ leaseMs: 600_000 })), true);
+    assert.equal(await isWrittenAhead(await given.held({ leaseMs: 1 })), false, "lapsed");
+    const again = await given.claimOne({ now: given.later(1_000), leaseMs: 600_000 });
+    assert.equal(await isWrittenAhead(again), false, "lapsed before");
   });
 
   it("a lapsed row is not due while its receiver's transaction is open", async () => {
