@@ -50,6 +50,12 @@ export function parseMysqlUrl(text: string): MysqlUrl {
   };
   const [unknown] = parameters.unread()[0] ?? [];
   if (unknown !== undefined) {
+    // The name may be the part of a password that follows an unencoded "&".
+    if (parameters.isGiven("password") || parameters.isGiven("sslpassword")) {
+      throw new ConnectionSettingError(
+        'Cannot use DATABASE_URL: it has an unknown parameter; correct or remove it, or write the password\'s "&" as %26',
+      );
+    }
     const advice = /ssl|tls|cert/.test(unknown) ? "use ssl-mode, ssl-ca, ssl-cert or ssl-key" : "correct or remove it";
     throw parameters.error(unknown, `unknown parameter; ${advice}`);
   }
@@ -86,11 +92,24 @@ function partsOf(text: string): UrlParts {
       };
     }
   } catch { /* reported below: the error may quote the password */ }
+  if (parts && hasMisplacedParameter(text)) {
+    throw new ConnectionSettingError(
+      'Cannot use DATABASE_URL: write its parameters as "?name=value&name=value", and special characters of their ' +
+        "values in percent encoding",
+    );
+  }
   if (parts?.database) return parts;
   throw new ConnectionSettingError(
     "Cannot use DATABASE_URL: expected mysql://user:password@host:3306/database; " +
       (parts ? "add the database's name" : "write special characters of its password in percent encoding"),
   );
+}
+
+/** A wrong separator would drop a request for TLS, or make a password part of the database's name. */
+function hasMisplacedParameter(text: string): boolean {
+  const [path = "", ...query] = text.slice(text.lastIndexOf("@") + 1).split("?");
+  return text.includes("#") || path.includes("=") || query.length > 1 ||
+    query.join().split("&").some((pair) => /^[^=]+$|;[\w-]+=/.test(pair));
 }
 
 /** Values are JSON where possible, as in mysql2. */
