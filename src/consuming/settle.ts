@@ -25,9 +25,13 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
   error: null,
 });
 
-/** Decides the settlement of a failed attempt. An interruption or a lock conflict uses no attempt. */
+/** Lock conflicts of an older message use attempts, so that a lock that is never released cannot retry it forever. */
+const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
+
+/** Decides the settlement of a failed attempt. An interruption or an early lock conflict uses no attempt. */
 export function decideOrRelease(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
-  return isInterruption(error) || isLockConflict(error) ? DUE_NOW : decideInboxSettlement(consumer, error, info);
+  const isReleased = isInterruption(error) || isLockConflict(error) && info.ageMs < LOCK_CONFLICT_GRACE_MS;
+  return isReleased ? DUE_NOW : decideInboxSettlement(consumer, error, info);
 }
 
 /** Runs a `site: "outside"` handler under a committed claim, then records the outcome. */

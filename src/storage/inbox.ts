@@ -220,7 +220,7 @@ export interface ConsumerHealthRecord {
 
 /**
  * `begin`, `hold` or `rank` lost a deadlock, or waited too long for another message's lock. The handler has not run, so
- * the message is retried without using an attempt.
+ * for its first ten minutes the message is retried without using an attempt.
  */
 export class LockConflict extends Error {
   override readonly name = "LockConflict";

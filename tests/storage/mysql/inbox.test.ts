@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Consumer, consumer, type ConsumerOptions, handle, receiveMessage, retryParked } from "../../../mod.ts";
+import { LockConflict } from "../../../src/storage/inbox.ts";
 import { message, OrderPlaced, raw } from "../../suite/consuming/samples.ts";
 import { Checkpoint } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks, type Say } from "./locks.ts";
@@ -89,6 +90,23 @@ describe("copies of a message on MySQL", () => {
       });
       assert.deepEqual([await outcome, await states(given), runs], ["parked", ["parked 0"], 0]);
       assert.deepEqual([await retryParked(one), await states(given), runs], [["processed"], ["processed 1"], 1]);
+    });
+  }
+});
+
+describe("a rank that stays locked on MySQL", () => {
+  for (const site of ["transaction", "outside"] as const) {
+    it(`uses an attempt and records the error once the message is ten minutes old, site ${site}`, async () => {
+      await using given = await openLocks();
+      const one = billing(given, () => {}, { rank: () => 2, site });
+      given.storage.inbox.rank = () => Promise.reject(new LockConflict(new Error("Lock wait timeout exceeded")));
+      assert.equal(await receiveMessage(one, message({ id: "m" })), "parked");
+      assert.deepEqual([await retryParked(one, { limit: 1 }), await states(given)], [["parked"], ["parked 0"]]);
+
+      await given.query("update owed_inbox set received_at = received_at - 600000000");
+      assert.deepEqual([await retryParked(one, { limit: 5 }), await states(given)], [["parked"], ["parked 1"]]);
+      const [row] = await given.query("select last_error from owed_inbox");
+      assert.match(String(row!.last_error), /LockConflict/);
     });
   }
 });
