@@ -24,7 +24,9 @@ const IGNORED = { release: ignore, on: ignore, once: ignore, off: ignore, remove
 
 /** Wraps the client of one of the outbox's transactions; undefined for drivers other than `pg` and mysql2. */
 export function lentConnection(client: unknown, skips: Skips): LentConnection | undefined {
-  if (hasMethods<{ connection: MysqlHandle }>(client, "query", "execute")) return lentMysql(client, skips);
+  if (hasMethods<{ connection: MysqlHandle }>(client, "execute", "beginTransaction", "unprepare")) {
+    return lentMysql(client, skips);
+  }
   return hasMethods<PgHandle>(client, "query", "on") ? lentPg(client, skips) : undefined;
 }
 

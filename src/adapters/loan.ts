@@ -107,10 +107,12 @@ interface MysqlPool {
  */
 export function lendThrough(pool: OrmPool): void {
   // A mysql2 promise pool takes its connections from the callback pool in `pool`.
-  const core = hasMethods(pool, "getConnection") ? (pool as { pool?: object }).pool ?? pool : pool;
+  const core = hasMethods(pool, "getConnection") && !hasMethods(pool, "connect")
+    ? (pool as { pool?: object }).pool ?? pool
+    : pool;
   if (lendingPools.has(core)) return;
   if (hasMethods<MysqlPool>(core, "getConnection", "promise")) lendThroughMysql(core);
-  else if (hasMethods<PgPool>(core, "connect", "query") && !hasMethods(core, "execute")) lendThroughPg(core);
+  else if (hasMethods<PgPool>(core, "connect", "query") && !hasMethods(core, "unprepare")) lendThroughPg(core);
   else throw new TypeError("Cannot make an ORM adapter: pass the pg Pool or mysql2 pool that the ORM was created with");
   lendingPools.add(core);
 }

@@ -19,7 +19,7 @@ const UNLIMITED_MS = 2 ** 31 - 1;
  */
 export function prismaAdapter<Trx>(prisma: PrismaDatabase<Trx>, pool: { connect(): unknown }): OrmAdapter<Trx> {
   if (!hasMethods(prisma, "$transaction")) throw new TypeError("Cannot make a Prisma adapter: pass the PrismaClient");
-  if (hasMethods(pool, "getConnection")) throw prismaOnMysql();
+  if (hasMethods(pool, "getConnection") && !hasMethods(pool, "connect")) throw prismaOnMysql();
   lendThrough(pool);
   return {
     name: "Prisma",
