@@ -87,6 +87,17 @@ describe("fences on MySQL", () => {
     });
   });
 
+  it("concurrent fires of a transaction share a dedupe key, even if the first is slower", async () => {
+    const given = await emptyDatabase();
+    await given.fire({ dedupeKey: "old" });
+    const [old, first, second] = ["old", "new", "new"].map((dedupeKey) => anEvent({ dedupeKey }));
+    // Looking up its duplicate delays the first call's insert.
+    const [, { duplicates }] = await given.storage.transaction((tx) =>
+      Promise.all([given.storage.append(tx, [old!, first!], []), given.storage.append(tx, [second!], [])])
+    );
+    assert.deepEqual([...duplicates], [[second!.id, first!.id]]);
+  });
+
   it("a joined transaction cannot claim", async () => {
     const given = await emptyDatabase();
     await given.fire();

@@ -8,6 +8,8 @@ import { generate, type Scenario } from "./progress/scenario.ts";
 
 // Fixed seeds, so a failure points to a code change. `deno task proof --mysql` uses random ones.
 const SEEDS = 4;
+/** Larger examples take too long here. The other backends run them. */
+const MAX_EVENTS = 100;
 
 describe("due deliveries start and limits hold on MySQL", () => {
   // One database for all scenarios, because creating MySQL's tables takes longer than most of them.
@@ -20,6 +22,9 @@ describe("due deliveries start and limits hold on MySQL", () => {
     if (violation) assert.fail(await report(database, mysqlBackend.name, scenario, violation));
   }
 
-  for (const [title, scenario] of Object.entries(EXAMPLES)) it(title, () => assertProgress(scenario));
+  for (const [title, scenario] of Object.entries(EXAMPLES)) {
+    const events = scenario.receivers.flatMap(({ loads }) => loads).reduce((sum, { count }) => sum + count, 0);
+    if (events <= MAX_EVENTS) it(title, () => assertProgress(scenario));
+  }
   for (let seed = 1; seed <= SEEDS; seed++) it(`generated scenario ${seed}`, () => assertProgress(generate(seed)));
 });

@@ -9,13 +9,13 @@ const TRANSACTIONS = "tests/storage/mysql/transactions.test.ts";
 export const mysqlTransactionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/connection/xa_transaction.ts", TRANSACTIONS, [
     ["MySQL: transactions read committed rows", "'READ-COMMITTED'", "'REPEATABLE-READ'", "two requeues", RACES],
-    ["MySQL: a failed statement is remembered", "this.failure ??= { cause: error };", "", "commits nothing after"],
     [
-      "MySQL: a savepoint forgives no earlier failure",
-      "this.#failureAtSavepoint.get(key)",
-      "undefined",
-      "forgives a failure",
+      "MySQL: a failed statement is remembered",
+      "this.#failures.push({ cause: error, position });",
+      "",
+      "commits nothing after",
     ],
+    ["MySQL: a savepoint forgives no earlier failure", "one.position < from || ", "", "forgives a failure"],
     ["MySQL: a commit waits for running statements", "this.running > 0", "false", "commits nothing after"],
     [
       "MySQL: the server ends a hung transaction",
@@ -84,13 +84,6 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "",
       "an aborted transaction does not commit",
     ],
-    [
-      "MySQL: the fires of a transaction take dedupe keys in turn",
-      "this.#lastTurn.then(work, work)",
-      "work()",
-      "fired concurrently in one transaction",
-      TRANSACTIONS,
-    ],
   ]),
   ...mutantsOf("src/storage/mysql/append.ts", FENCES, [
     [
@@ -98,6 +91,12 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       " where ${tx.isCurrent}",
       "",
       "a lost transaction fires nothing",
+    ],
+    [
+      "MySQL: the fires of a transaction take dedupe keys in turn",
+      "tx.inTurn(",
+      "Promise.resolve().then(",
+      "even if the first is slower",
     ],
     [
       "MySQL: half a fire is retracted",
