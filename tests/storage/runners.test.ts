@@ -35,6 +35,13 @@ it("shared queries take fractional durations and malformed ids, libSQL", async (
   await checkArguments(given.storage());
 });
 
+it("a duration that is not finite is rejected instead of counting as zero, libSQL", async () => {
+  await using given = await GivenFile.migrated();
+  for (const windowMs of [Infinity, NaN]) {
+    await assert.rejects(given.storage().inbox.prune("c", windowMs, 1), RangeError);
+  }
+});
+
 for (const { version, url } of postgresUrls()) {
   it(`shared queries bind their arguments in a schema whose name contains "$19", Postgres ${version}`, async () => {
     await using place = await freshSchema(url);

@@ -70,7 +70,7 @@ function valueOf(argument: unknown): Value {
   if (Array.isArray(argument)) {
     return typeof argument[0] === "object" ? deliveriesText(argument as NewDelivery[]) : JSON.stringify(argument);
   }
-  // Arithmetic converts a fraction's text back to a number.
-  if (typeof argument === "number") return Number.isInteger(argument) ? BigInt(argument) : String(argument);
-  return typeof argument === "boolean" ? BigInt(argument) : (argument ?? null) as Value;
+  // Arithmetic converts a fraction's text back to a number. It would read "Infinity" as 0, so BigInt rejects that.
+  if (Number.isFinite(argument) && !Number.isInteger(argument)) return String(argument);
+  return typeof argument === "number" || typeof argument === "boolean" ? BigInt(argument) : (argument ?? null) as Value;
 }
