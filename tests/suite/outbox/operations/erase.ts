@@ -225,7 +225,8 @@ export const eraseCases: Cases = {
       assert.deepEqual(await counts(outbox, ZOE), running);
       assert.deepEqual(await tracesOf(given, "zoe"), [
         "deliveries.order_key",
-        ...given.dialect === "postgres" ? ["deliveries.running_key"] : [],
+        // Generated from the order key.
+        ...{ postgres: ["deliveries.running_key"], mysql: ["deliveries.queue_key"], sqlite: [] }[given.dialect],
         "events.actor",
         "events.key",
       ]);
