@@ -114,8 +114,9 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
     this.#outer.refuse(ENDED);
     if (await endsWithin(own.rollback(), ABORT_STEP_TIMEOUT_MS)) return;
-    await endsWithin(this.#killSession(own).catch(() => {}), ABORT_STEP_TIMEOUT_MS);
+    // Closed first, or a late kill could hit the connection's next user.
     own.cut();
+    if (own.wasCut) await endsWithin(this.#killSession(own).catch(() => {}), ABORT_STEP_TIMEOUT_MS);
   }
 
   /** Commits the work with the settlements. */

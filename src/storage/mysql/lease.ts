@@ -28,7 +28,7 @@ export interface ClaimContext {
   readonly tables: MysqlTables;
   /** On the relay's pool, or in the caller's transaction. */
   readonly session: MysqlSession;
-  /** Always on the pool. */
+  /** On the pool, unless the caller's transaction would wait there for its own connection. */
   readonly pool: MysqlSession;
   /** The rows that the caller's transaction acknowledges. Their locks do not exclude that transaction itself. */
   readonly acknowledged: readonly string[];

@@ -257,7 +257,8 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     }
     const pool = this.#onRelayPool(what);
     const acknowledged = tx?.acknowledges.map(({ id }) => id) ?? [];
-    return { tables: this.#tables, session: tx?.sessionFor(what) ?? pool, pool, acknowledged };
+    const session = tx?.sessionFor(what) ?? pool;
+    return { tables: this.#tables, session, pool: tx?.holdsFullPool ? session : pool, acknowledged };
   }
 
   async #settleIn(

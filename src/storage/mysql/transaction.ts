@@ -14,6 +14,9 @@ const ENDED = "Cannot use this transaction: it has ended; await what is done in 
 /** The scope of each guarded connection, so that our own transactions can be joined. */
 const scopes = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
 
+/** The latest work of `inTurn` in each transaction. */
+const lastTurns = new WeakMap<object, Promise<unknown>>();
+
 let savepointCount = 0;
 
 /** A transaction, or a savepoint scope within one. */
@@ -27,7 +30,6 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   #refusal: string | null = null;
   #isDoomed = false;
   #openSavepoints = 0;
-  #lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(
     connections: Connections,
@@ -101,6 +103,11 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#open instanceof JoinedTransaction ? this.#open.isOpen : this.#whyRefused === null;
   }
 
+  get holdsFullPool(): boolean {
+    const held = this.#open instanceof JoinedTransaction ? this.#open.held : this.isOpen && this.#open.connection;
+    return !!held && this.#connections.fillsPool(held);
+  }
+
   get id(): string | undefined {
     return this.#open instanceof JoinedTransaction ? this.#open.id : undefined;
   }
@@ -171,10 +178,13 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     });
   }
 
-  /** Runs work after the work of earlier calls in this transaction. */
-  inTurn<R>(work: () => Promise<R>): Promise<R> {
-    if (this.#outer) return this.#outer.inTurn(work);
-    return this.#lastTurn = this.#lastTurn.then(work, work);
+  /** Runs work after the work of earlier calls in this transaction, also through its other joins. */
+  async inTurn<R>(work: () => Promise<R>): Promise<R> {
+    const open = this.#open;
+    const key = open instanceof JoinedTransaction ? await open.ready.then(() => open.identity, () => open) : open;
+    const turn = (lastTurns.get(key) ?? Promise.resolve()).then(work, work);
+    lastTurns.set(key, turn);
+    return await turn;
   }
 
   /** Makes every later use of this scope throw with this message. */

@@ -71,10 +71,16 @@ export function boundariesIn(text: string, dialect: Dialect = "postgres"): Bound
   return found;
 }
 
-/** The first command in a text that makes MySQL commit implicitly, such as DDL. */
+/** The first command that makes MySQL commit the open transaction implicitly, such as DDL or a second BEGIN. */
 export function implicitCommitIn(text: string): string | undefined {
-  if (!COMMIT_CANDIDATE.test(text)) return undefined;
-  return statementsIn(text, "mysql").map((one) => IMPLICIT_COMMIT.exec(one)?.[0]).find(Boolean);
+  if (!COMMIT_CANDIDATE.test(text) && !CANDIDATE.test(text)) return undefined;
+  for (const statement of statementsIn(text, "mysql")) {
+    const [boundary] = boundariesIn(statement, "mysql");
+    if (boundary?.ends) return undefined;
+    const command = boundary?.command ?? IMPLICIT_COMMIT.exec(statement)?.[0];
+    if (command !== undefined) return command;
+  }
+  return undefined;
 }
 
 function statementsIn(text: string, dialect: Dialect): string[] {

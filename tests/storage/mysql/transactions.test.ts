@@ -105,6 +105,17 @@ describe("transactions on MySQL", () => {
       await connection.beginTransaction().catch(ignore);
       throw new Error("undo");
     },
+    "a second BEGIN after a caught failure": async (connection, write) => {
+      await write();
+      await change(connection).catch(ignore);
+      await connection.beginTransaction().catch(ignore);
+      throw new Error("undo");
+    },
+    "a procedure's definition before a failure": async (connection, write) => {
+      await write();
+      await connection.query("create procedure if not exists commits() begin do 1; end").catch(ignore);
+      throw new Error("undo");
+    },
     "a failed statement in Promise.all": (connection, write) => Promise.all([change(connection), write()]),
   };
 
@@ -121,6 +132,16 @@ describe("transactions on MySQL", () => {
     "a failed statement that is not awaited": async (connection, write) => {
       await write();
       change(connection).catch(ignore);
+    },
+    "a caught failed statement from createQuery": async (connection, write) => {
+      // deno-lint-ignore no-explicit-any
+      const driver = connection.connection as any;
+      await new Promise((end) => driver.query(driver.constructor.createQuery("do missing", [], end, driver.config)));
+      await write();
+    },
+    "a statement that a server option forbids": async (connection, write) => {
+      await write();
+      await connection.query("select 1 into outfile '/nonexistent/owed'");
     },
     "a procedure that commits": async (connection, write) => {
       await write();
@@ -360,6 +381,32 @@ describe("transactions on MySQL", () => {
       await once();
       await assert.rejects(once(), { name: "DuplicateEvent" });
     });
+  });
+
+  it("fires a dedupe key once through two joins of one transaction", async () => {
+    await using outbox = outboxOf();
+    const keyed = (dedupeKey: string) => anEvent({ name: "orders.placed", dedupeKey });
+    await outbox.storage.transaction((tx) => outbox.storage.append(tx, [keyed("old")], []));
+    await inTransaction((connection) =>
+      Promise.all([[keyed("old"), keyed("new")], [keyed("new")]].map((events) =>
+        outbox.storage.append(outbox.storage.join(connection), events, [])
+      ))
+    );
+    assert.deepEqual(await db.query("select dedupe_key as k from owed_events order by 1"), [{ k: "new" }, { k: "old" }]);
+  });
+
+  it("does not forgive a failure that is reported before the rollback that it follows", async () => {
+    const open = await new Connections(db.pool, mysqlTables("owed_"), 4, undefined).begin("test");
+    try {
+      open.observe("-- mine\nsavepoint a")(null);
+      open.observe("do undone")(new Error("undone"));
+      const [rolledBack, later] = [open.observe("rollback to a"), open.observe("do kept")];
+      later(new Error("kept"));
+      rolledBack(null);
+      await assert.rejects(open.commit(), /kept/);
+    } finally {
+      await open.rollback();
+    }
   });
 
   it("works on a pool that pipelines", async () => {

@@ -3,7 +3,7 @@ import { DEADLINE_MS, MIGRATION_DEADLINE_MS, NoAnswer, withDeadline } from "../.
 import type { Migration, StorageTransaction } from "../../storage.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
 import type { MysqlTables } from "../tables.ts";
-import { cutConnection, type DriverConnection, type DriverPool, driverPoolOf, sendStatement } from "./driver.ts";
+import { cutConnection, type DriverConnection, type DriverPool, driverPoolOf, isPoolFull, sendStatement } from "./driver.ts";
 import { DEADLOCK, errnoOf, isConnectionLoss, isReadOnly, NO_SUCH_TABLE, translateOutage } from "./errors.ts";
 import { requireSafeSetup, setupQuery } from "./requirements.ts";
 import { SLOW_DEADLINE_MS, XaTransaction } from "./xa_transaction.ts";
@@ -55,6 +55,11 @@ export class Connections {
     // A limit of 0 means none.
     const limit = this.#opened ? this.#opened.work.config.connectionLimit || 1000 : this.#sizes.work;
     return Math.max(1, limit - 1);
+  }
+
+  /** Whether this connection is from the shared pool, which has no other to spare. Its holder could wait for itself. */
+  fillsPool(connection: DriverConnection): boolean {
+    return this.#factory === undefined && connection.config.pool === this.#pools.work && isPoolFull(this.#pools.work);
   }
 
   /** A session on a pool. `what` completes "Cannot ..." in its errors. */

@@ -3,6 +3,7 @@ import { errorMonitor } from "node:events";
 import { errnoOf } from "./errors.ts";
 
 type Callback = (error: unknown, result?: unknown) => void;
+type ResultCallback = (error: unknown, ...results: unknown[]) => void;
 
 /** A callback connection. It runs statements in the order of the calls. */
 export interface DriverConnection {
@@ -13,6 +14,7 @@ export interface DriverConnection {
   destroy(): void;
   release?(): void;
   readonly threadId: number;
+  readonly config: { readonly pool?: unknown };
   readonly stream?: { emit(event: "error", error: Error): unknown; destroy(): void };
 }
 
@@ -42,6 +44,12 @@ export function driverPoolOf(value: unknown): DriverPool | undefined {
   const given = value as (Partial<DriverPool> & { readonly pool?: Partial<DriverPool> }) | null | undefined;
   const pool = given?.pool ?? given;
   return typeof pool?.getConnection === "function" && pool.config?.connectionConfig ? pool as DriverPool : undefined;
+}
+
+/** Whether a request for a connection would have to wait. mysql2 has no public counters. */
+export function isPoolFull(pool: DriverPool): boolean {
+  const count = (list: string): number | undefined => Reflect.get(pool, list)?.length;
+  return count("_freeConnections") === 0 && count("_allConnections") === pool.config.connectionLimit;
 }
 
 /** Returns the callback connection of a mysql2 connection. */
@@ -99,21 +107,26 @@ export function statementTextOf([statement]: readonly unknown[]): string {
 
 /** Calls `query` or `execute` with the application's arguments, and reports the outcome before the application sees it. */
 export function callObserved(call: (...args: unknown[]) => unknown, args: readonly unknown[], onEnd: Callback): unknown {
+  let hasEnded = false;
+  // A statement that timed out can report again.
+  const end = (error: unknown, result?: unknown): void => {
+    if (!hasEnded) onEnd(error, result);
+    hasEnded = true;
+  };
+  const observing = (callback: ResultCallback): ResultCallback => (error, ...results) => {
+    end(error, results[0]);
+    callback(error, ...results);
+  };
   const index = args.findLastIndex((argument) => typeof argument === "function");
-  if (index >= 0) {
-    const callback = args[index] as (...results: unknown[]) => void;
-    return call(...args.with(index, (error: unknown, ...results: unknown[]) => {
-      onEnd(error, results[0]);
-      callback(error, ...results);
-    }));
+  if (index >= 0) return call(...args.with(index, observing(args[index] as ResultCallback)));
+  // The result of `createQuery` carries its own callback.
+  const query = args[0] as { onResult?: ResultCallback } | undefined;
+  if (typeof query?.onResult === "function" && "on" in query) {
+    query.onResult = observing(query.onResult);
+    return call(...args);
   }
   // Without a callback, the command is an event emitter or a stream's source.
   const command = call(...args) as Pick<DriverConnection, "on">;
-  let hasEnded = false;
-  const end = (error: unknown): void => {
-    if (!hasEnded) onEnd(error);
-    hasEnded = true;
-  };
   command.on(errorMonitor, end);
   command.on("end", () => end(null));
   return command;

@@ -30,9 +30,10 @@ export function guardConnection(tx: XaTransaction, refusal: () => string | null)
     const text = statementTextOf(args);
     requireUsable(text);
     tx.running++;
+    const report = tx.observe(text);
     const onEnd = (error: unknown): void => {
       tx.running--;
-      if (tx.observe(text, error)) tx.hadForeignSavepoints = true;
+      if (report(error)) tx.hadForeignSavepoints = true;
     };
     try {
       return callObserved((...all) => connection[method](...all), args, onEnd);

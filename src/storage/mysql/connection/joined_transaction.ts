@@ -64,6 +64,16 @@ export class JoinedTransaction {
     return !this.#hasFailed && (this.#owner?.isOpen ?? !this.#watched?.hasEnded);
   }
 
+  /** The connection, until the application gives it up. */
+  get held(): DriverConnection | undefined {
+    return this.#watched?.checkout.isOver ? undefined : this.#connection;
+  }
+
+  /** The same for all joins of one transaction. Known once `ready` has resolved. */
+  get identity(): object {
+    return this.#watched!;
+  }
+
   get id(): string | undefined {
     return this.#watched?.id;
   }

@@ -18,13 +18,17 @@ export class WatchedTransaction {
   hasEnded = false;
   /** Whether it contains events or an acknowledgement. */
   hasWritten = false;
-  /** Whether a statement failed, which under some settings rolls everything back. */
-  hasFailed = false;
   hadSavepoints = false;
   /** Whether its owner committed after something else had ended it, so that the rest of the change autocommitted. */
   endedEarly = false;
   /** Whether the connection has gone on to another transaction or user. */
   isSuperseded = false;
+  /** Shared by the transactions between taking the connection and giving it up. */
+  readonly checkout: { isOver: boolean };
+
+  constructor(previous?: WatchedTransaction) {
+    this.checkout = previous?.checkout.isOver === false ? previous.checkout : { isOver: false };
+  }
 
   end(): void {
     this.isEnding = this.hasEnded = true;
@@ -39,7 +43,7 @@ const watched = new WeakMap<DriverConnection, { current: WatchedTransaction }>()
 /** Returns the transaction that is open on a connection, as far as its statements show. */
 export function watchTransaction(connection: DriverConnection): WatchedTransaction {
   const known = watched.get(connection);
-  if (known) return known.current.isEnding ? known.current = new WatchedTransaction() : known.current;
+  if (known) return known.current.isEnding ? known.current = new WatchedTransaction(known.current) : known.current;
 
   const watch = { current: new WatchedTransaction() };
   watched.set(connection, watch);
@@ -51,7 +55,7 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
     const original: unknown = Reflect.get(connection, method);
     if (typeof original !== "function") continue;
     Reflect.set(connection, method, (...args: unknown[]): unknown => {
-      watch.current.isSuperseded = true;
+      watch.current.isSuperseded = watch.current.checkout.isOver = true;
       if (!watch.current.isEnding) watch.current.end();
       return original.apply(connection, args);
     });
@@ -64,21 +68,18 @@ function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, 
   const text = statementTextOf(args);
   const boundaries = boundariesIn(text, "mysql");
   const [boundary] = boundaries;
-  const implicit = boundary?.ends ? undefined : implicitCommitIn(text);
-  // After a failure, a BEGIN is probably the application's retry.
-  const early = implicit ?? (boundary?.ends === false && !tx.hasFailed ? boundary.command : undefined);
+  const early = implicitCommitIn(text);
   if (early !== undefined && tx.hasWritten) {
     throw new TypeError(
       `Cannot run "${early}" in a transaction that has fired events: MySQL would commit them before the rest of ` +
-        `the change; run it before or after the transaction`,
+        `the change; commit or roll back first`,
     );
   }
-  const ends = boundary !== undefined || implicit !== undefined;
+  const ends = boundary !== undefined || early !== undefined;
   tx.isEnding = ends;
   tx.isSuperseded = boundaries.at(-1)?.begins ?? false;
   tx.hadSavepoints ||= /^\s*savepoint\b/i.test(text);
   return callObserved(original, args, (error, result) => {
-    tx.hasFailed ||= Boolean(error);
     const reply = Array.isArray(result) && /^\s*call\b/i.test(text) ? result.at(-1) : result;
     if (ends || errnoOf(error) === DEADLOCK || isConnectionLoss(error) || isOutsideTransaction(reply)) tx.end();
   });

@@ -10,7 +10,8 @@ export interface StatementFailure {
 /** Longer than the server's default wait for a lock, whose error says more. */
 export const SLOW_DEADLINE_MS: number = DEADLINE_MS * SLOW_STATEMENT_FACTOR;
 
-const SAVEPOINT_COMMAND = /^(?:\s|\/\*[^]*?\*\/)*(savepoint|rollback\s+(?:work\s+)?to(?:\s+savepoint)?)\s+[`"]?([^\s`";]+)/i;
+const SAVEPOINT_COMMAND =
+  /^(?:\s|(?:--|#).*\n|\/\*[^]*?\*\/)*(savepoint|rollback\s+(?:work\s+)?to(?:\s+savepoint)?)\s+[`"]?([^\s`";]+)/i;
 
 let idPrefix: string | undefined;
 let idCount = 0;
@@ -24,16 +25,19 @@ let idCount = 0;
  */
 export class XaTransaction {
   readonly connection: DriverConnection;
-  /** The first failed statement that has not been rolled back. */
-  failure: StatementFailure | undefined;
   /** The error that ended the session, if any. */
   lostWith: unknown;
+  /** Whether the connection was closed, so that its session can never serve another user. */
+  wasCut = false;
   /** Whether the application set a savepoint in SQL. */
   hadForeignSavepoints = false;
   /** Statements of the application that have not ended. */
   running = 0;
   readonly #id = `'owed ${idPrefix ??= crypto.randomUUID()} ${++idCount}'`;
-  readonly #failureAtSavepoint = new Map<string, StatementFailure | undefined>();
+  /** The position of the statement that set each savepoint. */
+  readonly #savepoints = new Map<string, number>();
+  #failures: (StatementFailure & { readonly position: number })[] = [];
+  #statements = 0;
   #isIdleLimited = false;
   #hasEnded = false;
 
@@ -61,6 +65,11 @@ export class XaTransaction {
     }
   }
 
+  /** The first failed statement that has not been rolled back. */
+  get failure(): StatementFailure | undefined {
+    return this.#failures[0];
+  }
+
   /** Sets the idle limit of `begin` later. */
   async limitTo(idleMs: number): Promise<void> {
     if (!this.#isIdleLimited) await this.send(`set ${this.#idleLimit(idleMs)}`);
@@ -69,12 +78,13 @@ export class XaTransaction {
   /** Queues one of this library's statements. A duplicate key is left to the caller. */
   async send(text: string, deadlineMs: number = SLOW_DEADLINE_MS, tolerated?: number): Promise<unknown> {
     if (this.#hasEnded) throw this.lostWith ?? new TypeError("Cannot use this transaction: it has ended");
-    const onEnd = (error: unknown): unknown => errnoOf(error) !== DUPLICATE_KEY && this.observe(text, error);
+    const report = this.observe(text);
+    const onEnd = (error: unknown): unknown => errnoOf(error) !== DUPLICATE_KEY && report(error);
     try {
       return await withDeadline(sendStatement(this.connection, text, tolerated, onEnd), deadlineMs);
     } catch (error) {
       if (error instanceof NoAnswer) {
-        this.observe(text, error);
+        report(error);
         this.cut();
       }
       // The deadlock itself is the error that callers know to retry.
@@ -82,19 +92,28 @@ export class XaTransaction {
     }
   }
 
-  /** Takes the outcome of each statement, in the order in which they ran. Returns whether it was about a savepoint. */
-  observe(text: string, error: unknown): boolean {
-    if (error) {
-      this.failure ??= { cause: error };
-      if (isConnectionLoss(error)) this.lostWith ??= error;
-      return false;
-    }
-    const [, command, name] = SAVEPOINT_COMMAND.exec(text) ?? [];
-    if (name === undefined) return false;
-    const key = name.toLowerCase();
-    if (command!.toLowerCase() === "savepoint") this.#failureAtSavepoint.set(key, this.failure);
-    else if (this.#failureAtSavepoint.has(key)) this.failure = this.#failureAtSavepoint.get(key);
-    return true;
+  /**
+   * Call when a statement is queued. The result takes its outcome, and returns whether it was about a savepoint.
+   * Statements are numbered because, on a pool that pipelines, mysql2 can report an error before an earlier success.
+   */
+  observe(text: string): (error: unknown) => boolean {
+    const position = ++this.#statements;
+    return (error) => {
+      if (error) {
+        this.#failures.push({ cause: error, position });
+        if (isConnectionLoss(error)) this.lostWith ??= error;
+        return false;
+      }
+      const [, command, name] = SAVEPOINT_COMMAND.exec(text) ?? [];
+      if (name === undefined) return false;
+      const key = name.toLowerCase();
+      if (command!.toLowerCase() === "savepoint") this.#savepoints.set(key, position);
+      else {
+        const from = this.#savepoints.get(key) ?? position;
+        this.#failures = this.#failures.filter((one) => one.position < from || one.position > position);
+      }
+      return true;
+    };
   }
 
   /** Waits for the application's statements, so that `failure` is final. */
@@ -134,10 +153,10 @@ export class XaTransaction {
     else this.cut();
   }
 
-  /** Closes the connection. The server rolls back once it notices. */
+  /** Closes the connection, unless it is back in its pool. The server rolls back once it notices. */
   cut(): void {
     if (this.#hasEnded) return;
-    this.#hasEnded = true;
+    this.#hasEnded = this.wasCut = true;
     cutConnection(this.connection);
   }
 
