@@ -20,6 +20,7 @@ import type { Fence } from "../settlement.ts";
 import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
 import { columnsOfMessage, failureJson } from "../shared/settle.ts";
 import type { StorageTransaction } from "../transaction.ts";
+import { copyMethods } from "./own_methods.ts";
 import type { MessageArguments, MessagePage, WaitArguments, WholeMessage } from "./queries.ts";
 import { textOrNull, waitOf } from "./rows.ts";
 import type { Columns, Runner } from "./runner.ts";
@@ -34,6 +35,7 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
+    copyMethods(SqlInbox.prototype, new.target.prototype);
     this.#runner = runner;
   }
 

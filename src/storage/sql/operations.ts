@@ -26,6 +26,7 @@ import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
 import { deliveryLogOn } from "./delivery_log.ts";
 import { erasureOn } from "./erasure.ts";
 import { eventLogOn } from "./event_log.ts";
+import { copyMethods } from "./own_methods.ts";
 import { type Choice, choose } from "./prune.ts";
 import { parsed, textOrNull } from "./rows.ts";
 import type { Columns, Runner } from "./runner.ts";
@@ -46,6 +47,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
+    copyMethods(SqlOperations.prototype, new.target.prototype);
     this.#runner = runner;
     this.eventLog = { ...eventLogOn(runner), addMissing: (deliveries, now) => this.addMissing(deliveries, now) };
     this.deliveryLog = deliveryLogOn(runner, () => this.maxErrors());

@@ -30,6 +30,7 @@ import { backlogOn } from "./backlog.ts";
 import { heartbeatsOn } from "./heartbeats.ts";
 import { limitsOn } from "./limits.ts";
 import { deliveriesToReopen } from "./operations.ts";
+import { copyMethods } from "./own_methods.ts";
 import { pausesOn } from "./pauses.ts";
 import { instantOrNull, textOrNull } from "./rows.ts";
 import type { Columns, Runner } from "./runner.ts";
@@ -58,6 +59,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
+    copyMethods(SqlStorage.prototype, new.target.prototype);
     this.#runner = runner;
     this.samples = samplesOn(runner);
     this.limits = limitsOn(runner);
