@@ -124,7 +124,12 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     if (this.#savepoint === undefined) {
       if (!isForgotten(fenced[0]!) && needsFreshTimestamp(this.#openedAt)) {
         const { deliveries } = this.#connections.tables;
-        await updateRows(this.#outer.session, deliveries, [fenced[0]!.fence.id], sql`d.completed_at = ${DATABASE_CLOCK}`);
+        await updateRows(
+          this.#outer.session,
+          deliveries,
+          [fenced[0]!.fence.id],
+          sql`d.completed_at = ${DATABASE_CLOCK}`,
+        );
       }
     } else if ((await this.#settle(fenced)).some((answer) => answer !== "applied")) {
       // The rows were locked, so the receiver itself must have changed one.

@@ -26,7 +26,8 @@ const COMMIT_CANDIDATE =
 const COMMAND = /^(?:begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback)\b/i;
 
 /** What may follow a command. Anything else, as in `begin desc`, is a fragment of another statement. */
-const OPTIONS = /^\s*(?:$|[?\0]|(?:work|transaction|and|isolation|read|not?|with|release|deferr\w+|immediate|exclusive)\b)/i;
+const OPTIONS =
+  /^\s*(?:$|[?\0]|(?:work|transaction|and|isolation|read|not?|with|release|deferr\w+|immediate|exclusive)\b)/i;
 
 /** Opens an unquoted body of statements, whose END is not the transaction's. */
 const BODIES: readonly RegExp[] = [

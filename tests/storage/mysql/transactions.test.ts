@@ -209,7 +209,10 @@ describe("transactions on MySQL", () => {
         await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
         assert.deepEqual(await deliverPending(outbox), { failed: 1 });
         assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
-        assert.deepEqual(await db.query("select status, attempts from owed_deliveries"), [{ status: "failed", attempts: 1 }]);
+        assert.deepEqual(await db.query("select status, attempts from owed_deliveries"), [{
+          status: "failed",
+          attempts: 1,
+        }]);
       });
     }
   });
@@ -249,7 +252,8 @@ describe("transactions on MySQL", () => {
             const tx = join(connection);
             await end(connection);
             await fire(tx, Placed({ n: 1 }));
-          }));
+          })
+        );
         await assert.rejects(work, /the joined transaction is not open/);
         assert.deepEqual(await stored(), NOTHING);
       });
@@ -286,7 +290,8 @@ describe("transactions on MySQL", () => {
           await connection.beginTransaction();
           await change(connection);
           await fire(join(connection), Placed({ n: 2 }));
-        }));
+        })
+      );
       assert.deepEqual(await stored(), BOTH);
     });
 
@@ -337,7 +342,12 @@ describe("transactions on MySQL", () => {
     for (const isJoined of [false, true]) {
       it(`roll back whole in a deadlock, and hold up no other fire${isJoined ? ", at REPEATABLE READ" : ""}`, async () => {
         await using outbox = outboxOf();
-        const run = (id: number, dedupeKey: string | null, end: Promise<void> = Promise.resolve(), onFired = ignore) => {
+        const run = (
+          id: number,
+          dedupeKey: string | null,
+          end: Promise<void> = Promise.resolve(),
+          onFired = ignore,
+        ) => {
           const work = async (tx: Parameters<Parameters<typeof outbox.transaction>[0]>[0]) => {
             await change(tx.client, id);
             await fire(tx, Placed({ n: id }), dedupeKey === null ? {} : { dedupeKey, onDuplicate: "ignore" });
@@ -388,11 +398,15 @@ describe("transactions on MySQL", () => {
     const keyed = (dedupeKey: string) => anEvent({ name: "orders.placed", dedupeKey });
     await outbox.storage.transaction((tx) => outbox.storage.append(tx, [keyed("old")], []));
     await inTransaction((connection) =>
-      Promise.all([[keyed("old"), keyed("new")], [keyed("new")]].map((events) =>
-        outbox.storage.append(outbox.storage.join(connection), events, [])
-      ))
+      Promise.all(
+        [[keyed("old"), keyed("new")], [keyed("new")]].map((events) =>
+          outbox.storage.append(outbox.storage.join(connection), events, [])
+        ),
+      )
     );
-    assert.deepEqual(await db.query("select dedupe_key as k from owed_events order by 1"), [{ k: "new" }, { k: "old" }]);
+    assert.deepEqual(await db.query("select dedupe_key as k from owed_events order by 1"), [{ k: "new" }, {
+      k: "old",
+    }]);
   });
 
   it("does not forgive a failure that is reported before the rollback that it follows", async () => {
@@ -413,12 +427,15 @@ describe("transactions on MySQL", () => {
     const pool = createPool({ uri: db.url, pipelining: true });
     try {
       await using outbox = createOutbox({ storage: mysqlStorage(pool), receivers: [idle] });
-      await assert.rejects(outbox.joining(async (join) => {
-        const connection = await pool.getConnection();
-        await connection.beginTransaction();
-        const tx = join(connection);
-        await faults["a deadlock in Promise.all"]!(connection, () => fire(tx, Placed({ n: 1 })));
-      }), DEADLOCK);
+      await assert.rejects(
+        outbox.joining(async (join) => {
+          const connection = await pool.getConnection();
+          await connection.beginTransaction();
+          const tx = join(connection);
+          await faults["a deadlock in Promise.all"]!(connection, () => fire(tx, Placed({ n: 1 })));
+        }),
+        DEADLOCK,
+      );
       await outbox.transaction((tx) => Promise.all([change(tx.client), fire(tx, Placed({ n: 2 }))]));
       assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
       assert.deepEqual(await stored(), BOTH);

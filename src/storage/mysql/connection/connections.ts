@@ -3,7 +3,14 @@ import { DEADLINE_MS, MIGRATION_DEADLINE_MS, NoAnswer, withDeadline } from "../.
 import type { Migration, StorageTransaction } from "../../storage.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
 import type { MysqlTables } from "../tables.ts";
-import { cutConnection, type DriverConnection, type DriverPool, driverPoolOf, isPoolFull, sendStatement } from "./driver.ts";
+import {
+  cutConnection,
+  type DriverConnection,
+  type DriverPool,
+  driverPoolOf,
+  isPoolFull,
+  sendStatement,
+} from "./driver.ts";
 import { DEADLOCK, errnoOf, isConnectionLoss, isReadOnly, NO_SUCH_TABLE, translateOutage } from "./errors.ts";
 import { requireSafeSetup, setupQuery } from "./requirements.ts";
 import { SLOW_DEADLINE_MS, XaTransaction } from "./xa_transaction.ts";
@@ -149,7 +156,8 @@ export class Connections {
   /** Closes the pools that a factory made. */
   async close(): Promise<void> {
     if (this.#factory === undefined || this.#opened === undefined) return;
-    const ends = (): Promise<unknown>[] => Object.values(this.#pools).map((pool) => new Promise((end) => pool.end(end)));
+    const ends = (): Promise<unknown>[] =>
+      Object.values(this.#pools).map((pool) => new Promise((end) => pool.end(end)));
     await (this.#closing ??= withDeadline(Promise.all(ends()), DEADLINE_MS).catch(() => {}));
   }
 
@@ -233,5 +241,7 @@ export class Connections {
 function requirePool(value: unknown): DriverPool {
   const pool = driverPoolOf(value);
   if (pool !== undefined) return pool;
-  throw new TypeError("Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one");
+  throw new TypeError(
+    "Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one",
+  );
 }

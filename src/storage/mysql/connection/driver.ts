@@ -106,7 +106,11 @@ export function statementTextOf([statement]: readonly unknown[]): string {
 }
 
 /** Calls `query` or `execute` with the application's arguments, and reports the outcome before the application sees it. */
-export function callObserved(call: (...args: unknown[]) => unknown, args: readonly unknown[], onEnd: Callback): unknown {
+export function callObserved(
+  call: (...args: unknown[]) => unknown,
+  args: readonly unknown[],
+  onEnd: Callback,
+): unknown {
   let hasEnded = false;
   // A statement that timed out can report again.
   const end = (error: unknown, result?: unknown): void => {

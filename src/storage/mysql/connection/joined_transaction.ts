@@ -50,7 +50,8 @@ export class JoinedTransaction {
       this.#connection = joined;
       this.#owner = ownerOf(joined);
       this.#watched = this.#owner ? new WatchedTransaction() : watchTransaction(joined);
-      const insert = sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
+      const insert =
+        sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
       // The reply tells the watch whether a transaction is open.
       const results = await Promise.allSettled([connections.verify(joined, false), sendStatement(joined, insert.text)]);
       for (const result of results) if (result.status === "rejected") throw result.reason;

@@ -4,7 +4,13 @@
  */
 import { errorMonitor } from "node:events";
 import { boundariesIn, implicitCommitIn } from "../../shared/boundaries.ts";
-import { callObserved, type DriverConnection, isAutocommitting, isOutsideTransaction, statementTextOf } from "./driver.ts";
+import {
+  callObserved,
+  type DriverConnection,
+  isAutocommitting,
+  isOutsideTransaction,
+  statementTextOf,
+} from "./driver.ts";
 import { DEADLOCK, errnoOf, isConnectionLoss } from "./errors.ts";
 
 let transactionCount = 0;
