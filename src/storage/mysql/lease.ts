@@ -95,9 +95,16 @@ export async function takeOver(
 ): Promise<ClaimedDelivery | null> {
   if (!isDeliveryId(fence.id)) return null;
   return await session.atomically(async (tx) => {
-    const selected = leaseColumns(tables, now, "0", sql`if(d.available_at = d.leased_until, ${clock(now)}, d.available_at)`);
+    const selected = leaseColumns(
+      tables,
+      now,
+      "0",
+      sql`if(d.available_at = d.leased_until, ${clock(now)}, d.available_at)`,
+    );
     const [row] = await tx.query(
-      sql`select ${selected} from ${tables.deliveries} d force index (primary) where ${isHeldBy(fence)} for update of d`,
+      sql`select ${selected} from ${tables.deliveries} d force index (primary) where ${
+        isHeldBy(fence)
+      } for update of d`,
     );
     if (row === undefined) return null;
     const [taken] = await withEvents(tx, tables, [row], worker);
@@ -122,13 +129,18 @@ async function inTurn(
   lease: (tx: MysqlSession, chosen: readonly LeaseCandidate[]) => Promise<ClaimedDelivery[]>,
 ): Promise<[ClaimedDelivery[], boolean]> {
   const keys = [...new Set(candidates.map(({ receiverKey }) => receiverKey))].sort();
-  const select = sql`select ${columns("receiver_key")} from ${turns} force index (primary) where receiver_key in (${keys})`;
+  const select = sql`select ${
+    columns("receiver_key")
+  } from ${turns} force index (primary) where receiver_key in (${keys})`;
   for (let attempt = 0;; attempt++) {
     const isLast = attempt === TURN_DELAYS_MS.length;
     const result = await session.atomically(async (tx): Promise<[ClaimedDelivery[], boolean] | undefined> => {
       const held = new Set((await tx.query(sql`${select} for update skip locked`)).flat());
       if (held.size < keys.length && !isLast) return undefined;
-      return [await lease(tx, candidates.filter(({ receiverKey }) => held.has(receiverKey))), held.size === keys.length];
+      return [
+        await lease(tx, candidates.filter(({ receiverKey }) => held.has(receiverKey))),
+        held.size === keys.length,
+      ];
     });
     if (result !== undefined) return result;
     if (attempt > 0) {
@@ -137,7 +149,9 @@ async function inTurn(
     }
     // A receiver's first claim creates its row, and commits that at once, so that no other claim waits for it.
     const existing = new Set((await session.query(select)).flat());
-    for (const key of keys) if (!existing.has(key)) await pool.execute(sql`insert ignore into ${turns} values (${key})`);
+    for (const key of keys) {
+      if (!existing.has(key)) await pool.execute(sql`insert ignore into ${turns} values (${key})`);
+    }
   }
 }
 
@@ -178,7 +192,12 @@ function nextClaimTime(now: SqlText): SqlText {
 }
 
 /** The values that row `d` will have once it is leased, and the size of its payload. */
-function leaseColumns({ events }: MysqlTables, now: Instant | undefined, lapses: string, availableAt: SqlText): SqlText {
+function leaseColumns(
+  { events }: MysqlTables,
+  now: Instant | undefined,
+  lapses: string,
+  availableAt: SqlText,
+): SqlText {
   return columns(
     ...["d.id", "d.event_id", "d.receiver_key", "d.target", "d.attempts", "d.max_attempts", `d.lapses + ${lapses}`],
     ...[availableAt, "d.due_at", "d.owed_since", nextClaimTime(clock(now)), clock(now)],
@@ -194,8 +213,12 @@ async function withEvents(
   worker: string,
 ): Promise<ClaimedDelivery[]> {
   const eventIds = [...new Set(rows.map(([, eventId]) => eventId))];
-  const found = await tx.query(sql`select ${EVENT_COLUMNS} from ${events} e force index (primary) where e.id in (${eventIds})`);
-  const byId = new Map<unknown, EventRecord>(found.map((row) => [row[0], new ClaimedEvent(eventOf(row), BigInt(row.at(-1)!))]));
+  const found = await tx.query(
+    sql`select ${EVENT_COLUMNS} from ${events} e force index (primary) where e.id in (${eventIds})`,
+  );
+  const byId = new Map<unknown, EventRecord>(
+    found.map((row) => [row[0], new ClaimedEvent(eventOf(row), BigInt(row.at(-1)!))]),
+  );
   return rows.map(([id, eventId, receiverKey, target, attempts, maxAttempts, lapses, ...times]) => {
     const [availableAt, dueAt, owedSince, claimedAt, claimedNow] = times;
     return new ClaimedRow({

@@ -171,7 +171,11 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     return await nextDueInOrder(this.#onRelayPool("find the next due delivery"), this.#tables, receivers, now);
   }
 
-  async firstDue(receivers: readonly string[], now?: Instant, isForClaim = false): Promise<ReadonlyMap<string, Position>> {
+  async firstDue(
+    receivers: readonly string[],
+    now?: Instant,
+    isForClaim = false,
+  ): Promise<ReadonlyMap<string, Position>> {
     const session = this.#connections.session("find the first due delivery", isForClaim ? "relay" : "work");
     return await firstDue(session, this.#tables, receivers, now);
   }
@@ -213,7 +217,10 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     return await claimNamed(this.#claiming(within), request);
   }
 
-  protected async claimNamedInOrder(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
+  protected async claimNamedInOrder(
+    request: ClaimOnlyRequest,
+    within?: StorageTransaction,
+  ): Promise<ClaimedDelivery[]> {
     return await claimNamedInOrder(this.#claiming(within), request);
   }
 
@@ -235,7 +242,9 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
       return await read();
     } catch (error) {
       const errno = errnoOf(error);
-      if (error instanceof MigrationsMissing || errno === NO_SUCH_TABLE || errno === ACCESS_TO_TABLE_DENIED) return null;
+      if (error instanceof MigrationsMissing || errno === NO_SUCH_TABLE || errno === ACCESS_TO_TABLE_DENIED) {
+        return null;
+      }
       throw error;
     }
   }
@@ -268,7 +277,10 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     waits: boolean,
   ): Promise<Answer[]> {
     const tx = MysqlTransaction.of(within);
-    const answers = await settleIn(tx.sessionFor("settle"), this.#tables, settlements, now, { waits, isCurrent: tx.isCurrent });
+    const answers = await settleIn(tx.sessionFor("settle"), this.#tables, settlements, now, {
+      waits,
+      isCurrent: tx.isCurrent,
+    });
     await tx.requireCurrent("settle");
     return answers;
   }

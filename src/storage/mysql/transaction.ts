@@ -34,7 +34,11 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   constructor(
     connections: Connections,
     open: XaTransaction | JoinedTransaction,
-    { outer, client, acknowledged = [] }: { outer?: MysqlTransaction<Tx>; client?: Tx; acknowledged?: readonly Fence[] },
+    { outer, client, acknowledged = [] }: {
+      outer?: MysqlTransaction<Tx>;
+      client?: Tx;
+      acknowledged?: readonly Fence[];
+    },
   ) {
     this.#connections = connections;
     this.#open = open;
