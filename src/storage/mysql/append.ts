@@ -84,9 +84,13 @@ async function insert(
   const inserts = inBatches(eventRows).map((rows) =>
     tx.isJoined ? sql`${into} select * from (values ${rows}) v where ${tx.isCurrent}` : sql`${into} values ${rows}`
   );
-  const statements = [...inserts, ...inBatches(deliveries.map(deliveryRow)).map((rows) => insertDeliveries(tables, rows))];
+  const statements = [
+    ...inserts,
+    ...inBatches(deliveries.map(deliveryRow)).map((rows) => insertDeliveries(tables, rows)),
+  ];
   const results = await Promise.allSettled(statements.map((statement) => session.execute(statement)));
-  const hasWritten = (result: PromiseSettledResult<number>): boolean => result.status === "fulfilled" && result.value > 0;
+  const hasWritten = (result: PromiseSettledResult<number>): boolean =>
+    result.status === "fulfilled" && result.value > 0;
   if (results.every(hasWritten)) return;
 
   // The application may go on and commit, so a part of the fire must not remain.
@@ -132,6 +136,8 @@ function inBatches(rows: readonly SqlText[]): SqlText[][] {
 /** Stands in for the unique index that the table does not have. */
 function requireDistinct(deliveries: readonly NewDelivery[]): void {
   if (deliveries.length < 2) return;
-  const distinct = new Set(deliveries.map(({ eventId, receiverKey, target }) => `${eventId}\0${receiverKey}\0${target}`));
+  const distinct = new Set(
+    deliveries.map(({ eventId, receiverKey, target }) => `${eventId}\0${receiverKey}\0${target}`),
+  );
   if (distinct.size < deliveries.length) throw new TypeError("Cannot fire: a receiver or target is listed twice");
 }

@@ -136,7 +136,10 @@ export async function shortestWait(
   { deliveries }: MysqlTables,
   rows: readonly TextRow[],
 ): Promise<number | null> {
-  const { lapsed = [], other = [] } = Object.groupBy(rows, ([wait, id]) => id && Number(wait) <= 0 ? "lapsed" : "other");
+  const { lapsed = [], other = [] } = Object.groupBy(
+    rows,
+    ([wait, id]) => id && Number(wait) <= 0 ? "lapsed" : "other",
+  );
   const wait = other.reduce((least, [wait]) => Math.min(least, Number(wait)), Infinity);
   if (wait <= 0) return 0;
   if (lapsed.length > 0) {
@@ -196,16 +199,23 @@ async function queued(
   depth: number,
 ): Promise<QueuedRow[]> {
   if (receivers.length === 0) return [];
-  const rows = await session.query(unionAll(receivers.map(({ key, from }) =>
-    sql`select ${columns("d.id", "d.receiver_key", "d.queue_at")} from ${owedTo(tables, key)}
+  const rows = await session.query(
+    unionAll(
+      receivers.map(({ key, from }) =>
+        sql`select ${columns("d.id", "d.receiver_key", "d.queue_at")} from ${owedTo(tables, key)}
       and ${isFrom(from)} and ${condition} order by d.queue_at, d.id limit ${depth}`
-  )));
+      ),
+    ),
+  );
   return rows.map(([id, receiverKey, at]) => ({ id: id!, receiverKey: receiverKey!, availableAt: BigInt(at!) }));
 }
 
 /** MySQL cannot seek by a comparison of tuples. */
 function isFrom(from: Position | undefined): SqlText {
-  return when(from, ({ availableAt: at, id }) => sql`(d.queue_at > ${at} or d.queue_at = ${at} and d.id >= ${BigInt(id)})`);
+  return when(
+    from,
+    ({ availableAt: at, id }) => sql`(d.queue_at > ${at} or d.queue_at = ${at} and d.id >= ${BigInt(id)})`,
+  );
 }
 
 function byPosition(a: Position, b: Position): number {

@@ -61,7 +61,9 @@ export async function claimOrdered(context: ClaimContext, request: ClaimOrderedR
   const scans = owing.map(({ key, after }) => ({ receiverKey: key, after }));
   const recent = owing.flatMap(({ key, scanOnly }, scan) =>
     scanOnly ? [] : sql`select ${columns(sql`${scan}`, "d.order_key", "0")} from ${owedTo(tables, key)}
-      and d.order_key is not null and d.queue_at <= ${clock(now)} and d.queue_at > ${clock(now)} - ${RECENTLY_DUE_MICROS}
+      and d.order_key is not null and d.queue_at <= ${clock(now)} and d.queue_at > ${
+      clock(now)
+    } - ${RECENTLY_DUE_MICROS}
       order by d.queue_at desc, d.id desc limit ${window}`
   );
   const found = await scanKeys(session, tables, scans, window, recent);
@@ -90,7 +92,10 @@ export async function claimOrdered(context: ClaimContext, request: ClaimOrderedR
 }
 
 /** Claims heads by target. */
-export async function claimTargetsInOrder(context: ClaimContext, request: ClaimTargetsRequest): Promise<ClaimedTargets> {
+export async function claimTargetsInOrder(
+  context: ClaimContext,
+  request: ClaimTargetsRequest,
+): Promise<ClaimedTargets> {
   const { worker, receiver, leaseMs, quotas, maxBytes, window, ignoreBackoff, now } = request;
   const { session, tables } = context;
   const receiverKey = receiver.key;
@@ -115,7 +120,9 @@ export async function claimTargetsInOrder(context: ClaimContext, request: ClaimT
   const windowEnds = found.filter(({ scan, position }) =>
     !isCutShort && position === window && (taken.get(scan)?.length ?? 0) < quotas[scan]!.limit
   );
-  const scanned = [...taken.values(), windowEnds].flat().map((key): ScannedKey => [key.scan, key.orderKey, key.position]);
+  const scanned = [...taken.values(), windowEnds].flat().map((
+    key,
+  ): ScannedKey => [key.scan, key.orderKey, key.position]);
   return { rows, next: nextOrderKeys(request, scanned, isCutShort) };
 }
 
@@ -220,5 +227,7 @@ function firstKeys(receiverKey: string, keys: readonly string[], scan: number): 
 
 /** Keeps the first of each key. */
 function distinctKeys(keys: readonly KeyToCheck[]): KeyToCheck[] {
-  return [...Map.groupBy(keys, ({ receiverKey, orderKey }) => `${receiverKey}\0${orderKey}`).values()].map(([key]) => key!);
+  return [...Map.groupBy(keys, ({ receiverKey, orderKey }) => `${receiverKey}\0${orderKey}`).values()].map(([key]) =>
+    key!
+  );
 }

@@ -34,7 +34,8 @@ export function sessionOver(send: SendStatement): MysqlSession {
   const session: MysqlSession = {
     query: ({ text }) => send(text, {}) as Promise<TextRow[]>,
     tryQuery: ({ text }, tolerated) => send(text, { tolerated }) as Promise<TextRow[] | null>,
-    execute: async ({ text }) => (await send(text, { isWrite: true }) as { readonly affectedRows: number }).affectedRows,
+    execute: async ({ text }) =>
+      (await send(text, { isWrite: true }) as { readonly affectedRows: number }).affectedRows,
     atomically: (work) => work(session),
   };
   return session;

@@ -58,7 +58,9 @@ export async function settleIn(
   const allSucceeded = settlements.every(({ settlement }) => settlement.kind === "succeeded");
   const selected = allSucceeded ? columns(...CLAIM) : columns(...CLAIM, clock(now), ...ATTEMPTS);
   const locked = rowsById(
-    await tx.query(sql`select ${selected} from ${byIds(deliveries, ids)} for update ${raw(waits ? "" : "skip locked")}`),
+    await tx.query(
+      sql`select ${selected} from ${byIds(deliveries, ids)} for update ${raw(waits ? "" : "skip locked")}`,
+    ),
   );
   const missed = waits ? [] : ids.filter((id) => !locked.has(id));
   const unlocked = rowsById(
@@ -82,14 +84,18 @@ export async function settleIn(
     (one) => one.settlement.kind !== "succeeded" ? "other" : isForgotten(one) ? "forgotten" : "kept",
   );
   await updateRows(tx, deliveries, idsOf(kept), successAssignments(now), isCurrent);
-  if (forgotten.length > 0) await tx.execute(sql`delete d from ${byIds(deliveries, idsOf(forgotten))} and ${isCurrent}`);
+  if (forgotten.length > 0) {
+    await tx.execute(sql`delete d from ${byIds(deliveries, idsOf(forgotten))} and ${isCurrent}`);
+  }
   await writeRows(tx, deliveries, other.map((one) => outcomeOf(locked.get(one.fence.id)!, one.settlement)), isCurrent);
   return answers;
 }
 
 /** The assignments that record a success. */
 export function successAssignments(now: Instant | undefined): SqlText {
-  return sql`d.status = 'succeeded', d.attempts = d.attempts + 1, d.completed_at = ${clock(now)}, d.leased_until = null`;
+  return sql`d.status = 'succeeded', d.attempts = d.attempts + 1, d.completed_at = ${
+    clock(now)
+  }, d.leased_until = null`;
 }
 
 /** Matches row `d` only under this claim. */
@@ -99,7 +105,11 @@ export function isHeldBy({ id, claimedBy, claimedAt }: Fence): SqlText {
 }
 
 /** Locks the rows of these claims, waiting if necessary, and returns whether all are still held. */
-export async function lockClaims(tx: MysqlSession, { deliveries }: MysqlTables, fences: readonly Fence[]): Promise<boolean> {
+export async function lockClaims(
+  tx: MysqlSession,
+  { deliveries }: MysqlTables,
+  fences: readonly Fence[],
+): Promise<boolean> {
   const rows = rowsById(
     await tx.query(sql`select ${columns(...CLAIM)} from ${deliveries} d force index (primary)
       where d.id in (${integers(fences.map(({ id }) => id))}) for update`),
@@ -117,7 +127,9 @@ export async function renew(
   const renewals = latestClaims(all);
   if (renewals.length === 0) return new Set();
   return await session.atomically(async (tx) => {
-    const rows = rowsById(await lockRows(tx, deliveries, idsOf(renewals), columns(...CLAIM, clock(now), "d.available_at")));
+    const rows = rowsById(
+      await lockRows(tx, deliveries, idsOf(renewals), columns(...CLAIM, clock(now), "d.available_at")),
+    );
     const held = renewals.filter(({ fence }) => holds(rows.get(fence.id), fence));
     await writeRows(
       tx,

@@ -15,7 +15,16 @@ export class SqlText {
 }
 
 /** An array becomes a list separated by commas, or `null` if it is empty. */
-export type SqlValue = SqlText | string | number | bigint | boolean | Uint8Array | null | undefined | readonly SqlValue[];
+export type SqlValue =
+  | SqlText
+  | string
+  | number
+  | bigint
+  | boolean
+  | Uint8Array
+  | null
+  | undefined
+  | readonly SqlValue[];
 
 /** Text in which neither an SQL mode nor a pool's `queryFormat` sees anything special. */
 const PLAIN_TEXT = /^[\w .#-]*$/;

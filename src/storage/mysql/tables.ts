@@ -32,7 +32,9 @@ export const TABLE_NAMES: readonly string[] = Object.values(TABLES);
 export function mysqlTables(prefix: string): MysqlTables {
   if (typeof prefix !== "string" || !ALLOWED_PREFIX.test(prefix)) {
     throw new TypeError(
-      `Cannot use the prefix ${JSON.stringify(prefix)}: it must be 1 to 36 lowercase letters, digits and underscores, ` +
+      `Cannot use the prefix ${
+        JSON.stringify(prefix)
+      }: it must be 1 to 36 lowercase letters, digits and underscores, ` +
         `and not start with a digit`,
     );
   }

@@ -26,13 +26,17 @@ const calls: Record<string, [expected: number, call: (storage: Storage) => Promi
   "a claim": [10, async (s) => (await s.claim({ worker, receivers: [receiver("plain")], limit: 10 })).length],
   "a claim for many receivers": [
     10,
-    async (s) => (await s.claim({ worker, receivers: [...idle, receiver("plain"), receiver("targets")], limit: 10 })).length,
+    async (s) =>
+      (await s.claim({ worker, receivers: [...idle, receiver("plain"), receiver("targets")], limit: 10 })).length,
   ],
   "claiming, renewing and settling": [10, async (s) => {
     const rows = await s.claim({ worker, receivers: [receiver("plain")], limit: 10 });
     await s.renew(rows.map(({ fence }) => ({ fence, leaseMs })));
     const failure = { kind: "retryAt", delayMs: 0, error: "no" } as const;
-    const outcomes = rows.map(({ fence }, n) => ({ fence, settlement: n % 2 ? failure : { kind: "succeeded" } as const }));
+    const outcomes = rows.map(({ fence }, n) => ({
+      fence,
+      settlement: n % 2 ? failure : { kind: "succeeded" } as const,
+    }));
     return (await s.settle(outcomes)).filter((answer) => answer === "applied").length;
   }],
   "an ordered claim of few keys": [4, async (s) => {
@@ -42,7 +46,8 @@ const calls: Record<string, [expected: number, call: (storage: Storage) => Promi
   }],
   "an ordered claim of many keys": [
     10,
-    async (s) => (await s.claimOrdered({ worker, receivers: [receiver("many keys")], limit: 10, window: 32 })).rows.length,
+    async (s) =>
+      (await s.claimOrdered({ worker, receivers: [receiver("many keys")], limit: 10, window: 32 })).rows.length,
   ],
   "a claim by target": [4, async (s) => {
     const request = { worker, receiver: { key: "targets", ...plain }, leaseMs, quotas, window: 32 };
@@ -55,7 +60,10 @@ const calls: Record<string, [expected: number, call: (storage: Storage) => Promi
     return rows.length;
   }],
   "a sweep": [4, async (s) => (await s.targets!.sweep({ key: "targets", ...plain }, "", 32)).targets.length],
-  "an ordered sweep": [4, async (s) => (await s.targets!.sweep({ key: "ordered targets", ...inOrder }, "", 32)).targets.length],
+  "an ordered sweep": [
+    4,
+    async (s) => (await s.targets!.sweep({ key: "ordered targets", ...inOrder }, "", 32)).targets.length,
+  ],
   "recent": [32, async (s) => (await s.targets!.recent([{ key: "ordered targets", ...inOrder }], 32)).length],
   "firstDue": [1, async (s) => (await s.firstDue(["plain"])).size],
   "nextDue": [0, async (s) => await s.nextDue(["plain"]) ?? NaN],
@@ -72,7 +80,10 @@ describe("the relay's statements on MySQL", () => {
   let storage: Storage;
 
   const reads = async () =>
-    rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce((sum, row) => sum + Number(row.Value), 0);
+    rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce(
+      (sum, row) => sum + Number(row.Value),
+      0,
+    );
 
   before(async () => {
     db = await freshMysqlDatabase();
@@ -90,12 +101,16 @@ describe("the relay's statements on MySQL", () => {
       "targets": `${byTarget}, null`,
       "ordered targets": `${byTarget}, n % 4`,
     };
-    const numbers = `json_table('${JSON.stringify([...Array(2 * BACKLOG).keys()])}', '$[*]' columns (n int path '$')) t`;
+    const numbers = `json_table('${
+      JSON.stringify([...Array(2 * BACKLOG).keys()])
+    }', '$[*]' columns (n int path '$')) t`;
     for (const [key, shape] of Object.entries(shapes)) {
-      await db.query(`insert into owed_deliveries (event_id, receiver_key, target, target_digest, order_key, max_attempts,
+      await db.query(
+        `insert into owed_deliveries (event_id, receiver_key, target, target_digest, order_key, max_attempts,
           available_at, owed_since, status, completed_at)
         select n, '${key}', ${shape}, 5, n, n, if(n < ${BACKLOG}, 'succeeded', 'pending'), if(n < ${BACKLOG}, n, null)
-        from ${numbers}`);
+        from ${numbers}`,
+      );
     }
   });
 

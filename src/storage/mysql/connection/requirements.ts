@@ -39,6 +39,8 @@ export function requireSafeSetup(row: TextRow, address: string, isOwnPool: boole
     reject("binlog_format is STATEMENT, which cannot log writes at READ COMMITTED; set it to ROW");
   }
   if (table !== null) {
-    reject(`the table ${table} is not InnoDB, so a rollback would not undo it; run: alter table ${table} engine = InnoDB`);
+    reject(
+      `the table ${table} is not InnoDB, so a rollback would not undo it; run: alter table ${table} engine = InnoDB`,
+    );
   }
 }

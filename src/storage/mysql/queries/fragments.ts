@@ -43,7 +43,9 @@ export function isFree(now: SqlText): SqlText {
 export const IS_INTACT: SqlText = raw("coalesce(e.retention_seconds, 0) >= 0");
 
 /** The digest under which event `e` holds its dedupe key; `dedupeDigest` computes the same. */
-export const DEDUPE_DIGEST: SqlText = raw("unhex(sha2(concat(cast(e.name as binary), x'00', cast(e.dedupe_key as binary)), 256))");
+export const DEDUPE_DIGEST: SqlText = raw(
+  "unhex(sha2(concat(cast(e.name as binary), x'00', cast(e.dedupe_key as binary)), 256))",
+);
 
 /** The `slot` of a key's own row in `dedupe_keys` and `locks`. */
 export const KEY_SLOT: SqlText = raw("x'01'");

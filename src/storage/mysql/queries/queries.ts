@@ -65,6 +65,8 @@ function portableQueries({ prefix, deliveries }: MysqlTables): MysqlQueries<Port
     instant: (column) => column,
     bytewise: (column) => column,
   });
-  const queries = Object.entries(reads).map(([name, text]) => [name, (session: MysqlSession) => session.query(raw(text))]);
+  const queries = Object.entries(reads).map((
+    [name, text],
+  ) => [name, (session: MysqlSession) => session.query(raw(text))]);
   return Object.fromEntries(queries);
 }

@@ -51,16 +51,33 @@ export function targetQueries(tables: MysqlTables): MysqlQueries<TargetQueries> 
       const order = raw("order by d.receiver_key, d.owed_target, d.target_at, d.id limit 1");
       const successor = sql`(select d.target_at from ${inOrder}
         and (d.target_at > f.target_at or d.target_at = f.target_at and d.id > f.id) ${order})`;
-      let due = await session.query(sql`select ${columns("v.digest", "f.target", "f.target_at", sql`${successor} <= ${at}`)}
+      let due = await session.query(
+        sql`select ${columns("v.digest", "f.target", "f.target_at", sql`${successor} <= ${at}`)}
         from ${valuesTable("v (digest)", digests.map((digest) => [digest]))}
-        straight_join ${deliveries} f force index (primary) on f.id = (select d.id from ${inOrder} and ${isFree(at)} ${order})
-        where f.target_at <= ${at}`);
+        straight_join ${deliveries} f force index (primary) on f.id = (select d.id from ${inOrder} and ${
+          isFree(at)
+        } ${order})
+        where f.target_at <= ${at}`,
+      );
 
       if (isOrdered) {
-        const keys = await scanKeys(session, tables, due.map(([digest]) => ({ receiverKey, digest: digest! })), SWEPT_KEYS);
+        const keys = await scanKeys(
+          session,
+          tables,
+          due.map(([digest]) => ({ receiverKey, digest: digest! })),
+          SWEPT_KEYS,
+        );
         const unblocked = isUnblocked(tables, [{ key: receiverKey, blocksOnDead }]);
-        const heads = await headsOf(session, tables, keys, sql`d.queue_at <= ${at} and ${isFree(at)} and ${unblocked}`, keys.length);
-        const claimable = new Set([...heads, ...keys.filter(({ position }) => position === SWEPT_KEYS)].map(({ scan }) => scan));
+        const heads = await headsOf(
+          session,
+          tables,
+          keys,
+          sql`d.queue_at <= ${at} and ${isFree(at)} and ${unblocked}`,
+          keys.length,
+        );
+        const claimable = new Set(
+          [...heads, ...keys.filter(({ position }) => position === SWEPT_KEYS)].map(({ scan }) => scan),
+        );
         due = due.filter((_, scan) => claimable.has(scan));
       }
       const targets = due.map(([, target, availableAt, hasMore]) => [target, availableAt, hasMore === "1"]);
