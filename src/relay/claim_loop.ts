@@ -172,7 +172,10 @@ export class ClaimLoop {
     const claiming = this.#prefetched?.then((claim) => fetcher.completePrefetch(claim, capacity)) ??
       fetcher.fetch(capacity);
     this.#prefetched = undefined;
+    const { clock } = this.#core;
+    const began = this.#waitingClaims === 0 ? clock.monotonic() : undefined;
     const claim = await claiming;
+    if (began !== undefined) this.#sizer.onStarved(clock.monotonic() - began);
     this.#core.liveness.succeeded();
     this.#heartbeat.permanentError = undefined;
     try {

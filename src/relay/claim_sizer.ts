@@ -39,6 +39,11 @@ export class ClaimSizer {
     this.size = Math.max(this.#min, Math.floor(Math.min(startsInSpan, growth * rows.length, this.#max)));
   }
 
+  /** Leaves time without queued rows out of the rate. Otherwise a slow query would make the next claims smaller. */
+  onStarved(ms: number): void {
+    this.#claimedAt += ms;
+  }
+
   /** Returns to the minimum size. */
   reset(): void {
     this.size = this.#min;

@@ -39,6 +39,15 @@ describe("the size of a relay's claims", () => {
     assert.deepEqual(sizesOnceGrown({ ms: 200 }, { ms: 5000 }), [250, 100]);
   });
 
+  it("leaves the wait for a slow claim out of the rate", () => {
+    const sizer = new ClaimSizer(100, 1000);
+    const rows = Array(1000).fill({ target: "" });
+    sizer.onClaimed(rows, { started: 0, unfinishedCount: 0 }, 0);
+    sizer.onStarved(900);
+    sizer.onClaimed(rows, { started: 1000, unfinishedCount: 0 }, 1000);
+    assert.equal(sizer.size, 500);
+  });
+
   it("drops when claims stay fast but their rows do not start", () => {
     assert.deepEqual(sizesOnceGrown({ ms: 50, started: 10 }), [100]);
   });
