@@ -93,6 +93,20 @@ for (const { version, url } of postgresUrls()) {
       for (const scan of scansOf(nodes)) assert.ok(scan["Actual Loops"]! < 10, JSON.stringify(scan));
     });
 
+    it("reads each claimed row about once when many receivers alternate", async () => {
+      await using given = await freshSchema(url);
+      const { schema, sql } = given;
+      await postgresStorage(sql, { schema }).migrate();
+      await sql.unsafe(`
+        insert into ${schema}.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since)
+          select gen_random_uuid(), 'r' || n % 300, 1, now(), now() from generate_series(1, 15000) n`);
+      const keys = Array.from({ length: 300 }, (_, index) => `r${index}`);
+      const nodes = await explained(sql, statementsOf(schema).claimOfMany(1024).text, parameters(keys).with(2, 1000));
+      assert.equal(nodes[0]?.["Actual Rows"], 1000);
+      const read = rowsRead(nodes.filter((node) => node["Index Name"] === "deliveries_owed"));
+      assert.ok(read >= 1_000 && read < 2_000, `it read ${read} rows for 1,000`);
+    });
+
     const settings = { "as a relay has it": RELAY, "as a client has it": "-c jit=on" };
     for (const [name, options] of Object.entries(settings)) {
       for (const count of [1, 10, 100]) {

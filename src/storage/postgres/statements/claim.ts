@@ -107,35 +107,34 @@ ${locked(`(select * from (${arms.join(" union all ")}) arms order by available_a
 
   /**
    * The `count` oldest claimable rows, at most `depth` per receiver, given each receiver's first row in CTE `firsts`.
-   * No row after the `count`-th of any sample can qualify, so each pass bounds the index ranges of the next: first rows,
-   * then a few more from each receiver (most from the oldest), then the rest of those receivers that had more.
+   * No row after the `count`-th of any sample can qualify, so each pass bounds the index ranges of the next. The first
+   * reads equally from each receiver, which suffices when they alternate. The second reads most from the oldest, which
+   * gives a close bound when they have runs. The third reads the rest.
    */
   const oldest = (count: number, depth: number): string => {
-    // The id bound is checked on the next row only. In the index condition it would not end the scan, which would pass
-    // every row that is due at the same instant.
-    const after = (row: string, sample: string, limit: string): string => {
+    /** Adds up to `quota` rows for each row of CTE `sample` with a `rest`: the number its receiver may still add. */
+    const extended = (sample: string, quota: string): string => {
       const lastAt = `coalesce((select available_at from ${sample} offset ${count - 1}), ${dueBy})`;
-      const lastId = `coalesce((select id from ${sample} offset ${count - 1}), 9223372036854775807)`;
-      const next = (rows: number | string): string =>
-        claimable(`d.available_at <= ${lastAt}`, `${row}.k`, `${row}.available_at`, `${row}.id + 1`, rows);
+      const lastId = `(select id from ${sample} offset ${count - 1})`;
+      const next = (rows: number): string =>
+        claimable(`d.available_at <= ${lastAt}`, "r.k", "r.available_at", "r.id + 1", rows);
+      // The id bound is checked on the next row only. In the index condition it would not end the scan, which would
+      // pass every row that is due at the same instant. The constant limit keeps estimates from growing with the table.
       return `
-    select * from (${next(limit)}) n
-    where (select (p.available_at, p.id) <= (${lastAt}, ${lastId}) from (${next(1)}) p)`;
+  select id, event_id, available_at, at, k, 0 as rest from ${sample}
+  union all
+  select x.* from (select *, least(rest, ${quota}) as quota from ${sample} where rest > 0 ${LOW_ROW_ESTIMATE}) r
+  cross join lateral (
+    select *, r.k, case when row_number() over () = r.quota then r.rest - r.quota else 0 end
+    from (select * from (${next(depth)}) n limit r.quota) n
+    where ${lastId} is null or (select (p.available_at, p.id) <= (${lastAt}, ${lastId}) from (${next(1)}) p)) x
+  order by available_at, id limit ${count}`;
     };
     return `
-  with ranked as materialized (
-    select *, least(${depth - 1}, ${count} / row_number() over ()) as quota from firsts limit ${count}),
-  sample as materialized (
-    select id, event_id, available_at, at, k, 0 as rest from ranked
-    union all
-    select x.* from ranked r cross join lateral (
-      select *, r.k, case when row_number() over () = r.quota then ${depth - 1} - r.quota else 0 end
-      from (${after("r", "ranked", "r.quota")}) y) x
-    order by available_at, id limit ${count})
-  select id, event_id, available_at, at from sample
-  union all
-  select x.* from sample s cross join lateral (${after("s", "sample", "s.rest")}) x where s.rest > 0
-  order by available_at, id limit ${count}`;
+  with ranked as materialized (select *, ${depth - 1} as rest from firsts limit ${count}),
+  even as materialized (${extended("ranked", `${count} / count(*) over ()`)}),
+  skewed as materialized (${extended("even", `${count} / row_number() over ()`)})
+  ${extended("skewed", "rest")}`;
   };
 
   const claimNamed = (by: string, due: string): string => {
