@@ -13,11 +13,6 @@ import type { MysqlTransaction } from "./transaction.ts";
 /** Keeps a large batch within the server's `max_allowed_packet`. */
 const MAX_STATEMENT_LENGTH = 2_000_000;
 
-/** More deliveries are cheaper to join to their events than to look up one by one. */
-const MAX_PLAIN_DELIVERIES = 4;
-
-const DELIVERY_FIELDS = raw("event_id, receiver_key, target, target_digest, max_attempts, order_key");
-
 const EVENT_FIELDS = `id, name, version, \`key\`, topic, payload, occurred_at, recorded_at, actor, actor_label, scope,
   correlation_id, causation_id, trace, dedupe_key, suppressed_reason, retention_seconds, delete_when`;
 
@@ -89,7 +84,10 @@ async function insert(
   const inserts = inBatches(eventRows).map((rows) =>
     tx.isJoined ? sql`${into} select * from (values ${rows}) v where ${tx.isCurrent}` : sql`${into} values ${rows}`
   );
-  const statements = [...inserts, ...insertsOfDeliveries(tables, deliveries, tx.isJoined)];
+  const statements = [
+    ...inserts,
+    ...inBatches(deliveries.map(deliveryRow)).map((rows) => insertDeliveries(tables, rows)),
+  ];
   const results = await Promise.allSettled(statements.map((statement) => session.execute(statement)));
   const hasWritten = (result: PromiseSettledResult<number>): boolean =>
     result.status === "fulfilled" && result.value > 0;
@@ -102,34 +100,20 @@ async function insert(
   throw results.find((result) => result.status === "rejected")?.reason ?? transactionEnded("fire");
 }
 
-/**
- * Deliveries take their time from their event, by which `waitingSince` recognises them. `available_at` is never in the
- * past, where a claim's cursor could skip the row.
- */
-function insertsOfDeliveries(tables: MysqlTables, deliveries: readonly NewDelivery[], isJoined: boolean): SqlText[] {
-  const isDueAtOnce = deliveries.every(({ dueAt, dueInMs }) => dueAt === null && dueInMs === null);
-  if (isJoined || !isDueAtOnce || deliveries.length > MAX_PLAIN_DELIVERIES) {
-    return inBatches(deliveries.map(deliveryRow)).map((rows) => insertJoinedToEvents(tables, rows));
-  }
-  // The common fire, at half the server's cost. If its event is missing, our own transaction cannot commit anyway.
-  return inBatches(
-    deliveries.map(({ eventId, receiverKey, target, maxAttempts, orderKey }) =>
-      sql`(${[eventId, receiverKey, target, targetDigest(target), maxAttempts, orderKey]},
-      (select recorded_at from ${tables.events} where id = ${eventId}), owed_since)`
-    ),
-  ).map((rows) => sql`insert into ${tables.deliveries} (${DELIVERY_FIELDS}, owed_since, available_at) values ${rows}`);
-}
-
 function deliveryRow({ eventId, receiverKey, target, maxAttempts, orderKey, dueAt, dueInMs }: NewDelivery): SqlText {
   const delay = dueInMs === null ? null : micros(dueInMs);
   return sql`row(${[eventId, receiverKey, target, targetDigest(target), maxAttempts, orderKey, dueAt, delay]})`;
 }
 
-/** Writes nothing for an event that is missing. */
-function insertJoinedToEvents({ events, deliveries }: MysqlTables, rows: readonly SqlText[]): SqlText {
+/**
+ * Takes the time from the event, by which `waitingSince` recognises a fire's deliveries, and writes nothing without it.
+ * `available_at` is never in the past, where a claim's cursor could skip the row.
+ */
+function insertDeliveries({ events, deliveries }: MysqlTables, rows: readonly SqlText[]): SqlText {
   // A column of nulls has no numeric type, and would turn the sum into a floating-point number.
   const due = raw("coalesce(cast(v.due_at as signed), e.recorded_at + cast(v.delay as signed))");
-  return sql`insert into ${deliveries} (${DELIVERY_FIELDS}, due_at, available_at, owed_since)
+  return sql`insert into ${deliveries} (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at,
+      available_at, owed_since)
     select e.id, v.receiver, v.target, v.digest, v.attempts, v.order_key, ${due},
       greatest(coalesce(${due}, e.recorded_at), e.recorded_at), e.recorded_at
     from (values ${rows}) v (event_id, receiver, target, digest, attempts, order_key, due_at, delay)
