@@ -115,7 +115,7 @@ describe("migrating, MySQL", () => {
       migratorOn(database.pool, { lockTimeoutMs: 300 }).apply(),
       /another session has held a lock for 0\.3 s; let it finish, or end it, and run "relay migrate" again/,
     );
-    assert.match(logs.lines("warning", "storage").join(), /waiting for another session that migrates/);
+    assert.match(logs.lines("warning", "storage").join(), /another session is migrating/);
     assert.equal((await migratorOn(database.pool, { prefix: "other_", lockTimeoutMs: 300 }).apply()).length, 1);
     assert.equal((await migratorOn(other.pool, { lockTimeoutMs: 300 }).apply()).length, 1);
   });

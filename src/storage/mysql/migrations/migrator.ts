@@ -96,9 +96,9 @@ export class MysqlMigrator {
     const isTaken = async (seconds: number): Promise<boolean> =>
       (await session.query(sql`select ${columns(sql`get_lock(${lock}, ${seconds})`)}`))[0]![0] === "1";
     if (await isTaken(0)) return;
-    log.warn("waiting for another session that migrates {address}, for {patience} s at most", {
+    log.warn("another session is migrating {address}; waiting up to {timeoutSeconds} s for its lock", {
       address: this.#connections.address,
-      patience: this.#lockTimeoutMs / 1000,
+      timeoutSeconds: this.#lockTimeoutMs / 1000,
     });
     const until = performance.now() + this.#lockTimeoutMs;
     while (!await isTaken(LOCK_ATTEMPT_SECONDS)) {

@@ -3,6 +3,7 @@ import type { Instant } from "../../../util/instant.ts";
 import type { FailureRecord, NewFailure } from "../../failures.ts";
 import type { EventRecord } from "../../records.ts";
 import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
+import { eventAt } from "../../sql/rows.ts";
 import type { MysqlSession, TextRow } from "../session.ts";
 import { columns, integers, raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
 import type { MysqlTables } from "../tables.ts";
@@ -15,23 +16,7 @@ export const EVENT_COLUMNS: SqlText = columns(
 
 /** Decodes `EVENT_COLUMNS`. */
 export function eventOf(row: readonly unknown[]): EventRecord {
-  const [id, name, version, key, topic, payload, occurredAt, actor, actorLabel, scope, correlationId, ...rest] =
-    row as (string | null)[];
-  return {
-    id: id!,
-    name: name!,
-    version: Number(version),
-    key: key ?? null,
-    topic: topic ?? null,
-    payload: payload!,
-    occurredAt: BigInt(occurredAt!),
-    actor: actor ?? null,
-    actorLabel: actorLabel ?? null,
-    scope: scope ?? null,
-    correlationId: correlationId ?? null,
-    causationId: rest[0] ?? null,
-    trace: rest[1] ?? null,
-  };
+  return eventAt(row, 0, (column) => BigInt(column as string));
 }
 
 /** Whether row `d` has no live lease. */
