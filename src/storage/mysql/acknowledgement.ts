@@ -8,14 +8,16 @@ import { isReadOnly } from "./connection/errors.ts";
 import type { XaTransaction } from "./connection/xa_transaction.ts";
 import { updateRows } from "./queries/fragments.ts";
 import { isHeldBy, lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
-import { columns, DATABASE_CLOCK, sql } from "./sql.ts";
+import { columns, DATABASE_CLOCK, integers, sql } from "./sql.ts";
 import { type MysqlSavepoint, MysqlTransaction } from "./transaction.ts";
 
 const OPENING = "open a receiver's transaction";
 const ENDED = "Cannot use the receiver's transaction: its receiver has returned; await what is done in it";
 
-/** How long each step of ending a hung transaction may take: the rollback, and killing its session. */
-const ABORT_STEP_TIMEOUT_MS = 500;
+/** How long an abandoned transaction may take to roll back before its session is killed. */
+const ROLLBACK_TIMEOUT_MS = 500;
+/** How long to wait for a killed session to release its locks. */
+const KILL_TIMEOUT_MS = 2000;
 
 /**
  * Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost.
@@ -113,10 +115,10 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     const own = this.#own;
     if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
     this.#outer.refuse(ENDED);
-    if (await endsWithin(own.rollback(), ABORT_STEP_TIMEOUT_MS)) return;
+    if (await endsWithin(own.rollback(), ROLLBACK_TIMEOUT_MS)) return;
     // Closed first, or a late kill could hit the connection's next user.
     own.cut();
-    if (own.wasCut) await endsWithin(this.#killSession(own).catch(() => {}), ABORT_STEP_TIMEOUT_MS);
+    if (own.wasCut) await endsWithin(this.#killSession(own).catch(() => {}), KILL_TIMEOUT_MS);
   }
 
   /** Commits the work with the settlements. */
@@ -179,8 +181,8 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 
   /**
-   * The server keeps running a statement, and locking its rows, after the client disconnects. After a failover the same
-   * id can name another session, so this kills only a busy one of our own account.
+   * Ends the session and waits for its locks. The server keeps running a statement after the client disconnects. After a
+   * failover the same id can name another session, so this kills only a busy one of our own account.
    */
   async #killSession({ connection: { threadId } }: XaTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");
@@ -188,6 +190,10 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
       where id = ${threadId} and id <> connection_id() and command <> 'Sleep' and db = database()
         and user = substring_index(user(), '@', 1)`);
     if (busy.length > 0) await session.query(sql`kill ${threadId}`);
+    // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.
+    await session.query(sql`select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
+      from ${this.#connections.tables.deliveries} d force index (primary)
+      where d.id in (${integers(this.#fences.map(({ id }) => id))}) for share`);
   }
 
   #end(): void {

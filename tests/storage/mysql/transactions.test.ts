@@ -215,6 +215,23 @@ describe("transactions on MySQL", () => {
         }]);
       });
     }
+
+    it("frees the row before abandon returns, although the killed session has much to roll back", async () => {
+      await using outbox = outboxOf();
+      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
+      const receivers = [{ key: idle.key, leaseMs: 60_000 }];
+      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
+      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+      const client = opened!.tx.client as PoolConnection;
+      await client.query("insert into orders values ?", [Array.from({ length: 10_000 }, (_, n) => [n])]);
+      const hung = assert.rejects(client.query("select sleep(60)"));
+      await opened!.abandon();
+      assert.deepEqual(await db.query("select attempts from owed_deliveries for update skip locked"), [{
+        attempts: 0,
+      }]);
+      assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
+      await hung;
+    });
   });
 
   describe("joining", () => {
