@@ -17,7 +17,7 @@ import {
 } from "../../mod.ts";
 import { withOrm } from "../../src/adapters/mod.ts";
 import { startProcess } from "../support/processes.ts";
-import { waitFor } from "../support/wait_for.ts";
+import { takeTime, waitFor } from "../support/wait_for.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
 import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 
@@ -345,7 +345,23 @@ export function ormContract(name: OrmName): void {
         await orm.nested(client, (inner) => place(inner, 3));
       });
       await waitFor(() => notified.includes(3), { what: "the on-commit receiver" });
+      notified.sort(); // a nested transaction's receivers may run in the background, beside the outer one's
       await assertStored([1, 3]);
+    });
+
+    it("runs the on-commit receiver of a transaction nested in a savepoint that ends long before the commit", async () => {
+      await outbox.transaction(async (tx) => {
+        await tx.savepoint(({ client }) =>
+          orm.nested(client, async (inner) => {
+            await orm.insert(inner, 1);
+            await fire(joinTransaction(outbox, inner), Placed({ id: 1 }));
+          })
+        );
+        await takeTime(50); // several polls for the end of the transaction
+        assert.deepEqual(notified, []);
+      });
+      await waitFor(() => notified.length > 0, { what: "the on-commit receiver" });
+      await assertStored([1]);
     });
 
     it("commits a consumer's work with its inbox record", async () => {

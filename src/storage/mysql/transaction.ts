@@ -103,8 +103,9 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#open instanceof JoinedTransaction;
   }
 
+  /** Describes the whole transaction: a scope refuses work earlier, when its events are not yet committed. */
   get isOpen(): boolean {
-    return this.#open instanceof JoinedTransaction ? this.#open.isOpen : this.#whyRefused === null;
+    return this.#open.isOpen;
   }
 
   get holdsFullPool(): boolean {
@@ -163,7 +164,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   }
 
   async isStillOpen(): Promise<boolean> {
-    return await this.requireCurrent("").then(() => this.isOpen, () => false);
+    return await this.requireCurrent("").then(() => this.isOpen && this.#whyRefused === null, () => false);
   }
 
   /** @throws {TypeError} if this is a joined transaction, and it has ended */

@@ -65,6 +65,11 @@ export class XaTransaction {
     }
   }
 
+  /** True until the server has answered the commit or rollback, or the connection is closed. */
+  get isOpen(): boolean {
+    return !this.#hasEnded;
+  }
+
   /** The first failed statement that has not been rolled back. */
   get failure(): StatementFailure | undefined {
     return this.#failures[0];
