@@ -21,8 +21,9 @@ function* nodesOf(node: Node): Generator<Node> {
 }
 
 /** Backlog shapes, with their claimable rows and the most rows that a claim of 100 may read. */
-const SHAPES: Readonly<Record<string, { keyOf: string; wait: string; heads: number }>> = {
+const SHAPES: Readonly<Record<string, { keyOf: string; wait: string; heads: number; age?: string; reads?: number }>> = {
   "100,000 rows of one key": { keyOf: "'hot'", wait: "false", heads: 1 },
+  "100,000 newly due rows of one key": { keyOf: "'hot'", wait: "false", heads: 1, age: "0 seconds", reads: 30 },
   "100,000 rows of one key whose head waits": { keyOf: "'hot'", wait: "n = 1", heads: 0 },
   "100,000 keys": { keyOf: "'k' || n", wait: "false", heads: 100 },
   "100,000 keys that all wait": { keyOf: "'k' || n", wait: "true", heads: 0 },
@@ -30,7 +31,7 @@ const SHAPES: Readonly<Record<string, { keyOf: string; wait: string; heads: numb
 
 for (const { version, url } of postgresUrls()) {
   describe(`the plans of ordered claims, Postgres ${version}`, () => {
-    for (const [shape, { keyOf, wait, heads }] of Object.entries(SHAPES)) {
+    for (const [shape, { keyOf, wait, heads, age = "1 hour", reads = 8_000 }] of Object.entries(SHAPES)) {
       it(`a claim reads few rows, only through indexes, with ${shape}`, async () => {
         await using place = await freshSchema(url);
         const { schema, sql } = place;
@@ -43,7 +44,7 @@ for (const { version, url } of postgresUrls()) {
           insert into ${schema}.deliveries (event_id, receiver_key, target, target_digest, order_key, max_attempts,
               available_at, owed_since)
             select (select id from ${schema}.events limit 1), 'r', 't' || n, sha256(convert_to('t' || n, 'UTF8')),
-              ${keyOf}, 1, case when ${wait} then now() + interval '1 hour' else now() - interval '1 hour' end, now()
+              ${keyOf}, 1, case when ${wait} then now() + interval '1 hour' else now() - interval '${age}' end, now()
             from generate_series(1, 100000) n;
           insert into ${schema}.ordered_turns values ('r', 0)`);
         const { claimOrdered, nextDueInOrder } = statementsOf(schema);
@@ -70,7 +71,7 @@ for (const { version, url } of postgresUrls()) {
               read += ((scan["Actual Rows"] ?? 0) + (scan["Rows Removed by Filter"] ?? 0)) *
                 (scan["Actual Loops"] ?? 1);
             }
-            assert.ok(read < 8_000, `${statement.name} read ${read} rows of 100,000`);
+            assert.ok(read < reads, `${statement.name} read ${read} rows of 100,000`);
           }
           const claimed = await storage.claimOrdered({
             worker: "w",

@@ -234,6 +234,20 @@ export const claimOrderedCases: Cases = {
     assert.deepEqual(inOrder(idsOf(rows))[0], first);
   },
 
+  "checks newly due rows beyond the first window": async (given) => {
+    await fireKeys(given, "a", "b");
+    await given.fire({ orderKey: "z", key: "z", dueAt: given.later(60_000) });
+    const claimed = await heads(given, { window: 2, now: given.later(60_000) });
+    assert.deepEqual(claimed.map(({ event }) => event.key).toSorted(), ["a", "b", "z"]);
+  },
+
+  "prefers newly due rows when the limit is less than the keys": async (given) => {
+    await fireKeys(given, "a", "b");
+    await given.fire({ orderKey: "z", key: "z", dueAt: given.later(60_000) });
+    const claimed = await heads(given, { limit: 1, now: given.later(60_000) });
+    assert.deepEqual(claimed.map(({ event }) => event.key), ["z"]);
+  },
+
   "claims nothing for unnamed receivers or a limit of 0": async (given) => {
     await fireKeys(given, "a");
     assert.deepEqual(await heads(given, { receivers: ["other"] }), []);

@@ -96,7 +96,9 @@ export function orderFragments(owed: string): Record<Fragment, (...sql: string[]
  *
  * **Cost is independent of the backlog.** Each claim scans one window of keys in `deliveries_ordered` from its cursor,
  * with one probe per key. Rows that just became due (from `deliveries_owed`) and keys that the caller names come first,
- * so they need not wait for the cursor to wrap around.
+ * so they need not wait for the cursor to wrap around. The former are not read if the scan has listed every key and all
+ * fit in the claim. With few keys the statement runs once per delivery or so, and setting up its plan nodes is much of
+ * the cost, so it avoids joins and DISTINCT where it can.
  */
 export function orderedStatements({ owed, named }: Schema): OrderedStatements {
   const now = clock(4);
@@ -112,10 +114,10 @@ export function orderedStatements({ owed, named }: Schema): OrderedStatements {
   const inTurn = (due: string, next: string): string => `
 seen as materialized (
   select t.receiver_key, t.turn from ${owed}.ordered_turns t
-  where t.receiver_key = any(array(select distinct k from chosen))),
+  where t.receiver_key = any(array(select k from chosen))),
 held as materialized (
   select t.receiver_key, t.turn from ${owed}.ordered_turns t
-  where t.receiver_key = any(array(select distinct k from chosen)) order by t.receiver_key
+  where t.receiver_key = any(array(select k from chosen)) order by t.receiver_key
   for no key update skip locked),
 turns as materialized (select s.receiver_key as k from seen s join held h using (receiver_key, turn)),
 c as materialized (
@@ -126,7 +128,7 @@ c as materialized (
     limit 1 for no key update skip locked) x),
 counted as (
   update ${owed}.ordered_turns t set turn = t.turn + 1
-  where t.receiver_key = any(array(select distinct k from c)) returning 1),
+  where t.receiver_key = any(array(select k from c)) returning 1),
 u as (
   update ${owed}.deliveries d set
     claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
@@ -175,28 +177,29 @@ ${inTurn(due, "null")}`;
       `
 with ${receivers},
 walked as materialized (
-  select r.k, x.o, x.n from r cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
-near as materialized (
-  select r.k, x.o from r cross join lateral (
+  select r.k, r.b, x.o, x.n from r cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
+near as (
+  select r.k, r.b, x.o from r cross join lateral (
     select json_array_elements_text(r.h) collate "C" as o
     union all
     (select d.order_key from ${owed}.deliveries d
      where d.receiver_key = r.k and d.completed_at is null and d.order_key is not null
        and d.available_at <= ${now} and d.available_at > ${now} - ${RECENTLY_DUE}
+       and (r.f is not null or (select count(*) from walked) >= least($3::int, $6::int))
      order by d.receiver_key desc, d.available_at desc, d.id desc limit $6::int)) x
   where r.h is not null),
 keys as materialized (
-  select k, o, min(n) as n from (select k, o, 0 as n from near union all select k, o, n from walked) x
-  group by k, o order by n),
+  select k, b, o, min(n) as n from (select k, b, o, 0 as n from near union all table walked) x
+  group by k, b, o order by n),
 candidates as (
   select keys.k, keys.n, d.id, d.event_id, begun.id is not null as is_begun
-  from keys join r on r.k = keys.k
+  from keys
     left join lateral (${begun("keys.k", "keys.o")}) begun on true
     left join lateral (${head("keys.k", "keys.o")}) head on begun.id is null
     cross join lateral (
       select d.id, d.event_id from ${owed}.deliveries d
       where d.id = coalesce(begun.id, head.id) and ${isDueOrFailed("d")} and ${isFree("d", now)} limit 1) d
-  where not (r.b and begun.id is null and ${isBlocked("keys.k", "keys.o", "d.id")})
+  where not (keys.b and begun.id is null and ${isBlocked("keys.k", "keys.o", "d.id")})
   limit $3::int),
 chosen as materialized (${withinBytes(owed, "table candidates", 8)}),
 ${
