@@ -191,7 +191,9 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
         and user = substring_index(user(), '@', 1)`);
     if (busy.length > 0) await session.query(sql`kill ${threadId}`);
     // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.
-    await session.query(sql`select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
+    // On the work pool, in place of the closed connection: claims and renewals must not queue behind this wait.
+    const waiting = this.#connections.session("wait for a killed session", "work");
+    await waiting.query(sql`select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
       from ${this.#connections.tables.deliveries} d force index (primary)
       where d.id in (${integers(this.#fences.map(({ id }) => id))}) for share`);
   }

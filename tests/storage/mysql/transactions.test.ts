@@ -14,6 +14,7 @@ const Placed = event<{ n: number }>("orders.placed");
 const idle = receiver(Placed, "idle", () => {});
 const DEADLOCK = { sqlState: "40001" };
 const ignore = () => {};
+const isRowWait = (statement: string) => statement.includes("max_execution_time");
 
 let db: MysqlDatabase;
 
@@ -231,6 +232,39 @@ describe("transactions on MySQL", () => {
       }]);
       assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
       await hung;
+    });
+
+    it("waits for an abandoned row without the connection that renews leases, and gives up on it", async () => {
+      const sent = new Map<number, string[]>();
+      const storage = mysqlStorage(({ connectionLimit }) => {
+        const pool = createPool({ uri: db.url, connectionLimit });
+        const statements: string[] = [];
+        sent.set(connectionLimit, statements);
+        pool.pool.on("connection", (connection) => {
+          connection.query = new Proxy(connection.query, {
+            apply(query, self, args) {
+              statements.push(args[0].sql ?? args[0]);
+              return Reflect.apply(query, self, args);
+            },
+          });
+        });
+        return pool;
+      }, { maxConnections: 4 });
+      await using outbox = createOutbox({ storage, receivers: [idle] });
+      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
+      const [claimed] = await storage.claim({ worker: "a", limit: 1, receivers: [{ key: idle.key, leaseMs: 60_000 }] });
+      const opened = await storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+      const hung = assert.rejects((opened!.tx.client as PoolConnection).query("select sleep(60)"));
+      await inTransaction(async (rival) => {
+        // The rival is next in line, so the row stays locked after the kill.
+        const locking = rival.query("select 1 from owed_deliveries where id = ? for update", [claimed!.fence.id]);
+        await waitForLockWaits(1);
+        await opened!.abandon();
+        await Promise.all([hung, locking]);
+        await waitFor(() => [...sent.values()].flat().some(isRowWait), { what: "the locking read" });
+        await waitForLockWaits(0);
+      });
+      assert.deepEqual(sent.get(1)!.filter(isRowWait), []); // the relay's pool has one connection
     });
   });
 
