@@ -8,7 +8,9 @@
 import { createHash, randomBytes } from "node:crypto";
 import { Buffer } from "node:buffer";
 import { errorType, logger } from "../../util/log.ts";
+import { isError } from "../../util/realm.ts";
 import type { NewEvent } from "../records.ts";
+import { ACCESS_TO_TABLE_DENIED, errnoOf } from "./connection/errors.ts";
 import { KEY_SLOT } from "./queries/fragments.ts";
 import type { MysqlSession } from "./session.ts";
 import { columns, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue, valuesTable } from "./sql.ts";
@@ -21,6 +23,11 @@ const log = logger(["storage"]);
 const LOCK_RETENTION_MS = 60_000;
 
 const DELETE_BATCH_SIZE = 1000;
+
+/** Fewer failed sweeps in a row may be a brief outage, or a shutdown. */
+const FAILURES_BEFORE_WARNING = 3;
+
+const WARNING_INTERVAL_MS = 3_600_000;
 
 /** The same as `DEDUPE_DIGEST`, in hexadecimal. */
 export function dedupeDigest({ name, dedupeKey }: Pick<NewEvent, "name" | "dedupeKey">): string {
@@ -80,21 +87,29 @@ export async function lockKeys(
 export class LockSweeper {
   readonly #session: MysqlSession;
   readonly #locks: SqlText;
+  readonly #nowMs: () => number;
   #dueAt = -Infinity;
+  #warnedAt = -Infinity;
+  #failuresInRow = 0;
   #isStopped = false;
 
-  constructor(session: MysqlSession, { locks }: MysqlTables) {
+  constructor(session: MysqlSession, { locks }: MysqlTables, nowMs: () => number = () => performance.now()) {
     this.#session = session;
     this.#locks = locks;
+    this.#nowMs = nowMs;
   }
 
-  /** Starts a sweep in the background, unless one ran recently. */
-  sweepIfDue(): void {
-    if (performance.now() < this.#dueAt) return;
+  /** Sweeps, unless a sweep ran recently. Never rejects, so callers can leave it in the background. */
+  async sweepIfDue(): Promise<void> {
+    if (this.#nowMs() < this.#dueAt) return;
     this.#dueAt = Infinity;
-    this.sweep()
-      .catch((error) => log.debug("cannot delete old locks: {error}", { error: errorType(error) }))
-      .finally(() => this.#dueAt = performance.now() + LOCK_RETENTION_MS);
+    try {
+      await this.sweep();
+      this.#failuresInRow = 0;
+    } catch (error) {
+      this.#report(error);
+    }
+    this.#dueAt = this.#nowMs() + LOCK_RETENTION_MS;
   }
 
   stop(): void {
@@ -117,6 +132,25 @@ export class LockSweeper {
       after = found.at(-1)!;
     }
   }
+
+  #report(error: unknown): void {
+    const isPersistent = !this.#isStopped && !isPoolClosed(error) &&
+      (++this.#failuresInRow >= FAILURES_BEFORE_WARNING || errnoOf(error) === ACCESS_TO_TABLE_DENIED);
+    const details = { table: this.#locks.text, error: errorType(error) };
+    if (isPersistent && this.#nowMs() >= this.#warnedAt + WARNING_INTERVAL_MS) {
+      this.#warnedAt = this.#nowMs();
+      log.warn(
+        "cannot delete old rows of {table}, so it keeps growing: {error}; " +
+          "check that the storage's pool can connect, and that its user may select and delete them",
+        details,
+      );
+    } else log.debug("cannot delete old rows of {table}: {error}", details);
+  }
+}
+
+/** mysql2 gives this error no code. */
+function isPoolClosed(error: unknown): boolean {
+  return isError(error) && error.message === "Pool is closed.";
 }
 
 /** Deletes the rows of these digests, each by its primary key. */
