@@ -75,6 +75,12 @@ function statusOf(now: Now): SqlText {
     when d.status = 'pending' and d.due_at > ${clock(now)} then 'scheduled' else d.status end)`;
 }
 
+/** Compares bytes, as Latin-1. In UTF-8, `lower` would turn other letters, such as `İ`, into ASCII ones. */
+function hasErrorLike(pattern: string): SqlText {
+  return sql`lower(convert(cast(d.last_error as binary) using latin1)) collate latin1_bin
+    like convert(${pattern} using latin1) escape ${"\\"}`;
+}
+
 /** The clauses of a search, from `from` on. */
 function matches(
   { events, deliveries }: MysqlTables,
@@ -108,7 +114,7 @@ function matches(
     sql`(${statusOf(now)} in (${list}) or d.status = 'failed' and ${list.includes("failed")})`;
   return sql`from ${source ? sql`${source} straight_join ${rows} on d.id = c.id` : rows} ${joined}
     where ${isCandidate(raw("d"))} and ${when(ids, (list) => sql`d.id in (${integers(list)})`)}
-      and ${when(errorLike, (pattern) => sql`lower(d.last_error) like ${pattern} escape ${"\\"}`)}
+      and ${when(errorLike, hasErrorLike)}
       and ${when(target, (name) => sql`d.target = ${name}`)} and ${when(eventId, (id) => sql`d.event_id = ${id}`)}
       and ${when(since, (time) => sql`${at} >= ${time}`)} and ${when(until, (time) => sql`${at} < ${time}`)}
       and ${when(statuses, hasStatus)}

@@ -11,10 +11,14 @@ import type { MysqlTables } from "../tables.ts";
 /** How many rows one statement writes. */
 const ROWS_PER_WRITE = 1000;
 
+// JSON paths. Plain literals would have the connection's character set, and MySQL rejects binary ones.
+const EACH = raw("_utf8mb4'$[*]'");
+const ITEM = raw("_utf8mb4'$'");
+
 /** The distinct strings of a list, in order, as the table `v (item)`. */
 export function textList(values: List): SqlText {
-  return sql`json_table(${JSON.stringify([...new Set(values)])}, '$[*]'
-    columns (item varchar(320) character set utf8mb4 collate utf8mb4_0900_bin path '$')) v`;
+  return sql`json_table(${JSON.stringify([...new Set(values)])}, ${EACH}
+    columns (item varchar(320) character set utf8mb4 collate utf8mb4_0900_bin path ${ITEM})) v`;
 }
 
 /** The events `e` with these ids. */
@@ -25,7 +29,7 @@ export function listedEvents({ events }: MysqlTables, ids: List): SqlText {
 /** The deliveries `d` with these ids. A malformed id matches none. */
 export function listedDeliveries({ deliveries }: MysqlTables, ids: List): SqlText {
   const distinct = new Set(ids.filter(isDeliveryId).map(BigInt));
-  return sql`json_table(${`[${[...distinct]}]`}, '$[*]' columns (item bigint path '$')) v
+  return sql`json_table(${`[${[...distinct]}]`}, ${EACH} columns (item bigint path ${ITEM})) v
     straight_join ${deliveries} d force index (primary) on d.id = v.item`;
 }
 
