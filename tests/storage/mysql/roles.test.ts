@@ -181,6 +181,33 @@ describe("missing privileges, MySQL", () => {
     assert.deepEqual(await operations.missingRights(EVERYTHING), []);
   });
 
+  it("are all that a relay needs to deliver and prune", async () => {
+    await using login = await loginAs(
+      "relay",
+      (script) => script.replaceAll(/^grant .* on `(?!\w+_migrations`).*/gm, ""),
+    );
+    const { database, prefix, storage } = login;
+    for (const { remedy } of await storage.operations.missingRights(EVERYTHING)) {
+      await database.query(remedy.replace("Grant it: ", ""));
+    }
+    const logs = await recordLogs();
+    const receivers = [
+      receiver(Placed, "ordered", () => {}, { ordered: true, globalConcurrency: 2 }),
+      receiver(Placed, "transactional", async (_, ctx) => void await ctx.transaction(), { targets: () => ["shop"] }),
+    ];
+    await using producer = createOutbox({ storage: mysqlStorage(database.pool, { prefix }), receivers });
+    await producer.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
+    await using outbox = createOutbox({ storage, receivers });
+    const stop = new AbortController();
+    const relay = runRelay(outbox, { signal: stop.signal });
+    await waitFor(async () => (await producer.storage.health()).owed === 0, { what: "the deliveries" })
+      .finally(() => stop.abort());
+    await relay;
+    await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
+    assert.deepEqual([await count(login, "events"), await count(login, "dedupe_keys")], [0, 0]);
+    assert.deepEqual(logs.lines("error"), []);
+  });
+
   it("are what check reports for a producer", async () => {
     await using login = await loginAs("producer");
     await using outbox = createOutbox({ storage: login.storage, receivers: [receiver(Placed, "note", () => {})] });
