@@ -70,23 +70,28 @@ export async function claimOrdered(context: ClaimContext, request: ClaimOrderedR
   const named = owing.flatMap(({ key, keys = [], scanOnly }, scan) => scanOnly ? [] : firstKeys(key, keys, scan));
   const keys = distinctKeys([...named, ...found].sort((a, b) => a.position - b.position));
 
-  const positions = new Map<string, number>();
+  const chosen = new Map<string, KeyToCheck>();
   const { rows, isCutShort } = await claimRows(context, {
     ...{ worker, now, receivers, maxBytes, takesTurns: true },
     condition: sql`${isDue(now, ignoreBackoff)} and ${isNextForKey(tables, receivers)} and ${isAlone(tables, now)}`,
     async find(isClaimable, taken) {
       const heads = await headsOf(session, tables, keys, isClaimable, limit - taken.length);
-      for (const { id, position } of heads) positions.set(id, position);
+      for (const head of heads) chosen.set(head.id, head);
       return heads;
     },
   });
 
   const isComplete = !isCutShort && !isFilled({ limit, maxBytes: maxBytes ?? Infinity }, rows);
-  const reached = isComplete ? window : Math.max(0, ...rows.map(({ fence }) => positions.get(fence.id)!));
+  const taken = rows.map(({ fence }) => chosen.get(fence.id)!);
+  const lastPosition = Math.max(0, ...taken.map(({ position }) => position));
+  const lastScan = Math.max(...taken.filter(({ position }) => position === lastPosition).map(({ scan }) => scan));
+  // Keys of one position are checked in the receivers' order, so a full claim may have stopped between them.
+  const wasChecked = ({ position, scan }: KeyToCheck): boolean =>
+    isComplete || position < lastPosition || position === lastPosition && scan <= lastScan;
   const scanned = Map.groupBy(found.filter(({ position }) => position > 0), ({ receiverKey }) => receiverKey);
   const next = receivers.map(({ key, after = "" }) => {
     const own = scanned.get(key) ?? [];
-    return [key, isComplete && own.length < window ? null : own.slice(0, reached).at(-1)?.orderKey ?? after] as const;
+    return [key, isComplete && own.length < window ? null : own.findLast(wasChecked)?.orderKey ?? after] as const;
   });
   return { rows, next: new Map(next) };
 }

@@ -121,8 +121,9 @@ export function dueParameters(receivers: readonly OrderedReceiver[], now: string
 
 function receiversOf(receivers: readonly (ClaimedInOrder & { readonly leaseMs: number })[]): string {
   return JSON.stringify(
-    receivers.map(({ key, after, blocksOnDead, keys = [], scanOnly }) => ({
+    receivers.map(({ key, after, blocksOnDead, keys = [], scanOnly }, index) => ({
       k: key,
+      i: index,
       f: after,
       b: blocksOnDead,
       h: scanOnly ? null : keys,

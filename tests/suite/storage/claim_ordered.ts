@@ -248,6 +248,20 @@ export const claimOrderedCases: Cases = {
     assert.deepEqual(claimed.map(({ event }) => event.key), ["z"]);
   },
 
+  "a full claim serves the receiver listed first, and skips no key of the other": async (given) => {
+    await given.fire({ orderKey: "a", receivers: ["audit", "stock.reserve"] });
+    for (const scanOnly of [false, true]) {
+      for (const keys of [["audit", "stock.reserve"], ["stock.reserve", "audit"]]) {
+        const receivers = keys.map((key) => ({ key, leaseMs: 60_000, blocksOnDead: true, scanOnly }));
+        const request = { worker: "w", receivers, limit: 1, window: 8, now: given.now };
+        const { rows, next } = await given.storage.claimOrdered(request);
+        assert.deepEqual(rows.map((row) => row.receiverKey), [keys[0]]);
+        assert.equal(next.get(keys[1]!), "");
+        await given.settled(rows[0]!, released);
+      }
+    }
+  },
+
   "claims nothing for unnamed receivers or a limit of 0": async (given) => {
     await fireKeys(given, "a");
     assert.deepEqual(await heads(given, { receivers: ["other"] }), []);

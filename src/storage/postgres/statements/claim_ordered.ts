@@ -145,7 +145,7 @@ select null, case
 from r`;
 
   const receivers = `r as materialized (
-  select k, f, b, h from json_to_recordset($1::text::json) r(k text, f text, b boolean, h json) ${LOW_ROW_ESTIMATE})`;
+  select * from json_to_recordset($1::text::json) r(k text, i int, f text, b boolean, h json) ${LOW_ROW_ESTIMATE})`;
   const isDue = (d: string): string => `${d}.available_at <= ${now}`;
   const isDueOrFailed = (d: string): string =>
     `(${
@@ -169,17 +169,19 @@ chosen as materialized (
 ${inTurn(due, "null")}`;
 
   return {
-    // $1 JSON [{k: receiver, f: key cursor, b: blocks on dead, h: [keys]}], $2 worker, $3 limit, $4 now, $5 JSON
-    // {receiver: lease in ms}, $6 window, $7 ignore backoff, $8 byte limit. Checks keys until a limit is reached. Rows
-    // with a null id carry each receiver's next cursor and turn status. If h is null, only the scan supplies keys.
+    // $1 JSON [{k: receiver, i: its index, f: key cursor, b: blocks on dead, h: [keys]}], $2 worker, $3 limit, $4 now,
+    // $5 JSON {receiver: lease in ms}, $6 window, $7 ignore backoff, $8 byte limit. Checks keys until a limit is reached.
+    // Ties go to the earlier receiver, since callers list the one served longest ago first. Rows with a null id carry
+    // each receiver's next cursor and turn status. If h is null, only the scan supplies keys.
     claimOrdered: named(
       "claim_ordered",
       `
 with ${receivers},
 walked as materialized (
-  select r.k, r.b, x.o, x.n from r cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
+  select r.k, r.i, r.b, x.o, x.n from r
+    cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
 near as (
-  select r.k, r.b, x.o from r cross join lateral (
+  select r.k, r.i, r.b, x.o from r cross join lateral (
     select json_array_elements_text(r.h) collate "C" as o
     union all
     (select d.order_key from ${owed}.deliveries d
@@ -189,10 +191,10 @@ near as (
      order by d.receiver_key desc, d.available_at desc, d.id desc limit $6::int)) x
   where r.h is not null),
 keys as materialized (
-  select k, b, o, min(n) as n from (select k, b, o, 0 as n from near union all table walked) x
-  group by k, b, o order by n),
+  select k, i, b, o, min(n) as n from (select k, i, b, o, 0 as n from near union all table walked) x
+  group by k, i, b, o order by n, i),
 candidates as (
-  select keys.k, keys.n, d.id, d.event_id, begun.id is not null as is_begun
+  select keys.k, keys.n, keys.i, d.id, d.event_id, begun.id is not null as is_begun
   from keys
     left join lateral (${begun("keys.k", "keys.o")}) begun on true
     left join lateral (${head("keys.k", "keys.o")}) head on begun.id is null
@@ -206,7 +208,8 @@ ${
         inTurn(
           isDueOrFailed("d"),
           `case when (select count(*) >= $3::int or max(total) >= $8::text::float8 from chosen)
-    then coalesce((select w.o from walked w where w.k = r.k and w.n <= (select max(n) from chosen)
+    then coalesce((select w.o from walked w
+      where w.k = r.k and array[w.n, w.i] <= (select max(array[n, i]) from chosen)
       order by w.n desc limit 1), r.f, '')
     else (select w.o from walked w where w.k = r.k and w.n = $6::int) end`,
         )
