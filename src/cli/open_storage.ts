@@ -70,7 +70,7 @@ async function open(url: string): Promise<Storage> {
     case "mariadb:":
       throw new UsageError(
         "Cannot use DATABASE_URL: MariaDB is not supported, because it locks rows differently; if the server is " +
-          "MySQL 8.0.22 or later, begin the URL with mysql://",
+          "MySQL 8.0.30 or later, begin the URL with mysql://",
       );
   }
   const got = scheme === undefined ? "something that does not begin with a scheme" : `"${scheme}"`;

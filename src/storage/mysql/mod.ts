@@ -1,5 +1,5 @@
 /**
- * Outbox storage for MySQL 8.0.22 and later, using mysql2.
+ * Outbox storage for MySQL 8.0.30 and later, using mysql2.
  *
  * @example With the application's pool
  * ```ts no-run

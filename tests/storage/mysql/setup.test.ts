@@ -129,8 +129,8 @@ describe("first use of MySQL", () => {
 
   describe("with a stand-in for the server's version", () => {
     const rejected = {
-      "5.7.44-log": /it is MySQL 5\.7\.44-log; upgrade to 8\.0\.22 or later/,
-      "8.0.21": /it is MySQL 8\.0\.21; upgrade/,
+      "5.7.44-log": /it is MySQL 5\.7\.44-log; upgrade to 8\.0\.30 or later/,
+      "8.0.29": /it is MySQL 8\.0\.29; upgrade/,
       "8.0.3-rc": /it is MySQL 8\.0\.3-rc; upgrade/,
       "10.11.6-MariaDB-0+deb12u1": /it is MariaDB, whose transactions and locks differ/,
       "8.0.11-TiDB-v7.5.1": /it is TiDB/,
@@ -143,7 +143,7 @@ describe("first use of MySQL", () => {
       });
     }
 
-    for (const version of ["8.0.22", "8.0.36-28", "8.1.0", "9.0.1-commercial"]) {
+    for (const version of ["8.0.30", "8.0.36-28", "8.1.0", "9.0.1-commercial"]) {
       it(`accepts ${version}`, async () => {
         await using app = openApp(database.url, reportingVersion(version));
         assert.ok(await fireOne(app));

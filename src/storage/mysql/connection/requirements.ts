@@ -3,8 +3,8 @@ import type { TextRow } from "../session.ts";
 import { columns, sql, type SqlText } from "../sql.ts";
 import { type MysqlTables, TABLE_NAMES } from "../tables.ts";
 
-/** The first release with everything that the statements use. */
-const MIN_VERSION = [8, 0, 22] as const;
+/** Earlier releases can lose a committed XA transaction in a crash. */
+const MIN_VERSION = [8, 0, 30] as const;
 
 /** Servers that speak MySQL's protocol, but lock differently. */
 const OTHER_SERVERS = /MariaDB|TiDB|Vitess|PlanetScale|OceanBase|SingleStore|MemSQL/i;
