@@ -181,7 +181,8 @@ function sorted(values: readonly unknown[]): string[] {
 }
 
 /** Variables that the server itself changes as statements run. */
-const VOLATILE = /^(timestamp|identity|last_insert_id|pseudo_thread_id|statement_id|(warning|error)_count)$/;
+const VOLATILE =
+  /^(timestamp|identity|last_insert_id|pseudo_thread_id|statement_id|gtid_executed|(warning|error)_count)$/;
 
 /** The session variables of each of the pool's connections. */
 async function settingsOf(pool: Pool): Promise<Record<string, string>[]> {

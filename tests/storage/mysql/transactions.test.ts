@@ -208,7 +208,8 @@ describe("transactions on MySQL", () => {
         });
         await using outbox = outboxOf([faulty]);
         await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
-        assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+        // With jitter, the retry may be due at once.
+        assert.deepEqual(await deliverPending(outbox, { limit: 1 }), { failed: 1 });
         assert.deepEqual(await stored(), { ...BOTH, orders: 0 });
         assert.deepEqual(await db.query("select status, attempts from owed_deliveries"), [{
           status: "failed",
