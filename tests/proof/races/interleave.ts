@@ -1,6 +1,7 @@
 /** Stops one storage call before each of its statements in turn, and runs a competing call at that point. */
 import assert from "node:assert/strict";
 import { createPool } from "mysql2";
+import { callObserved } from "../../../src/storage/mysql/connection/driver.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { Given } from "../../suite/storage/given.ts";
@@ -29,10 +30,14 @@ export type Race = (given: Given) => Promise<Contest>;
 /** Holds statements back from a given one on, and keeps their order. */
 class StatementGate {
   #remaining = Infinity;
+  #running = 0;
   #held: (() => void)[] = [];
   #onHold = () => {};
 
-  /** Resolves when the statement after the next `count` is held. */
+  /**
+   * Resolves when the statement after the next `count` is held, and those have ended. One that is still running could
+   * wait for the rival's lock, which would look like a wait of the rival.
+   */
   closeAfter(count: number): Promise<void> {
     this.#remaining = count;
     return new Promise((resolve) => this.#onHold = resolve);
@@ -43,10 +48,21 @@ class StatementGate {
     for (const send of this.#held.splice(0)) send();
   }
 
-  pass(send: () => void): void {
-    if (this.#remaining-- > 0) return send();
-    this.#held.push(send);
-    this.#onHold();
+  pass(send: (onEnd: () => void) => void): void {
+    const start = () => {
+      this.#running++;
+      send(() => {
+        this.#running--;
+        this.#reportHold();
+      });
+    };
+    if (this.#remaining-- > 0) return start();
+    this.#held.push(start);
+    this.#reportHold();
+  }
+
+  #reportHold(): void {
+    if (this.#held.length > 0 && this.#running === 0) this.#onHold();
   }
 }
 
@@ -64,7 +80,8 @@ export class Interleaver implements AsyncDisposable {
     this.#gated = mysqlStorage((options) =>
       createPool({ uri, ...options }).on("connection", (connection) => {
         const { query } = connection;
-        const gated = (...args: unknown[]) => this.#gate.pass(() => Reflect.apply(query, connection, args));
+        const gated = (...args: unknown[]) =>
+          this.#gate.pass((onEnd) => callObserved((...all) => Reflect.apply(query, connection, all), args, onEnd));
         Object.assign(connection, { query: gated });
       })
     );
