@@ -35,8 +35,8 @@ class StatementGate {
   #onHold = () => {};
 
   /**
-   * Resolves when the statement after the next `count` is held, and those have ended. One that is still running could
-   * wait for the rival's lock, which would look like a wait of the rival.
+   * Resolves when the next `count` statements have ended and the following one is held. A running statement could wait
+   * for the rival's lock, and the test would blame the rival.
    */
   closeAfter(count: number): Promise<void> {
     this.#remaining = count;

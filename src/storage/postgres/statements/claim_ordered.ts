@@ -96,9 +96,9 @@ export function orderFragments(owed: string): Record<Fragment, (...sql: string[]
  *
  * **Cost is independent of the backlog.** Each claim scans one window of keys in `deliveries_ordered` from its cursor,
  * with one probe per key. Rows that just became due (from `deliveries_owed`) and keys that the caller names come first,
- * so they need not wait for the cursor to wrap around. The former are not read if the scan has listed every key and all
- * fit in the claim. With few keys the statement runs once per delivery or so, and setting up its plan nodes is much of
- * the cost, so it avoids joins and DISTINCT where it can.
+ * so they need not wait for the cursor to wrap around. The read of newly due rows is skipped if the scan has listed
+ * every key and they all fit in the claim. With few keys, each claim takes few rows and plan setup is much of its cost,
+ * so the statement avoids joins and DISTINCT where it can.
  */
 export function orderedStatements({ owed, named }: Schema): OrderedStatements {
   const now = clock(4);
