@@ -2,7 +2,7 @@
 #
 #   docker build -t owed-relay --build-arg RELAY=examples/compiled/relay.ts .
 #   docker run --rm -e DATABASE_URL=postgres://... owed-relay migrate
-#   docker run --rm --read-only -e DATABASE_URL=postgres://... -p 6933:6933 owed-relay --grace 30s
+#   docker run --rm --read-only -e DATABASE_URL=postgres://... -p 6933:6933 owed-relay --all-lanes --grace 30s
 #
 # In your own repository, copy your sources instead of examples/. See docs/operations/deployment.md.
 ARG DENO_VERSION=2.9.6
@@ -18,7 +18,14 @@ ENV DENO_DIR=/deno-dir
 WORKDIR /app
 # Install dependencies first, so this layer stays cached when sources change.
 COPY deno.json package.json deno.lock ./
-RUN deno install --frozen
+# `deno install --prod` still installs all of deno.lock, so check the lock and then remove the development dependencies.
+# KEEP names those that the relay needs all the same: here, the library's peers, the MySQL driver and the shop's zod.
+ARG KEEP="@logtape/logtape hono mysql2 zod"
+RUN deno install --frozen --lockfile-only && \
+  deno eval --no-config --no-npm 'const { devDependencies = {}, ...file } = JSON.parse(Deno.readTextFileSync("package.json")); \
+  for (const name of Deno.args) if (name in devDependencies) (file.dependencies ??= {})[name] = devDependencies[name]; \
+  Deno.writeTextFileSync("package.json", JSON.stringify(file));' ${KEEP} && \
+  deno install
 COPY mod.ts relay.ts ./
 COPY src ./src
 COPY examples ./examples

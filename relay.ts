@@ -23,9 +23,9 @@ import type { Storage } from "./src/storage/storage.ts";
 export interface RelayCommandOptions {
   /**
    * The application to use when the command line names none: an outbox, or a function that creates one from the storage
-   * selected by `DATABASE_URL`.
+   * selected by `DATABASE_URL`. Give several outboxes as an object by name.
    */
-  readonly app?: Outbox | ((storage: Storage) => Outbox | Promise<Outbox>);
+  readonly app?: Outbox | ((storage: Storage) => Outbox | Promise<Outbox>) | Readonly<Record<string, Outbox>>;
 }
 
 /**

@@ -9,7 +9,7 @@ import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import { createOutbox, event, receiver, type Storage } from "../mod.ts";
 import { createDashboard } from "../src/dashboard/mod.ts";
-import { fingerprintOf } from "../src/operations/fingerprint.ts";
+import { fingerprintOf } from "../src/operations/shared/fingerprint.ts";
 import { postgresStorage } from "../src/storage/postgres/mod.ts";
 import { targetDigest } from "../src/storage/shared/keys.ts";
 import { libsqlStorage } from "../src/storage/sqlite/mod.ts";

@@ -5,7 +5,6 @@
 import process from "node:process";
 import { drainOwed } from "./contestants/owed.ts";
 import { rawLibsql } from "./contestants/raw_libsql.ts";
-import { rawPostgres } from "./contestants/raw_postgres.ts";
 import { peakMegabytes } from "./harness/peak_memory.ts";
 
 const [contestant, url = "", count] = process.argv.slice(2);
@@ -15,7 +14,7 @@ const perSecond = contestant === "owed" ? (await drainOwed(url, n, 100))["per se
 console.log(JSON.stringify({ "peak MB": peakMegabytes(), "per second": perSecond }));
 
 async function drainRaw(): Promise<number> {
-  await using raw = url.startsWith("postgres:") ? rawPostgres(url) : rawLibsql(url);
+  await using raw = rawLibsql(url);
   const seconds = await raw.drain(n);
   await raw.check(n);
   return n / seconds;

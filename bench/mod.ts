@@ -1,5 +1,5 @@
 /**
- * Measures owed's overhead against plain SQL in the same run. README.md explains each figure.
+ * Measures owed on SQLite, MySQL and brokers, and whatever else the peers cannot do. See README.md.
  * @module
  */
 import process from "node:process";
@@ -12,10 +12,14 @@ import { consumeBenchmarks } from "./benchmarks/consume.ts";
 import { drainBenchmarks } from "./benchmarks/drain.ts";
 import { embeddedBenchmarks } from "./benchmarks/embedded.ts";
 import { fireBenchmarks } from "./benchmarks/fire.ts";
+import { fireFromSqlBenchmarks } from "./benchmarks/fire_from_sql.ts";
 import { laneBenchmarks } from "./benchmarks/lanes.ts";
 import { latencyBenchmarks } from "./benchmarks/latency.ts";
 import { memoryBenchmarks } from "./benchmarks/memory.ts";
+import { mysqlBenchmarks } from "./benchmarks/mysql.ts";
 import { publishBenchmarks } from "./benchmarks/publish.ts";
+import { sqliteDriverBenchmarks } from "./benchmarks/sqlite_drivers.ts";
+import { BenchServer } from "./mysql/server.ts";
 
 process.exitCode = await main();
 
@@ -28,8 +32,10 @@ async function main(): Promise<number> {
     return 2;
   }
   await using resources = new Resources();
+  await using mysql = new BenchServer();
   const asked = [
     fireBenchmarks,
+    fireFromSqlBenchmarks,
     drainBenchmarks,
     laneBenchmarks,
     embeddedBenchmarks,
@@ -37,6 +43,8 @@ async function main(): Promise<number> {
     consumeBenchmarks,
     latencyBenchmarks,
     memoryBenchmarks,
+    sqliteDriverBenchmarks,
+    () => mysqlBenchmarks(mysql),
   ];
   const all = asked.flatMap((benchmarks) => benchmarks(resources));
   const names = all.map((benchmark) => `  ${benchmark.name}`).join("\n");

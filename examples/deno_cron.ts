@@ -1,21 +1,26 @@
 /**
- * Delivers once a minute with `Deno.cron`, without a relay.
+ * Delivers once a minute on Deno Deploy, without a relay.
  *
- * Run `deno run -A --unstable-cron examples/deno_cron.ts`, or deploy to a platform that provides `Deno.cron`.
+ * 1. Attach a Postgres database to the app. Deploy sets DATABASE_URL, to a separate database for each branch.
+ * 2. Set the app's pre-deploy command to `deno run -A examples/deno_cron.ts migrate`.
  *
- * On Deno Deploy, set DATABASE_URL to a libSQL server. Preview branches run crons too: give them their own database,
- * or unreleased code will deliver production's events.
+ * To run it locally, set DATABASE_URL, migrate, and run `deno run -A --unstable-cron examples/deno_cron.ts`.
  */
 /// <reference lib="deno.unstable" />
-import { createClient } from "@libsql/client";
 import { deliverPending, pruneEvents } from "@owed/outbox";
 import { createHealthApp } from "@owed/outbox/http";
-import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
-import process from "node:process";
+import { postgresStorage } from "@owed/outbox/postgres";
 import { outbox as shop } from "./shop/outbox.ts";
+import { createTables } from "./shop/schema.ts";
 
-const { DATABASE_URL: url = "file:owed.db" } = process.env;
-const outbox = shop(libsqlStorage(queuedClient(createClient({ url, timeout: 5000 }))));
+const outbox = shop(postgresStorage(Deno.env.get("DATABASE_URL")));
+
+if (Deno.args[0] === "migrate") {
+  await outbox.storage.migrate();
+  await createTables(outbox);
+  await outbox.close();
+  Deno.exit();
+}
 
 // Deno Deploy finds only crons that are registered at the top level, before the server starts.
 Deno.cron("deliver and prune", "* * * * *", async () => {

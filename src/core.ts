@@ -2,16 +2,22 @@ import type { TaskBackend } from "./declaration/task.ts";
 import type { Clock } from "./util/clock.ts";
 import type { AroundDelivery } from "./declaration/around.ts";
 import type { Tx } from "./declaration/context.ts";
+import { hasGlobalLimits } from "./declaration/receiver_limits.ts";
 import type { Registry } from "./declaration/registry.ts";
 import type { ResolvedSettings } from "./declaration/settings.ts";
 import type { Observers } from "./util/observers.ts";
+import type { Backend } from "./storage/backend.ts";
+import type { DatabaseCheck } from "./storage/database_check.ts";
+import type { RelayNeeds } from "./storage/operations.ts";
 import type { Storage } from "./storage/storage.ts";
 import type { Liveness } from "./util/liveness.ts";
 import { otherCopyHint, thisCopy } from "./util/copies.ts";
 
 /** The internal state of an outbox, shared by all modules. */
 export interface Core<Client = unknown> {
-  readonly storage: Storage<Client>;
+  /** Tells it from the application's other outboxes. */
+  readonly name: string | undefined;
+  readonly storage: Backend<Client>;
   readonly registry: Registry;
   readonly settings: ResolvedSettings;
   /** Lanes whose receivers are served round-robin. */
@@ -20,6 +26,7 @@ export interface Core<Client = unknown> {
   /** The application and release under which receivers are announced. */
   readonly identity: { readonly app: string; readonly release: string };
   readonly observers: Observers;
+  readonly databaseCheck: DatabaseCheck;
   /** Relay state for health probes. */
   readonly liveness: Liveness;
   /** Conditions as last logged, so that only changes are logged again. */
@@ -39,8 +46,8 @@ export interface Core<Client = unknown> {
   readonly announcingForMs: () => number;
   /** Announces in the background if due. Called after commits, so a process that only fires needs no timer. */
   readonly announceIfDue: () => void;
-  /** Checkpoints the receivers' latest successes in the background, if due. */
-  readonly recordLastSuccessesIfDue: () => void;
+  /** Starts the due upkeep tasks of `deliverPending` in the background. */
+  readonly startUpkeep: () => void;
   /** Records, in the background, a success whose row is not kept. */
   readonly rememberSuccess: (receiverKey: string) => void;
   /** JSON text of the trace that a fire belongs to, or null. */
@@ -87,6 +94,9 @@ export interface Outbox<Client = unknown> extends AsyncDisposable {
    * Fires in transactions that the caller's own code (an ORM) opens and commits: `join` turns one into a `Tx`.
    * Resolves as `transaction` does, after looking up which of the fired events were really committed.
    *
+   * Most applications need only `joinTransaction(outbox, trx)`. Use this to await on-commit receivers and eager
+   * deliveries, as on a serverless host.
+   *
    * @throws whatever the work throws, or the veto of an inline receiver
    * @throws {TransactionEndedEarly} when an inner COMMIT or ROLLBACK ended a joined transaction; part of it may be stored
    */
@@ -110,4 +120,39 @@ export function coreOf(outbox: Outbox, what: string): Core {
     ?.[inside];
   if (source?.outside) return source.core;
   throw new TypeError(`Cannot ${what}: the first argument must be an outbox${otherCopyHint(outbox)}`);
+}
+
+/** Whether a value is meant as a record of outboxes by name, rather than as one outbox. */
+export function isOutboxRecord(value: unknown): value is Readonly<Record<string, Outbox>> {
+  if (typeof value !== "object" || value === null || Array.isArray(value) || inside in value) return false;
+  return Object.values(value).some((member) => inside in Object(member));
+}
+
+/**
+ * Lists the outboxes of a record. Any other value is a list of one.
+ *
+ * @throws {TypeError} if a member is not an outbox, or its key is not its name
+ */
+export function listOutboxes(given: Outbox | Readonly<Record<string, Outbox>>, what: string): Outbox[] {
+  if (Array.isArray(given)) {
+    throw new TypeError(`Cannot ${what}: give several outboxes as an object by name, such as { eu, us }, not an array`);
+  }
+  if (!isOutboxRecord(given)) return [given];
+  return Object.entries(given).map(([key, outbox]) => {
+    if (!(inside in Object(outbox))) {
+      throw new TypeError(`Cannot ${what}: "${key}" is not an outbox${otherCopyHint(outbox)}`);
+    }
+    const { name } = coreOf(outbox, what);
+    if (name === key) return outbox;
+    const found = name === undefined ? "has no name" : `is named "${name}"`;
+    throw new TypeError(
+      `Cannot ${what}: the outbox under the key "${key}" ${found}; give createOutbox a name that equals its key`,
+    );
+  });
+}
+
+/** The relay features that need extra database privileges. */
+export function needsOf({ settings, registry }: Pick<Core, "settings" | "registry">): RelayNeeds {
+  const limited = [...registry.receivers.values()].some(({ policy }) => hasGlobalLimits(policy.limits));
+  return { limited, prunes: settings.prune, ordered: registry.orderedKeys.length > 0 };
 }

@@ -85,19 +85,18 @@ export class WorkFailed extends Error {
 }
 
 /**
- * Thrown by `deliverTask` for a malformed or unsupported task message. Retrying cannot help, so the queue should reject
- * the message. The delivery is claimed again when its lease lapses.
+ * Thrown by `deliverTask` for a malformed or unsupported task message, or another outbox's. Retrying cannot help, so the
+ * queue should reject the message. The delivery is claimed again when its lease lapses.
  */
 export class TaskRefused extends TypeError {
   /** The class, for code that cannot use `instanceof`. */
   override readonly name = "TaskRefused";
 
   /** Built by the library. Never includes the task message. */
-  constructor(found: string) {
-    super(
-      `Cannot deliver a task: ${found}; expected what a relay enqueued, { v: 1, deliveryId, claimedBy, claimedAt } ` +
-        `with strings of digits for deliveryId and claimedAt`,
-    );
+  constructor(found: string, advice?: string) {
+    const expected = "expected what a relay enqueued, { v: 1, deliveryId, claimedBy, claimedAt } " +
+      "with strings of digits for deliveryId and claimedAt";
+    super(`Cannot deliver a task: ${found}; ${advice ?? expected}`);
   }
 }
 
@@ -117,7 +116,7 @@ export class MigrationsMissing extends Error {
     const are = missing.length === 1 ? `migration ${list} is` : `migrations ${list} are`;
     super(
       `Cannot use the ${name} database at ${address}: ${are} missing; ` +
-        `run the relay's command "migrate", or storage.migrate(), first`,
+        `run "owed migrate" with the path of your outbox's module, or call storage.migrate()`,
     );
     this.missing = missing.map(({ version, name }) => ({ version, name }));
   }
@@ -139,7 +138,7 @@ export class MigrationsDiffer extends Error {
   }
 }
 
-/** Thrown when the database cannot be reached or does not respond. */
+/** Thrown when the database cannot be reached, does not respond or cannot accept work. The message names the cause. */
 export class DatabaseUnreachable extends Error {
   /** The class, for code that cannot use `instanceof`. */
   override readonly name: string = "DatabaseUnreachable";
@@ -231,7 +230,38 @@ export class TransactionEndedEarly extends Error {
   }
 }
 
+/**
+ * Throw from a durable receiver to end its delivery as cancelled. Its transaction rolls back, its ordering key moves on,
+ * and no failure is reported. The reason is stored, masked and erased like an error's message, and is never logged.
+ *
+ * A consumer's handler that throws it is rolled back, and its message counts as processed. An on-commit receiver simply
+ * ends. An inline receiver has no delivery to cancel, so its `fire` rejects with a `TypeError`.
+ *
+ * @example A reminder for an order that was paid meanwhile
+ * ```ts
+ * import { event, NoLongerNeeded, receiver } from "@owed/outbox";
+ *
+ * const OrderPlaced = event<{ orderId: number }>("orders.placed");
+ * const paid = new Set<number>();
+ * const remind = receiver(OrderPlaced, "orders.remind", (order) => {
+ *   if (paid.has(order.orderId)) throw new NoLongerNeeded("the order is paid");
+ *   console.log(`Please pay order ${order.orderId}`);
+ * }, { due: { days: 1 } });
+ * console.log(remind.key);
+ * ```
+ */
+export class NoLongerNeeded extends Error {
+  /** The prefix in `last_error`. */
+  override readonly name: string = "NoLongerNeeded";
+
+  /** Cancels the delivery, for a reason that operators see. */
+  constructor(reason: string = "cancelled by its receiver", options?: { readonly cause?: unknown }) {
+    super(reason, options);
+  }
+}
+
 shareErrorClasses({
+  NoLongerNeeded,
   PayloadRefused,
   DuplicateEvent,
   LeaseLost,

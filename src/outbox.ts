@@ -1,6 +1,6 @@
-import { isInBackground } from "./util/background.ts";
+import { isInBackground, trackInBackground } from "./util/background.ts";
 import { type Clock, systemClock } from "./util/clock.ts";
-import { type Core, inside, type Join, type Outbox, type TransactionOptions } from "./core.ts";
+import { type Core, inside, type Join, needsOf, type Outbox, type TransactionOptions } from "./core.ts";
 import type { AroundDelivery } from "./declaration/around.ts";
 import type { Tx } from "./declaration/context.ts";
 import type { AnyEventDefinition } from "./declaration/event.ts";
@@ -17,12 +17,17 @@ import { joinTransactions } from "./firing/joining.ts";
 import { ownTransaction } from "./firing/own_transaction.ts";
 import type { FiringSource } from "./firing/transaction.ts";
 import { Waker } from "./firing/waker.ts";
-import { LastSuccessRecorder } from "./maintenance/last_successes.ts";
+import { successRecorder } from "./maintenance/last_successes.ts";
+import { upkeepOf } from "./maintenance/tasks.ts";
 import { Observers } from "./util/observers.ts";
+import { completeStorage } from "./storage/backend.ts";
+import { DatabaseCheck } from "./storage/database_check.ts";
 import type { Storage } from "./storage/storage.ts";
 import { Liveness } from "./util/liveness.ts";
+import { requireOutboxName, withOutboxName } from "./util/outbox_name.ts";
 
 const OPTIONS = [
+  "name",
   "storage",
   "receivers",
   "events",
@@ -37,8 +42,14 @@ const OPTIONS = [
 
 /** Options of {@linkcode createOutbox}. */
 export interface CreateOutboxOptions<Client = unknown> {
-  /** The database: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`. */
-  readonly storage: Storage<Client>;
+  /**
+   * Tells this outbox from the application's others, such as `"eu"`: letters, digits, `_`, `-` and `.`. Logs, metrics,
+   * traces, `ctx.outboxName` and task messages carry it. It is not stored. Default: none.
+   */
+  readonly name?: string | undefined;
+  // The extra member only puts the remedy into the compiler's error. Unlike a union, this type can be extended.
+  /** The database: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`, or one of them in `withOrm`. */
+  readonly storage: Storage<Client> & { "for an ORM's transactions, pass withOrm(storage, adapter)"?: never };
   /** All receivers. Use the same list in the firing process and in the relay. */
   readonly receivers: readonly Receiver<Client>[];
   /** Additional events that have no receiver in the list. */
@@ -87,12 +98,14 @@ export function createOutbox<Client>(options: CreateOutboxOptions<Client>): Outb
 /** `createOutbox` with an injected clock, for tests. */
 export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock: Clock): Outbox<Client> {
   rejectUnknownOptions(options, OPTIONS, "build the outbox");
-  const { storage, receivers, events = [], settings = {} } = options;
-  if (typeof storage?.claim !== "function") {
+  const { name, receivers, events = [], settings = {} } = options;
+  if (name !== undefined) requireOutboxName(name);
+  if (typeof options.storage?.claim !== "function") {
     throw new TypeError(
       "Cannot build the outbox: storage must be what postgresStorage(), mysqlStorage() or libsqlStorage() returned",
     );
   }
+  const storage = completeStorage(options.storage);
   const resolved = resolveSettings(settings);
   const registry = buildRegistry(receivers as readonly Receiver[], events);
   const { app = "app", release = "" } = options;
@@ -104,11 +117,12 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   requireTasks(registry, tasks);
   const announcement = { app, release, receivers: registry.durableKeys };
   const announcer = new Announcer(storage, announcement, resolved.orphanAfterMs, clock);
-  const successRecorder = new LastSuccessRecorder(storage, clock);
+  const background = new Set<Promise<void>>();
   const waker = new Waker(storage, resolved.notifyCoalesceMs);
   const observers = new Observers();
   const closing = new AbortController();
   const core: Core<Client> = {
+    name,
     storage,
     registry,
     settings: resolved,
@@ -116,6 +130,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     clock,
     identity: { app, release },
     observers,
+    databaseCheck: new DatabaseCheck(storage, needsOf({ settings: resolved, registry })),
     liveness: new Liveness(clock),
     logged: { missingPrivileges: "" },
     warnedEvents: new Set(),
@@ -123,16 +138,17 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     eager: (eventIds, keys) => claimEager(core as Core, eventIds, keys),
     announce: () => announcer.announce(),
     announcingForMs: () => announcer.announcingForMs,
-    announceIfDue: () => announcer.announceIfDue(core.background),
-    recordLastSuccessesIfDue: () => successRecorder.recordIfDue(core.background),
-    rememberSuccess: (receiverKey) => successRecorder.recordSuccess(receiverKey, core.background),
+    announceIfDue: () => announcer.announceIfDue(background),
+    startUpkeep: () => trackInBackground(background, upkeep.runDue()),
+    rememberSuccess: successRecorder({ storage, clock, background }),
     traceContext: () => traceText(traceContext),
     aroundDelivery,
     tasks,
-    background: new Set(),
+    background,
     closing: closing.signal,
   };
-  return new BoundOutbox(core, waker, closing);
+  const upkeep = upkeepOf(core, "delivery", closing.signal);
+  return new BoundOutbox(options.storage, core, waker, closing);
 }
 
 // Reports a missing task backend at startup instead of at the first delivery.
@@ -168,18 +184,18 @@ class BoundOutbox<Client> implements Outbox<Client> {
   #closing: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(core: Core<Client>, waker: Waker, stop: AbortController) {
+  constructor(storage: Storage<Client>, core: Core<Client>, waker: Waker, stop: AbortController) {
     this.#core = core;
     this.#stop = stop;
     this.#waker = waker;
-    this.storage = core.storage;
+    this.storage = storage;
     const open = () => this.#open as Core;
     this[inside] = {
       get core() {
         return open();
       },
       outside: true,
-      fireIn: (work) => ownTransaction(core as Core, work),
+      fireIn: (work) => withOutboxName(core.name, () => ownTransaction(core as Core, work)),
     };
   }
 
@@ -190,11 +206,11 @@ class BoundOutbox<Client> implements Outbox<Client> {
   }
 
   async transaction<R>(work: (tx: Tx<Client>) => Promise<R> | R, options: TransactionOptions = {}): Promise<R> {
-    return await ownTransaction(this.#open, work, options.signal);
+    return await withOutboxName(this.#core.name, () => ownTransaction(this.#open, work, options.signal));
   }
 
   async joining<R>(work: (join: Join<Client>) => Promise<R>, options: TransactionOptions = {}): Promise<R> {
-    return await joinTransactions(this.#open, work, options.signal);
+    return await withOutboxName(this.#core.name, () => joinTransactions(this.#open, work, options.signal));
   }
 
   close(): Promise<void> {
@@ -203,7 +219,7 @@ class BoundOutbox<Client> implements Outbox<Client> {
         "Cannot close the outbox from within its relay, which it would wait for; abort the relay's signal instead";
       return Promise.reject(new TypeError(why));
     }
-    this.#closing ??= this.#close();
+    this.#closing ??= withOutboxName(this.#core.name, () => this.#close());
     return this.#closing;
   }
 
@@ -213,8 +229,8 @@ class BoundOutbox<Client> implements Outbox<Client> {
     await Promise.all(this.#core.background);
     await commitWatcherOf(this.#core as Core).close();
     while (this.#core.background.size > 0) await Promise.all(this.#core.background);
-    this.#waker.flush();
     this.#isClosed = true;
+    await this.#waker.flush();
     await this.#core.storage.close();
   }
 

@@ -29,4 +29,5 @@ jobs:
         run: deno task check
       - if: github.event_name == 'push'
         # JSR's npm layer keeps one version per package, so both imports of postgres.js must name the same one.
-        run: npm pkg set dependencies.postgres=^4.3.0 && deno publish --allow-dirty
+        # `npm pkg set` would also drop @libsql/client from the dependencies, because it is listed as optional too.
+        run: jq '.dependencies.postgres = "^4.3.0"' package.json >edited && mv edited package.json && deno publish --allow-dirty

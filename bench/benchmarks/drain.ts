@@ -1,7 +1,6 @@
 import { drainOwed, idle, seedOwed, writeEffect } from "../contestants/owed.ts";
 import type { Raw } from "../contestants/raw.ts";
 import { rawLibsql } from "../contestants/raw_libsql.ts";
-import { rawPostgres } from "../contestants/raw_postgres.ts";
 import type { OpenDatabase, Resources } from "../harness/resources.ts";
 import type { Benchmark, Contestant } from "../harness/benchmark.ts";
 import { checkEffects, createUserTables } from "../harness/tables.ts";
@@ -12,16 +11,10 @@ export function drainBenchmarks(resources: Resources): Benchmark[] {
   const libsql = () => resources.libsql();
   return [
     {
-      name: "drain/postgres",
-      description: "one relay, no-op receivers; owed keeps settled rows, raw deletes them",
-      n: 50_000,
-      contestants: [rawDrain(postgres, rawPostgres), owedDrain(postgres, 500), owedDrain(postgres, 100)],
-    },
-    {
       name: "drain/libsql",
       description: "one relay, no-op receivers; both keep settled rows",
       n: 20_000,
-      contestants: [rawDrain(libsql, rawLibsql), owedDrain(libsql, 500), owedDrain(libsql, 100)],
+      contestants: [rawDrain(libsql), owedDrain(libsql, 500), owedDrain(libsql, 100)],
     },
     {
       name: "ordered/postgres",
@@ -36,37 +29,30 @@ export function drainBenchmarks(resources: Resources): Benchmark[] {
       contestants: [owedDrain(libsql, 500), orderedDrain(libsql, 1_000), orderedDrain(libsql, 1)],
     },
     {
-      name: "writing/postgres",
-      description: "each receiver writes a row in ctx.transaction(), 10 at a time; raw awaits each statement",
-      n: 5_000,
-      contestants: [rawWriting(postgres, rawPostgres), owedWriting(postgres)],
-    },
-    {
       name: "writing/libsql",
       description: "each receiver writes a row in ctx.transaction(); the file has one writer",
       n: 5_000,
-      contestants: [rawWriting(libsql, rawLibsql), owedWriting(libsql)],
+      contestants: [rawWriting(libsql), owedWriting(libsql)],
     },
   ];
 }
 
-function rawDrain(open: OpenDatabase, raw: (url: string) => Raw): Contestant {
-  return { name: "raw, 500 a claim", run: (n) => runRaw(open, raw, n, (queue) => queue.drain(n)) };
+function rawDrain(open: OpenDatabase): Contestant {
+  return { name: "raw, 500 a claim", run: (n) => runRaw(open, n, (queue) => queue.drain(n)) };
 }
 
-function rawWriting(open: OpenDatabase, raw: (url: string) => Raw): Contestant {
-  return { name: "raw, one transaction per row", run: (n) => runRaw(open, raw, n, (queue) => queue.drainWriting(n)) };
+function rawWriting(open: OpenDatabase): Contestant {
+  return { name: "raw, one transaction per row", run: (n) => runRaw(open, n, (queue) => queue.drainWriting(n)) };
 }
 
 async function runRaw(
   open: OpenDatabase,
-  raw: (url: string) => Raw,
   n: number,
   drain: (queue: Raw) => Promise<number>,
 ) {
   await using db = await open();
   await createUserTables(db.url);
-  await using queue = raw(db.url);
+  await using queue = rawLibsql(db.url);
   await queue.create();
   await queue.seed(n);
   await db.settle();

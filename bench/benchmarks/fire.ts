@@ -1,6 +1,6 @@
 import type { OpenProducer } from "../contestants/producer.ts";
 import { firesOwedLibsql, firesOwedPostgres } from "../contestants/fire_owed.ts";
-import { firesQueuePostgres, firesRawLibsql, firesRawPostgres } from "../contestants/fire_raw.ts";
+import { firesRawLibsql, firesRawPostgres } from "../contestants/fire_raw.ts";
 import { inParallel } from "../harness/parallel.ts";
 import type { OpenDatabase, Resources } from "../harness/resources.ts";
 import type { Benchmark, Contestant } from "../harness/benchmark.ts";
@@ -15,7 +15,6 @@ export function fireBenchmarks(resources: Resources): Benchmark[] {
       n: 4_000,
       contestants: [
         firing("raw, same rows as owed", () => resources.postgres(), receivers, 10, firesRawPostgres),
-        firing("raw, one row per receiver, no event", () => resources.postgres(), receivers, 10, firesQueuePostgres),
         firing("owed", () => resources.postgres(), receivers, 10, firesOwedPostgres),
       ],
       targets: [{ contestant: "owed", figure: "statements per fire", of: "figure", below: 2 }],

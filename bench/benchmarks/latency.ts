@@ -1,5 +1,5 @@
 import { latencyOwed } from "../contestants/latency_owed.ts";
-import { latencyRawLibsql, latencyRawPostgres } from "../contestants/latency_raw.ts";
+import { latencyRawLibsql } from "../contestants/latency_raw.ts";
 import type { LatencyProbe } from "../contestants/latency_probe.ts";
 import type { OpenDatabase, Resources } from "../harness/resources.ts";
 import type { Benchmark, Contestant } from "../harness/benchmark.ts";
@@ -8,21 +8,10 @@ import { createUserTables } from "../harness/tables.ts";
 
 /** Measures how quickly an idle relay starts a delivery. */
 export function latencyBenchmarks(resources: Resources): Benchmark[] {
-  const description = "commit to receiver start with an idle relay; milliseconds";
   return [
     {
-      name: "latency/postgres",
-      description: `${description}; woken by NOTIFY`,
-      n: 200,
-      contestants: [
-        probe("raw", () => resources.postgres(), latencyRawPostgres),
-        probe("owed", () => resources.postgres(), latencyOwed),
-      ],
-      targets: [{ contestant: "owed", figure: "p50", of: "figure", below: 5 }],
-    },
-    {
       name: "latency/libsql",
-      description: `${description}; woken in process`,
+      description: "commit to receiver start with an idle relay that is woken in process; milliseconds",
       n: 200,
       contestants: [
         probe("raw", () => resources.libsql(), latencyRawLibsql),

@@ -2,11 +2,8 @@ import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import { uuidv7 } from "../../src/util/uuid.ts";
 import { jobOf } from "../harness/job.ts";
-import { check } from "../harness/benchmark.ts";
-import { openTables } from "../harness/tables.ts";
 import { checkFired, type OpenProducer } from "./producer.ts";
 import { storageAt } from "./owed.ts";
-import { QUEUE } from "./raw_postgres.ts";
 
 /** Writes the same rows as owed with a specialised statement. */
 export const firesRawPostgres: OpenProducer = async (url, receivers, max) => {
@@ -29,27 +26,6 @@ export const firesRawPostgres: OpenProducer = async (url, receivers, max) => {
           from generate_series(1, ${receivers}::int) i`;
       }) as Promise<void>,
     check: (n) => checkFired(url, n, receivers, "owed."),
-    [Symbol.asyncDispose]: () => sql.end(),
-  };
-};
-
-/** A minimal queue: one narrow row per receiver, each with the payload. */
-export const firesQueuePostgres: OpenProducer = async (url, receivers, max) => {
-  const sql = postgres(url, { max, onnotice: () => {} });
-  await using tables = openTables(url);
-  await tables.run(QUEUE);
-  return {
-    fire: (id) =>
-      sql.begin(async (tx) => {
-        const job = jobOf(id);
-        await tx`insert into biz values (${job.id}, ${job.note})`;
-        await tx`insert into q (receiver, payload)
-          select 'r' || i, ${tx.json(job as never)} from generate_series(1, ${receivers}::int) i`;
-      }) as Promise<void>,
-    async check(n) {
-      const [row] = await sql`select count(*)::int as n from q`;
-      check(row!.n === n * receivers, `${row!.n} rows of ${n * receivers}`);
-    },
     [Symbol.asyncDispose]: () => sql.end(),
   };
 };

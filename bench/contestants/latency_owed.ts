@@ -1,5 +1,4 @@
 import type { Client } from "@libsql/client";
-import type { TransactionSql } from "postgres";
 import { fire, runRelay } from "../../mod.ts";
 import { jobOf } from "../harness/job.ts";
 import { check } from "../harness/benchmark.ts";
@@ -24,7 +23,7 @@ export async function latencyOwed(url: string): Promise<LatencyProbe> {
       const job = jobOf(id);
       fired += 1;
       await firing.transaction(async (tx) => {
-        await writeBusinessRow(tx.client, job.id, job.note);
+        await (tx.client as Client).execute({ sql: "insert into biz values (?, ?)", args: [job.id, job.note] });
         await fire(tx, Fired(job));
       });
       const committed = performance.now();
@@ -38,9 +37,4 @@ export async function latencyOwed(url: string): Promise<LatencyProbe> {
       await checkOwed(url, fired);
     },
   };
-}
-
-async function writeBusinessRow(client: unknown, id: number, note: string): Promise<void> {
-  if (typeof client === "function") await (client as TransactionSql)`insert into biz values (${id}, ${note})`;
-  else await (client as Client).execute({ sql: "insert into biz values (?, ?)", args: [id, note] });
 }

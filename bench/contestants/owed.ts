@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres, { type Sql, type TransactionSql } from "postgres";
+import postgres, { type Sql } from "postgres";
 import {
   createOutbox,
   type DeliveryContext,
@@ -119,11 +119,10 @@ export async function checkOwed(url: string, n: number): Promise<void> {
   check(all === n && ids === n && right === n, `${all} deliveries, ${ids} ids, ${right} succeeded once, of ${n}`);
 }
 
-/** Writes one row in the transaction that carries the acknowledgement. */
+/** Writes one row on libSQL, in the transaction that carries the acknowledgement. */
 export async function writeEffect({ id, note }: Job, ctx: DeliveryContext<AnyClient>): Promise<void> {
   const { client } = await ctx.transaction();
-  if (typeof client === "function") await (client as TransactionSql)`insert into effect values (${id}, ${note})`;
-  else await client.execute({ sql: "insert into effect values (?, ?)", args: [id, note] });
+  await client.execute({ sql: "insert into effect values (?, ?)", args: [id, note] });
 }
 
 export async function idle(): Promise<void> {}

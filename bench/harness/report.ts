@@ -4,8 +4,7 @@ import type { Result } from "./rounds.ts";
 
 /** Formats a result as a JSON line. `measured` defaults to this process's runtime. */
 export function jsonOf(result: Result, measured: string = runtime): string {
-  // `question` is an alias of `benchmark`, kept for existing scripts.
-  return JSON.stringify({ runtime: measured, ...result, question: result.benchmark });
+  return JSON.stringify({ runtime: measured, ...result });
 }
 
 /** `deno 2.9.6` or `bun 1.4.5`. */
@@ -13,7 +12,7 @@ export const runtime: string = process.versions.bun
   ? `bun ${process.versions.bun}`
   : `deno ${process.versions["deno"] ?? "?"}`;
 
-const HEADERS = ["", "", "median", "lowest", "highest", "vs baseline", "target"];
+const HEADERS = ["", "", "median", "lowest", "highest", "vs first", "target"];
 
 /** Formats a benchmark's results as a text table. */
 export function tableOf(benchmark: Benchmark, results: readonly Result[]): string {

@@ -6,25 +6,33 @@ import { temporaryFile } from "../../tests/support/databases.ts";
 import { availablePostgresVersion } from "../../tests/support/postgres_binaries.ts";
 import { startPostgres } from "../../tests/support/postgres_server.ts";
 
-/** An empty database that is removed on disposal. */
+/** A database that is removed on disposal. */
 export interface BenchDatabase extends AsyncDisposable {
   readonly url: string;
   /** Brings the database to an idle state before timing starts. */
   settle(): Promise<void>;
 }
 
+/** Contents that are written once, and copied for each run. Equal keys mean equal contents. */
+export interface Template {
+  readonly key: string;
+  prepare(url: string): Promise<void>;
+}
+
 /** Provides databases and brokers, starting servers on first use. */
 export class Resources implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   readonly #brokers = new Map<Broker, Promise<string>>();
+  readonly #templates = new Map<string, string>();
   #server: Promise<string> | undefined;
 
   /** Creates a database with durable commits, on the configured server or a private one with default settings. */
-  async postgres(): Promise<BenchDatabase> {
+  async postgres(template?: Template): Promise<BenchDatabase> {
     const url = await (this.#server ??= this.#start());
+    const original = template && await this.#prepared(template);
     const admin = postgres(url, { max: 1, onnotice: () => {} });
     const name = `bench_${randomUUID().slice(0, 8)}`;
-    await admin`create database ${admin(name)}`;
+    await admin`create database ${admin(name)} template ${admin(original ?? "template1")}`;
     return {
       url: Object.assign(new URL(url), { pathname: `/${name}` }).href,
       settle: () => settlePostgres(url, name),
@@ -33,6 +41,17 @@ export class Resources implements AsyncDisposable {
         await admin.end();
       },
     };
+  }
+
+  /** Returns the name of the template's database, which is prepared on first use. */
+  async #prepared({ key, prepare }: Template): Promise<string> {
+    if (!this.#templates.has(key)) {
+      const db = this.#stack.use(await this.postgres());
+      await prepare(db.url);
+      await db.settle();
+      this.#templates.set(key, new URL(db.url).pathname.slice(1));
+    }
+    return this.#templates.get(key)!;
   }
 
   /** Returns the broker URL in the variable, or starts a private broker. */

@@ -31,7 +31,7 @@ export function openTables(url: string): Tables {
 export async function createUserTables(url: string): Promise<void> {
   await using tables = openTables(url);
   await tables.run("create table biz (id bigint, note text); create table effect (job bigint, note text)");
-  await tables.run("create table processed (job bigint primary key)");
+  await tables.run("create table handled (job bigint primary key)");
 }
 
 /** Verifies that each job wrote its row exactly once. */

@@ -15,10 +15,6 @@ const DEFAULTS = [
 export class BenchServer implements AsyncDisposable {
   #server: Promise<MysqlServer> | undefined;
 
-  async version(): Promise<string> {
-    return String((await this.#row("select version()"))[0]);
-  }
-
   /** Empties the tables, fires a backlog, and returns the database's URL. */
   async prepare(backlog: number): Promise<string> {
     const url = await this.#url();

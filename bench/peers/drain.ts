@@ -1,7 +1,6 @@
 import { check } from "../harness/benchmark.ts";
 import { checkEffects, openTables } from "../harness/tables.ts";
 import { now } from "./clock.ts";
-import { peers } from "./peers.ts";
 import type { Run } from "./run.ts";
 import { Workers } from "./workers.ts";
 
@@ -17,7 +16,7 @@ export async function drain(run: Run, n: number, processes = 1): Promise<Drained
   const drained = await timeDrain(run, n, processes);
   // Every job was acknowledged, so n calls means exactly one call per job.
   check(drained.calls === n, `${run.name} received ${drained.calls} jobs of ${n}`);
-  const { succeeded } = peers[run.name];
+  const { succeeded } = run.peer;
   await using tables = openTables(run.db.url);
   const [kept] = succeeded ? await tables.numbers(succeeded) : [n];
   check(kept === n, `${run.name} keeps ${kept} successes of ${n}`);
@@ -26,7 +25,7 @@ export async function drain(run: Run, n: number, processes = 1): Promise<Drained
 
 /** Drains n queued jobs, timed from the first handler call to the last acknowledgement. */
 export async function timeDrain(run: Run, n: number, processes = 1): Promise<Drained> {
-  const { unsettled } = peers[run.name];
+  const { unsettled } = run.peer;
   await run.db.settle();
   await using tables = openTables(run.db.url);
   // Also opens the connection before the clock starts.
@@ -49,7 +48,7 @@ export async function drainSlice(run: Run, n: number, all: number): Promise<numb
   const [from, to] = [workers.progressAt(n * 0.1), workers.progressAt(n * 0.9)];
   check(to.at > from.at, `all ${n} jobs arrived at once; increase --n to measure a slice`);
   await using tables = openTables(run.db.url);
-  const [left] = await tables.numbers(peers[run.name].unsettled);
+  const [left] = await tables.numbers(run.peer.unsettled);
   check(all - left! <= workers.received, `${run.name} acknowledged ${all - left!} jobs, and received fewer`);
   return (to.received - from.received) / (to.at - from.at) * 1000;
 }

@@ -1,23 +1,26 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { availableParallelism, cpus, totalmem } from "node:os";
-import { runtimePath } from "../../tests/support/processes.ts";
+import { type Runtime, runtimePath } from "../../tests/support/processes.ts";
+import type { Resources } from "../harness/resources.ts";
 import { openTables } from "../harness/tables.ts";
-import type { Bench } from "./run.ts";
+import manifest from "./package.json" with { type: "json" };
+import { titleOf } from "./report.ts";
 
-/** Returns a Markdown heading for the runtime, and a line with the date, hardware and versions. */
-export async function describeEnvironment({ resources, runtime }: Bench): Promise<string> {
+/** Returns a sentence with the date, the hardware and the versions. */
+export async function describeEnvironment(resources: Resources, runtimes: readonly Runtime[]): Promise<string> {
   await using db = await resources.postgres();
   await using tables = openTables(db.url);
   const [server = 0] = await tables.numbers("show server_version_num");
-  const [version] = /[\d.]+/.exec(execFileSync(runtimePath(runtime), ["--version"], { encoding: "utf8" }))!;
-  const { dependencies } = JSON.parse(readFileSync(new URL("package.json", import.meta.url), "utf8"));
   const facts = [
-    new Date().toISOString().slice(0, 10),
     `${availableParallelism()} cores (${cpus()[0]?.model})`,
     `${Math.round(totalmem() / 2 ** 30)} GB`,
     `PostgreSQL ${Math.floor(server / 10_000)}.${server % 10_000}`,
-    ...["graphile-worker", "pg-boss"].map((name) => `${name} ${dependencies[name]}`),
+    ...runtimes.map((runtime) => `${titleOf(runtime)} ${versionOf(runtime)}`),
+    ...(["graphile-worker", "pg-boss"] as const).map((name) => `${name} ${manifest.dependencies[name]}`),
   ];
-  return `### ${runtime === "bun" ? "Bun" : "Deno"} ${version}\n\n${facts.join(", ")}.`;
+  return `Measured on ${new Date().toISOString().slice(0, 10)} with ${facts.join(", ")}.`;
+}
+
+function versionOf(runtime: Runtime): string {
+  return /[\d.]+/.exec(execFileSync(runtimePath(runtime), ["--version"], { encoding: "utf8" }))![0];
 }

@@ -1,6 +1,5 @@
 import { check } from "../harness/benchmark.ts";
 import { openTables } from "../harness/tables.ts";
-import { peers } from "./peers.ts";
 import type { Run } from "./run.ts";
 
 /** Fires n jobs from a child process, each in a transaction with a business row. Returns jobs per second. */
@@ -10,7 +9,7 @@ export async function fire(run: Run, n: number): Promise<number> {
   const { perSecond } = JSON.parse(await child.line("perSecond", { timeoutMs: 120_000 }));
   await using tables = openTables(run.db.url);
   const [rows] = await tables.numbers("select count(distinct id) from biz");
-  const [owed] = await tables.numbers(peers[run.name].unsettled);
+  const [owed] = await tables.numbers(run.peer.unsettled);
   check(rows === n && owed === n * run.shape.receivers, `${rows} rows and ${owed} jobs written for ${n}`);
   return perSecond;
 }

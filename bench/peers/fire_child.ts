@@ -17,7 +17,8 @@ const WARM_UP = 0.05;
 const [name, url = "", text = "", count] = process.argv.slice(2);
 const shape: Shape = JSON.parse(text);
 const n = Number(count);
-const writer = await peers[name as Name].openWriter(url, shape, shape.measuresLatency ? 1 : CONNECTIONS);
+const peer = await peers[name as Name]();
+const writer = await peer.openWriter(url, shape, shape.measuresLatency ? 1 : CONNECTIONS);
 
 if (shape.measuresLatency) await fireNowAndThen();
 else await fireAtOnce();
@@ -34,9 +35,9 @@ async function fireAtOnce(): Promise<void> {
 
 async function fireNowAndThen(): Promise<void> {
   for (let id = 0; id < n; id++) {
-    // Let the workers go idle. Jitter avoids synchronising with their timers.
-    await new Promise((resolve) => setTimeout(resolve, 20 + Math.random() * 20));
     await writer.fire(jobOf(id));
     console.log(JSON.stringify({ job: id, at: now() }));
+    // Let the workers go idle, and the last notification leave. Jitter avoids synchronising with their timers.
+    await new Promise((resolve) => setTimeout(resolve, 20 + Math.random() * 20));
   }
 }

@@ -1,40 +1,51 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import type { Runtime } from "../../tests/support/processes.ts";
 import { wholeNumber } from "../harness/options.ts";
-import { type Name, peers } from "./peers.ts";
+import { isOwed, type Name, peers } from "./peers.ts";
 import { LIBRARIES, type Workload } from "./workload.ts";
-import { LEGACY_NAMES, workloads } from "./workloads.ts";
+import { PUBLISHED, workloads } from "./workloads.ts";
+
+const RUNTIMES = ["deno", "bun"] as const;
+const PUBLISHED_ROUNDS = 5;
 
 /** Parsed command-line options. */
 export interface PeersOptions {
   readonly help: boolean;
   readonly json: boolean;
-  /** Whether to print the Markdown table for bench/README.md. */
+  /** Whether to print Markdown tables. */
   readonly report: boolean;
-  /** Whether to write charts to `bench/results`. */
-  readonly pictures: boolean;
+  /** Whether to write the tables into the README files. */
+  readonly publish: boolean;
+  /** Whether to keep what an interrupted run has published, and measure the rest. */
+  readonly resume: boolean;
   readonly workloads: readonly Workload[];
-  readonly runtime: Runtime;
+  readonly runtimes: readonly Runtime[];
   /** Overrides each workload's number of rounds. */
   readonly rounds: number | undefined;
   /** Overrides each workload's size. */
   readonly n: number | undefined;
   /** Overrides each workload's contestants. */
   readonly names: readonly Name[] | undefined;
+  /** The absolute path of another checkout of owed, which runs as the contestant `baseline`. */
+  readonly baseline: string | undefined;
 }
 
 export const PEERS_USAGE = `Usage: deno task bench:peers [<workload>]... [--runtime=deno|bun] [--rounds=<number>]
-         [--n=<number>] [--contestants=<name>,...] [--json] [--pictures] [--report]
+         [--n=<number>] [--contestants=<name>,...] [--baseline=<folder>] [--json | --report | --publish [--resume]]
 
   --runtime       runtime of the measured processes (default deno)
   --rounds        runs per contestant, interleaved (default 3; 1 for long workloads)
   --n             jobs per run (default depends on the workload)
   --contestants   any of ${Object.keys(peers).join(", ")}
-  --report        run the headline and production workloads and print a Markdown table
-  --json          print JSON lines; the last one has all medians
-  --pictures      write a chart of each figure to bench/results
+  --baseline      compare with another checkout of owed, as "baseline", instead of with the peers
+  --json          print a JSON line per figure and contestant, with every round
+  --report        run only owed, graphile-worker and pg-boss, and print Markdown tables
+  --publish       run five rounds under both runtimes, and write the tables into the README files after each workload
+  --resume        keep what an interrupted --publish has measured, and run the rest
 
-Workloads (default all; "backlog" selects every backlog-*; w1 to w8 are accepted as aliases):
+Workloads (default all, or the published ones with --report and --publish; "backlog" selects every backlog-*):
 ${workloads.map(({ name, description }) => `  ${name.padEnd(18)}  ${description}`).join("\n")}`;
 
 /**
@@ -50,39 +61,60 @@ export function peersOptionsOf(args: readonly string[]): PeersOptions {
       help: { type: "boolean", short: "h", default: false },
       json: { type: "boolean", default: false },
       report: { type: "boolean", default: false },
-      pictures: { type: "boolean", default: false },
-      runtime: { type: "string", default: "deno" },
+      publish: { type: "boolean", default: false },
+      resume: { type: "boolean", default: false },
+      runtime: { type: "string" },
       rounds: { type: "string" },
       n: { type: "string" },
       contestants: { type: "string" },
+      baseline: { type: "string" },
     },
   });
-  if (values.report && values.json) throw new TypeError("Pass either --report or --json, not both");
-  const defaults = values.report ? workloads.filter(({ labels }) => labels) : workloads;
+  const { help, json, report, publish, resume } = values;
+  if ([json, report, publish].filter(Boolean).length > 1) {
+    throw new TypeError("Pass only one of --json, --report and --publish");
+  }
+  if (resume && !publish) throw new TypeError("Pass --resume together with --publish");
+  const defaults = report || publish ? PUBLISHED.flatMap(workloadsNamed) : workloads;
+  const runtimes = values.runtime === undefined
+    ? (publish ? RUNTIMES : ["deno"] as const)
+    : [oneOf("--runtime", values.runtime, RUNTIMES)];
+  const all = Object.keys(peers) as Name[];
+  const names = values.contestants?.split(",").map((name) => oneOf("--contestants", name, all));
+  const baseline = values.baseline === undefined ? undefined : resolve(values.baseline);
+  if (baseline !== undefined && !existsSync(resolve(baseline, "mod.ts"))) {
+    throw new RangeError(`--baseline must be the folder of a checkout of owed, got "${values.baseline}"`);
+  }
+  if (baseline === undefined && names?.some((name) => name.startsWith("baseline"))) {
+    throw new TypeError("Pass --baseline=<folder> to say which checkout the baseline is");
+  }
   return {
-    report: values.report,
-    help: values.help,
-    json: values.json,
-    pictures: values.pictures,
+    help,
+    json,
+    report,
+    publish,
+    resume,
     workloads: positionals.length === 0 ? defaults : positionals.flatMap(workloadsNamed),
-    runtime: oneOf("--runtime", values.runtime, ["deno", "bun"]),
-    rounds: values.rounds === undefined ? undefined : wholeNumber("--rounds", values.rounds),
+    runtimes,
+    rounds: values.rounds === undefined
+      ? (publish ? PUBLISHED_ROUNDS : undefined)
+      : wholeNumber("--rounds", values.rounds),
     n: values.n === undefined ? undefined : wholeNumber("--n", values.n),
-    names: values.contestants?.split(",").map((name) => oneOf("--contestants", name, Object.keys(peers) as Name[])),
+    names: names ?? (baseline === undefined ? undefined : ["owed", "baseline"]),
+    baseline,
   };
 }
 
 /** Returns the selected contestants that can run the workload. */
-export function contestantsOf(workload: Workload, { names, report }: PeersOptions): readonly Name[] {
-  const takesPart = (name: Name) => workload.names.includes(name);
-  if (names === undefined) return report ? LIBRARIES.filter(takesPart) : workload.names;
+export function contestantsOf(workload: Workload, { names, report, publish }: PeersOptions): readonly Name[] {
+  const takesPart = (name: Name) => isOwed(name) || workload.names.includes(name);
+  if (names === undefined) return report || publish ? LIBRARIES.filter(takesPart) : workload.names;
   return workload.exclusive ? names.filter(takesPart) : names;
 }
 
-/** Finds a workload by name or alias, or else all workloads named `<name>-*`. */
-function workloadsNamed(given: string): readonly Workload[] {
-  const name = LEGACY_NAMES.get(given) ?? given;
-  const same = workloads.filter((each) => each.name === name || each.secondFigure === name);
+/** Finds a workload by name, or else all workloads named `<name>-*`. */
+function workloadsNamed(name: string): readonly Workload[] {
+  const same = workloads.filter((each) => each.name === name);
   const found = same.length > 0 ? same : workloads.filter((each) => each.name.startsWith(`${name}-`));
   if (found.length > 0) return found;
   throw new RangeError(`Unknown workload "${name}"; choose from ${workloads.map((each) => each.name).join(", ")}`);

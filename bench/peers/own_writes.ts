@@ -3,7 +3,7 @@ import type { Job } from "../harness/job.ts";
 import { EFFECT, type Shape } from "./peer.ts";
 
 const PREPARED = { prepare: true };
-const DEDUPE = "insert into processed values ($1) on conflict do nothing";
+const DEDUPE = "insert into handled values ($1) on conflict do nothing";
 
 /** Returns a handler that writes through the application's own pool. It is the same code for every library. */
 export function ownWriter(url: string, { ownWrite, concurrency }: Shape): (job: Job) => Promise<void> {

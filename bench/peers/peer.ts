@@ -6,8 +6,8 @@ export interface Shape {
   readonly receivers: number;
   /** Whether each job goes to one receiver instead of all. */
   readonly routed?: boolean;
-  /** Whether all jobs share one ordering key. */
-  readonly ordered?: boolean;
+  /** The number of ordering keys over which the jobs are spread. Without it, they are unordered. */
+  readonly keys?: number;
   /** Whether jobs are isolated by `Job.target`: owed's targets, or pg-boss's groups. */
   readonly targets?: boolean;
   /** Handler calls at once. Without it, each peer uses its settings for highest throughput. */
@@ -58,6 +58,11 @@ export function targetOf({ id, target }: Job): string {
   return target ?? `healthy${id % 5}`;
 }
 
+/** The ordering key of a job in a run with keys. */
+export function keyOf({ id }: Job, { keys }: Shape): string {
+  return `key${id % keys!}`;
+}
+
 /** The statement that writing receivers run. */
 export const EFFECT = "insert into effect values ($1, $2)";
 
@@ -72,7 +77,7 @@ export function effectOf(jobs: readonly Job[], { writeMs }: Shape): [string, (st
   return [writeMs ? `insert into effect select $1, $2 from pg_sleep(${writeMs / 1000})` : EFFECT, [id, note]];
 }
 
-/** Imports a peer dynamically, because peers are not installed when the repository is type-checked. */
+/** Imports a library that the type checker cannot find: a peer that is not installed, or another checkout. */
 export async function load<Package>(name: string): Promise<Package> {
   return await import(name);
 }

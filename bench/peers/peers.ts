@@ -1,20 +1,31 @@
-import { graphile } from "./contestants/graphile.ts";
-import { owed } from "./contestants/owed.ts";
-import { pgboss } from "./contestants/pgboss.ts";
-import { raw } from "./contestants/raw.ts";
-import { transactionalOutbox } from "./contestants/transactional_outbox.ts";
+import { env } from "node:process";
+import { pathToFileURL } from "node:url";
+import type { OwedVariant } from "./contestants/owed.ts";
 import type { Peer } from "./peer.ts";
 
-/** All contestants, by the name used in options and results. */
+const owed = async (variant: OwedVariant) => (await import("./contestants/owed.ts")).owed(variant);
+const raw = async (notifies: boolean) => (await import("./contestants/raw.ts")).raw({ notifies });
+/** `--baseline` sets the variable, so that child processes inherit it. */
+const baseline = () => pathToFileURL(`${env.OWED_BENCH_BASELINE}/`);
+
+/** Loads each contestant, by its name. A measured process loads only its own, because its memory is measured. */
 export const peers = {
-  raw: raw({ notifies: false }),
-  "raw-notify": raw({ notifies: true }),
-  graphile,
-  pgboss,
-  "transactional-outbox": transactionalOutbox,
-  owed: owed(),
-  "owed-lean": owed({ settings: { keepSettled: false } }),
-  "owed-batch": owed({ batch: 500 }),
-} satisfies Record<string, Peer>;
+  raw: () => raw(false),
+  "raw-notify": () => raw(true),
+  graphile: async () => (await import("./contestants/graphile.ts")).graphile,
+  pgboss: async () => (await import("./contestants/pgboss.ts")).pgboss,
+  "transactional-outbox": async () => (await import("./contestants/transactional_outbox.ts")).transactionalOutbox,
+  owed: () => owed({}),
+  "owed-pg": () => owed({ driver: "pg" }),
+  "owed-lean": () => owed({ settings: { keepSettled: false } }),
+  "owed-batch": () => owed({ batch: 500 }),
+  baseline: () => owed({ checkout: baseline() }),
+  "baseline-pg": () => owed({ checkout: baseline(), driver: "pg" }),
+} satisfies Record<string, () => Promise<Peer>>;
 
 export type Name = keyof typeof peers;
+
+/** Whether a contestant is owed, in any configuration or checkout. */
+export function isOwed(name: string): boolean {
+  return /^(owed|baseline)/.test(name);
+}

@@ -1,60 +1,125 @@
+import type { Runtime } from "../../tests/support/processes.ts";
 import { shown } from "../harness/report.ts";
 import type { Result } from "../harness/rounds.ts";
 import { median } from "../harness/statistics.ts";
-import type { Workload } from "./workload.ts";
-import { LEGACY_NAMES } from "./workloads.ts";
+import { isOwed } from "./peers.ts";
+import { workloads } from "./workloads.ts";
 
-/** Repeats each figure under its numbered name, for scripts that read the JSON summary by those keys. */
-export function withLegacyNames<Value>(figures: Readonly<Record<string, Value>>): Record<string, Value> {
-  const all = { ...figures };
-  for (const [legacy, name] of LEGACY_NAMES) if (name in figures) all[legacy] = figures[name]!;
-  return all;
+/** One figure of one contestant under one runtime, round by round. */
+export interface Measurement extends Pick<Result, "benchmark" | "n" | "contestant" | "figure" | "values"> {
+  readonly runtime: Runtime;
 }
 
-/** Groups medians by figure and contestant: `{ "drain": { "raw": 41000, "owed": 35000 } }`. */
-export function mediansOf(results: readonly Result[]): Record<string, Record<string, number>> {
-  const medians: Record<string, Record<string, number>> = {};
-  for (const { figure, contestant, median } of results) (medians[figure] ??= {})[contestant] = median;
-  return medians;
+/** The measurements of one figure. */
+interface Row {
+  readonly label: string;
+  readonly isCost: boolean;
+  readonly measurements: readonly Measurement[];
 }
 
-/** Owed's figure divided by each peer's, as the median of the rounds: `owed is 0.71x raw, 1.2x graphile`. */
+type Column = readonly [title: string, cellOf: (row: Row) => string];
+
+const TITLES: Readonly<Record<string, string>> = {
+  "owed-pg": "owed on `pg`",
+  graphile: "graphile-worker",
+  pgboss: "pg-boss",
+  deno: "Deno",
+  bun: "Bun",
+};
+
+/** The name of a contestant or runtime in a report. */
+export function titleOf(name: string): string {
+  return TITLES[name] ?? name;
+}
+
+/** Owed's figure divided by each other contestant's: `drain: owed is 0.71x raw (0.65–0.74), 1.20x graphile (…)`. */
 export function ratiosOf(results: readonly Result[]): string[] {
   return results.filter(({ contestant }) => contestant === "owed").flatMap(({ figure, values }) => {
     const others = results.filter((each) => each.figure === figure && each.contestant !== "owed");
-    const ratios = others.map((other) => `${ratioOf(values, other.values).toFixed(2)}x ${other.contestant}`);
+    const ratios = others.map((other) => ratioOf(values, other.values).replace("x", `x ${other.contestant}`));
     return ratios.length === 0 ? [] : [`${figure}: owed is ${ratios.join(", ")}`];
   });
 }
 
-const TITLES: Readonly<Record<string, string>> = { graphile: "graphile-worker", pgboss: "pg-boss" };
-
-/** Formats medians as a Markdown table. A peer's cell ends with owed's figure divided by its own. */
-export function markdownOf(workloads: readonly Workload[], results: readonly Result[]): string {
-  const names = [...new Set(results.map(({ contestant }) => contestant))];
-  const rows = [...Map.groupBy(results, ({ figure }) => figure)].map(([figure, row]) => {
-    const { name, labels } = workloads.find(({ name }) => name === row[0]!.benchmark)!;
-    const resultOf = (name: string) => row.find(({ contestant }) => contestant === name);
-    return [
-      `\`${name}\``,
-      labels?.[figure] ?? figure,
-      ...names.map((name) => cellOf(resultOf(name), resultOf("owed"))),
-    ];
-  });
-  const header = ["Workload", "Figure", ...names.map((name) => TITLES[name] ?? name)];
-  return [header, ["---", "---", ...names.map(() => "---:")], ...rows].map((cells) => `| ${cells.join(" | ")} |`).join(
-    "\n",
+/** A Markdown table of owed's ratios to each peer under each runtime, and how to read it. */
+export function summaryOf(all: readonly Measurement[]): string {
+  const columns = distinct(all, "runtime").flatMap((runtime) =>
+    distinct(all, "contestant").filter((name) => !isOwed(name)).map((peer): Column => [
+      `${titleOf(runtime)}: ${titleOf(peer)}`,
+      (row) => advantageOf(row, runtime, "owed", peer),
+    ])
   );
+  return `${tableOf(all, columns)}\n\n${legendOf(all)}`;
 }
 
-function cellOf(result: Result | undefined, owed: Result | undefined): string {
+/** For each runtime, a Markdown table of medians, and one of the ratios of each variant of owed to each peer. */
+export function detailsOf(all: readonly Measurement[]): string {
+  const names = distinct(all, "contestant");
+  return distinct(all, "runtime").flatMap((runtime) => {
+    const medians = names.map((name): Column => [titleOf(name), (row) => medianOf(valuesOf(row, runtime, name))]);
+    const ratios = names.filter(isOwed).flatMap((owed) =>
+      names.filter((name) => !isOwed(name)).map((peer): Column => [
+        `${titleOf(owed)} to ${titleOf(peer)}`,
+        (row) => advantageOf(row, runtime, owed, peer),
+      ])
+    );
+    const workload: Column = ["Workload", ({ measurements }) => `\`${measurements[0]!.benchmark}\``];
+    const size: Column = ["Jobs", ({ measurements }) => measurements[0]!.n.toLocaleString("en")];
+    return [
+      `### ${titleOf(runtime)}`,
+      tableOf(all, [workload, size, ...medians]),
+      ...ratios.length === 0 ? [] : [tableOf(all, ratios), legendOf(all)],
+    ];
+  }).join("\n\n");
+}
+
+function legendOf(all: readonly Measurement[]): string {
+  const rounds = Math.min(...all.map(({ values }) => values.length));
+  return `Above 1, owed is ahead; below 1, it is behind. A ratio is owed's rate divided by the peer's or, where lower is ` +
+    `better, the peer's figure divided by owed's. It is the median of the ratios within ${rounds} interleaved rounds, ` +
+    `with their range in brackets, so it need not equal the ratio of two medians.`;
+}
+
+function tableOf(all: readonly Measurement[], columns: readonly Column[]): string {
+  const rows = [...Map.groupBy(all, ({ figure }) => figure)].map(([figure, measurements]): Row => {
+    const { labels, costs = [] } = workloads.find(({ name }) => name === measurements[0]!.benchmark)!;
+    return {
+      label: labels === undefined ? figure : labels[figure] ?? "",
+      isCost: costs.includes(figure),
+      measurements,
+    };
+  }).filter(({ label }) => label !== "");
+  return [
+    ["Figure", ...columns.map(([title]) => title)],
+    ["---", ...columns.map(() => "---:")],
+    ...rows.map((
+      row,
+    ) => [row.label + (row.isCost ? " (lower is better)" : ""), ...columns.map(([, cellOf]) => cellOf(row))]),
+  ].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
+function valuesOf({ measurements }: Row, runtime: Runtime, name: string): readonly number[] | undefined {
+  return measurements.find((each) => each.runtime === runtime && each.contestant === name)?.values;
+}
+
+function medianOf(values: readonly number[] | undefined): string {
+  const value = values ? median(values) : NaN;
   // A share of a rate of zero is not a number.
-  if (result === undefined || Number.isNaN(result.median)) return "n/a";
-  if (result.median === Infinity) return "blocked";
-  const ratio = owed && owed !== result ? ratioOf(owed.values, result.values) : NaN;
-  return Number.isFinite(ratio) ? `${shown(result.median)} (${ratio.toFixed(2)}x)` : shown(result.median);
+  return Number.isNaN(value) ? "n/a" : value === Infinity ? "blocked" : shown(value);
 }
 
-function ratioOf(values: readonly number[], others: readonly number[]): number {
-  return median(values.map((value, round) => value / others[round]!));
+function advantageOf(row: Row, runtime: Runtime, owed: string, peer: string): string {
+  const [ours, theirs] = [valuesOf(row, runtime, owed), valuesOf(row, runtime, peer)];
+  if (ours === undefined || theirs === undefined || ![...ours, ...theirs].every(Number.isFinite)) return "n/a";
+  return row.isCost ? ratioOf(theirs, ours) : ratioOf(ours, theirs);
+}
+
+/** The median and range of the ratios within rounds. */
+function ratioOf(values: readonly number[], others: readonly number[]): string {
+  const ratios = values.map((value, round) => value / others[round]!);
+  return `${median(ratios).toFixed(2)}x (${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)})`;
+}
+
+function distinct<Key extends keyof Measurement>(all: readonly Measurement[], key: Key): Measurement[Key][] {
+  return [...new Set(all.map((each) => each[key]))];
 }

@@ -3,7 +3,7 @@ import { type Job, jobOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 import { now } from "./clock.ts";
 import { delays } from "./latency.ts";
-import { type Name, peers } from "./peers.ts";
+import type { Name } from "./peers.ts";
 import { BLOCKED_MS, DEFAULTS } from "./production.ts";
 import { type Bench, Run } from "./run.ts";
 import { Workers } from "./workers.ts";
@@ -56,7 +56,10 @@ export const targets: readonly Workload[] = [
       "targets-waiting": "Share with 10,000 other targets waiting",
       "targets-memory": "Peak memory in those runs, MB",
     },
+    costs: ["targets-memory"],
     n: 10_000,
+    // pg-boss's workers fetch one job at a time here, so its rate would mostly show the size of a fetch.
+    names: ["owed"],
     async run(bench, name, n) {
       const small = await besideBacklog(bench, name, n, { blocked: n, waiting: 0 });
       const waiting = await besideBacklog(bench, name, n, { blocked: n, waiting: n });
@@ -95,6 +98,7 @@ function longestWait(name: string, beside: string, backlog: number, count: numbe
     name,
     description: `longest wait in milliseconds of healthy targets beside ${beside} with ${backlog} jobs`,
     labels: { [name]: `Longest wait beside ${beside}, ms` },
+    costs: [name],
     n: 20,
     async run(bench, contestant, n) {
       await using run = await Run.begin(bench, contestant, { ...SHAPE, measuresLatency: true });
@@ -113,7 +117,7 @@ async function besideBacklog(
   await using run = await Run.begin(bench, name, SHAPE);
   await using tables = openTables(run.db.url);
   const job: Job = { ...jobOf(0), callMs: HUNG_MS, background: true };
-  await tables.run(peers[name].seed!(`select i, '${JSON.stringify(job)}'::json as payload,
+  await tables.run(run.peer.seed!(`select i, '${JSON.stringify(job)}'::json as payload,
     case when i <= ${blocked} then 'hung' else 'waiting' || i end as target,
     case when i <= ${blocked} then now() else now() + interval '1 day' end as due
     from generate_series(1, ${blocked + waiting}) i`));

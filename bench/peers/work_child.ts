@@ -8,7 +8,6 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { peakMegabytes } from "../harness/peak_memory.ts";
 import { now, type Phase } from "./clock.ts";
-import { ownWriter } from "./own_writes.ts";
 import type { Shape } from "./peer.ts";
 import { type Name, peers } from "./peers.ts";
 
@@ -25,12 +24,13 @@ const [name, url = "", text = ""] = process.argv.slice(2);
 const shape: Shape = JSON.parse(text);
 const report = (reported: Progress | Phase | { readonly peakMegabytes: number }) =>
   console.log(JSON.stringify(reported));
-const write = shape.ownWrite && ownWriter(url, shape);
+const write = shape.ownWrite && (await import("./own_writes.ts")).ownWriter(url, shape);
 let received = 0;
 let reported = 0;
 let firstAt = 0;
 
-const start = await peers[name as Name].openWorker(url, shape, (job) => {
+const peer = await peers[name as Name]();
+const start = await peer.openWorker(url, shape, (job) => {
   if (job.background) return sleep(job.callMs);
   if (shape.measuresLatency && !job.callMs) report({ job: job.id, at: now() });
   received += 1;

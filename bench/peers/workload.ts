@@ -6,8 +6,6 @@ import type { Bench } from "./run.ts";
 /** A task on which the peers are compared. */
 export interface Workload {
   readonly name: string;
-  /** The name of a second figure, which also selects this workload. */
-  readonly secondFigure?: string;
   readonly description: string;
   readonly n: number;
   /** Overrides the default number of rounds, for long workloads. */
@@ -16,14 +14,16 @@ export interface Workload {
   readonly names: readonly Name[];
   /** Whether other contestants are unable to run it. */
   readonly exclusive?: boolean;
-  /** Row labels by figure. Workloads that have them are part of the report. */
+  /** Row labels of the figures that a report shows. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** The figures of which less is better. */
+  readonly costs?: readonly string[];
   /** Runs one contestant once and returns its figures by name. */
   run(bench: Bench, name: Name, n: number): Promise<Figures>;
 }
 
 /** The contestants of the report, in column order. */
-export const LIBRARIES: readonly Name[] = ["owed", "graphile", "pgboss"];
+export const LIBRARIES: readonly Name[] = ["owed", "owed-pg", "graphile", "pgboss"];
 
 /** The contestants of most workloads. */
 export const DEFAULT_CONTESTANTS: readonly Name[] = ["raw", "graphile", "pgboss", "owed"];

@@ -10,43 +10,36 @@ import { Run } from "./run.ts";
 import { targets } from "./targets.ts";
 import { DEFAULT_CONTESTANTS, exactlyOnce, LIBRARIES, type Workload } from "./workload.ts";
 
-/** Maps the numbered aliases of workloads and figures to their names. */
-export const LEGACY_NAMES: ReadonlyMap<string, string> = new Map([
-  ["w1", "fire"],
-  ["w2", "drain"],
-  ["w3", "drain-parallel"],
-  ["w4", "drain-writes"],
-  ["w5", "latency"],
-  ["w5-p99", "latency-p99"],
-  ["w6", "backlog"],
-  ["w6-10k", "backlog-10k"],
-  ["w6-100k", "backlog-100k"],
-  ["w6-500k", "backlog-500k"],
-  ["w6-settled", "backlog-settled"],
-  ["w6-held", "backlog-snapshot"],
-  ["w7", "memory"],
-  ["w8", "fan-out"],
-  ["w8-in", "fan-out-fire"],
-  ["w8-out", "fan-out-drain"],
-]);
+/** The workloads whose results are in the README files, in the order of their rows. */
+export const PUBLISHED: readonly string[] = [
+  "fire",
+  "drain",
+  "receivers",
+  "hotkey",
+  "ten-keys",
+  "drain-writes",
+  "round-trip-writes",
+  "latency",
+  "drain-batches",
+];
 
 export const workloads: readonly Workload[] = [
   {
     name: "fire",
     description: "transactions per second, each writing a business row and an event, on 10 connections",
-    labels: { fire: "Transactions/s that write a row and fire" },
-    n: 4_000,
+    labels: { fire: "Write a row and fire, transactions/s" },
+    n: 2_500,
     names: ["raw", "raw-notify", "graphile", "pgboss", "transactional-outbox", "owed"],
     async run(bench, name, n) {
-      await using run = await Run.begin(bench, name);
+      await using run = await Run.withBacklog(bench, name, 0);
       return { fire: await fire(run, n) };
     },
   },
   {
     name: "drain",
-    secondFigure: "memory",
     description: "jobs per second, one process, no-op receivers; memory: peak RSS in megabytes",
-    labels: { drain: "Jobs/s, no-op handler", memory: "Peak memory in that run, MB" },
+    labels: { drain: "No-op handler, jobs/s", memory: "Peak memory in that run, MB" },
+    costs: ["memory"],
     n: 40_000,
     names: [...DEFAULT_CONTESTANTS, "owed-lean"],
     run: draining(({ perSecond, peakMegabytes }) => ({ drain: perSecond, memory: peakMegabytes })),
@@ -61,7 +54,7 @@ export const workloads: readonly Workload[] = [
   {
     name: "drain-plain",
     description: "jobs per second, one process, one autocommitted insert per job, 10 at once",
-    labels: { "drain-plain": "Jobs/s, one insert each, at least once" },
+    labels: { "drain-plain": "One insert each, at least once, jobs/s" },
     n: 10_000,
     names: LIBRARIES,
     exclusive: true,
@@ -70,8 +63,8 @@ export const workloads: readonly Workload[] = [
   {
     name: "drain-writes",
     description: "jobs per second, one process, one insert per job that commits exactly once, 10 at once",
-    labels: { "drain-writes": "Jobs/s, one insert each, exactly once" },
-    n: 5_000,
+    labels: { "drain-writes": "One insert each, exactly once, jobs/s" },
+    n: 3_000,
     names: ["raw", "graphile", "pgboss", "transactional-outbox", "owed"],
     run: (bench, name, n) =>
       draining(({ perSecond }) => ({ "drain-writes": perSecond }), exactlyOnce(name))(bench, name, n),
@@ -79,22 +72,27 @@ export const workloads: readonly Workload[] = [
   {
     name: "drain-batches",
     description: "jobs per second, one process, one insert and one transaction per 500 jobs, 4 at once",
-    labels: { "drain-batches": "Jobs/s, one insert and transaction per 500" },
-    n: 40_000,
+    labels: { "drain-batches": "One insert and transaction per 500, jobs/s" },
+    n: 30_000,
     names: ["pgboss", "owed"],
     exclusive: true,
     run: draining(({ perSecond }) => ({ "drain-batches": perSecond }), { writes: true, batch: 500, concurrency: 4 }),
   },
   {
     name: "latency",
-    description: "milliseconds from a commit to the start of a receiver in another process, p50 and p99",
-    labels: { latency: "Commit to handler start, median ms", "latency-p99": "The same, p99" },
-    n: 150,
+    description: "milliseconds from a commit to the start of a receiver in another process, p50, p95 and p99",
+    labels: { latency: "Commit to handler start, median ms", "latency-p95": "The same, 95th percentile, ms" },
+    costs: ["latency", "latency-p95"],
+    n: 100,
     names: DEFAULT_CONTESTANTS,
     async run(bench, name, n) {
-      await using run = await Run.begin(bench, name, { measuresLatency: true });
+      await using run = await Run.withBacklog(bench, name, 0, { measuresLatency: true });
       const times = await delays(run, n);
-      return { latency: quantile(times, 0.5), "latency-p99": quantile(times, 0.99) };
+      return {
+        latency: quantile(times, 0.5),
+        "latency-p95": quantile(times, 0.95),
+        "latency-p99": quantile(times, 0.99),
+      };
     },
   },
   ...backlogs,
@@ -121,8 +119,7 @@ function draining(
   processes = 1,
 ): Workload["run"] {
   return async (bench, name, n) => {
-    await using run = await Run.begin(bench, name, shape);
-    await run.fill(n);
+    await using run = await Run.withBacklog(bench, name, n, shape);
     return figuresOf(await drain(run, n, processes));
   };
 }

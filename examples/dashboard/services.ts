@@ -1,6 +1,15 @@
 // Simulated services, which use no network. Their faults pass, so requeueing from the dashboard succeeds.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Consumer, consumer, handle, PermanentFailure, publish, receiver, type Storage } from "@owed/outbox";
+import {
+  type Consumer,
+  consumer,
+  handle,
+  PermanentFailure,
+  publish,
+  receiver,
+  RetryAfter,
+  type Storage,
+} from "@owed/outbox";
 import { inProcessBroker } from "@owed/outbox/testing";
 import { PaymentReceived, StockReserved } from "../shop/events.ts";
 import type { Mailer } from "../shop/mailer.ts";
@@ -23,13 +32,21 @@ export const partnerApi: Http = async () => {
 const STORES = Array.from({ length: 12 }, (_, n) => `store-${String(n + 1).padStart(2, "0")}.example`);
 const startedAt = Date.now();
 
-/** Sends each payment to three stores. One is down for the first minute, and its retries then wait for an hour. */
+/**
+ * Sends each payment to three stores. In the first minute one is down, and its retries then wait for an hour. Another
+ * asks for a pause of five minutes.
+ */
 export const notifyStores = receiver(PaymentReceived, "stores.notify", async (_payment, { target }) => {
   await sleep(10 + 30 * Math.random());
-  if (target === STORES[6] && Date.now() - startedAt < 60_000) throw new Error(`HTTP 502 from https://${target}/hooks`);
+  if (Date.now() - startedAt >= 60_000) return;
+  if (target === STORES[6]) throw new Error(`HTTP 502 from https://${target}/hooks`);
+  if (target === STORES[9]) {
+    throw new RetryAfter({ minutes: 5 }, { reason: "HTTP 429", counts: false, pauses: "target" });
+  }
 }, {
   targets: ({ orderId }) => STORES.filter((_, n) => n % 4 === Number(orderId.slice(-2)) % 4),
   backoff: { base: { hours: 1 } },
+  giveUpAfter: { days: 1 },
 });
 
 let bookings = 0;

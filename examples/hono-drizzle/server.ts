@@ -2,7 +2,7 @@ import { serve } from "@hono/node-server";
 import { eq } from "drizzle-orm";
 import { Hono } from "hono";
 import { z } from "zod";
-import { fire, runRelay } from "@owed/outbox";
+import { fire, joinTransaction, runRelay } from "@owed/outbox";
 import { db, OrderPlaced, outbox } from "./outbox.ts";
 import { loyalty, orders } from "./schema.ts";
 
@@ -12,13 +12,11 @@ const app = new Hono();
 app.post("/orders", async (c) => {
   const input = NewOrder.safeParse(await c.req.json().catch(() => undefined));
   if (!input.success) return c.json({ error: z.prettifyError(input.error) }, 400);
-  const order = await outbox.joining((join) =>
-    db.transaction(async (trx) => {
-      const [order] = await trx.insert(orders).values(input.data).returning();
-      await fire(join(trx), OrderPlaced(order));
-      return order;
-    })
-  );
+  const order = await db.transaction(async (trx) => {
+    const [order] = await trx.insert(orders).values(input.data).returning();
+    await fire(joinTransaction(outbox, trx), OrderPlaced(order));
+    return order;
+  });
   return c.json(order, 201);
 });
 

@@ -25,7 +25,8 @@ export function outbox(storage: Storage, options: ShopOptions = {}): Outbox {
   return createOutbox({
     app: "shop",
     storage,
-    settings,
+    // Retries for hours. The default of 5 attempts is spent within a minute.
+    settings: { maxAttempts: 20, ...settings },
     receivers: [
       checkLimit,
       reserveStock,

@@ -9,12 +9,11 @@ export interface PaymentNotice {
   cents: number;
 }
 
-/**
- * Fires directly on the outbox, because there is no other write to commit. A repeated notice matches the dedupe key and
- * returns the first event's ID.
- */
+/** A repeated notice matches the dedupe key, and returns the first event's ID. */
 export function receivePayment(outbox: Outbox, { noticeId, orderId, cents }: PaymentNotice): Promise<string | null> {
-  return fire(outbox, PaymentReceived({ orderId, cents }), { dedupeKey: noticeId, onDuplicate: "ignore" });
+  return outbox.transaction((tx) =>
+    fire(tx, PaymentReceived({ orderId, cents }), { dedupeKey: noticeId, onDuplicate: "ignore" })
+  );
 }
 
 /** The increment is safe because writes in `ctx.transaction()` commit exactly once. */

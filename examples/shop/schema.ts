@@ -1,22 +1,24 @@
 import type { Outbox } from "@owed/outbox";
 import { sqlIn } from "./sql.ts";
 
-/** Creates the shop's tables in the same database as the outbox. */
+/** Creates the shop's tables in the same database as the outbox, unless they exist. */
 export function createTables(outbox: Outbox): Promise<void> {
   return outbox.transaction(async (tx) => {
     const sql = sqlIn(tx);
-    await sql`create table orders (
+    await sql`create table if not exists orders (
       order_id text primary key, customer text not null, cents integer not null, paid_cents integer not null default 0
     )`;
-    await sql`create table stock (sku text primary key, on_hand integer not null)`;
+    await sql`create table if not exists stock (sku text primary key, on_hand integer not null)`;
     // No unique constraint, so a duplicate reservation would be visible.
-    await sql`create table reservations (order_id text not null, sku text not null, quantity integer not null)`;
-    await sql`create table audit_trail (
+    await sql`create table if not exists reservations (
+      order_id text not null, sku text not null, quantity integer not null
+    )`;
+    await sql`create table if not exists audit_trail (
       event_id text not null, event_name text not null, actor text, caused_by text, correlation_id text,
       payload text not null
     )`;
-    await sql`create table partners (url text primary key)`;
-    await sql`create table offers (
+    await sql`create table if not exists partners (url text primary key)`;
+    await sql`create table if not exists offers (
       offer_id text primary key, expires_at text not null, state text not null default 'open'
     )`;
   });

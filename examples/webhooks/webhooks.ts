@@ -31,6 +31,8 @@ export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {})
     ...options,
   });
   return publish(broker, InvoicePaid, {
+    // Retries a rejected webhook for hours.
+    maxAttempts: 20,
     async targets({ customer }, ctx) {
       const tx = (await ctx.transaction()).client as Transaction;
       const sql = "select id from endpoints where customer = ? and enabled";

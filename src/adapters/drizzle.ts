@@ -1,4 +1,4 @@
-import { drizzleSession, hasMethods, joinDrizzle, rejectSyncDrizzle } from "../firing/join_orm.ts";
+import { drizzleSession, hasMethods, joinDrizzle, LENT_CLIENT, rejectSyncDrizzle } from "../firing/join_orm.ts";
 import type { OrmAdapter } from "./adapter.ts";
 
 /** The result of `drizzle()`, whose transactions are `Trx`. */
@@ -34,7 +34,7 @@ const ROOTS: Readonly<Record<string, Root>> = {
   LibSQLSession(handle) {
     if (!hasMethods<{ execute(statement: unknown): unknown }>(handle, "execute", "executeMultiple")) return false;
     const tx = { execute: (statement: unknown) => handle.execute(statement), commit() {}, rollback() {} };
-    return { transaction: () => tx };
+    return { transaction: () => ({ ...tx, [LENT_CLIENT]: handle }) };
   },
 };
 

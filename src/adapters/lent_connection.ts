@@ -1,5 +1,5 @@
 /** The driver connections that an ORM gets in place of one from its pool. */
-import { hasMethods } from "../firing/join_orm.ts";
+import { hasMethods, LENT_CLIENT } from "../firing/join_orm.ts";
 import { boundaryIn } from "../storage/shared/boundaries.ts";
 import type { LentConnection } from "./adapter.ts";
 
@@ -43,7 +43,8 @@ function lentPg(client: PgHandle, skips: Skips): LentConnection {
     // The guard tracks failed statements by their promises.
     run(args.slice(0, -1)).then((result) => callback(null, result), (error) => callback(error));
   };
-  return { ...IGNORED, query };
+  const lent = { ...IGNORED, query, [LENT_CLIENT]: client };
+  return lent;
 }
 
 function lentMysql({ connection }: { connection: MysqlHandle }, skips: Skips): LentConnection {

@@ -3,6 +3,7 @@ import type { Mode, OnDead } from "../declaration/receiver_options.ts";
 import { eventsNamedBy, listensToAll, type Receiver } from "../declaration/receiver.ts";
 import type { Publishing, ReceiverPolicy } from "../declaration/receiver_policy.ts";
 import type { Registry } from "../declaration/registry.ts";
+import { compareStrings } from "../util/compare.ts";
 import { type JsonSchema, jsonSchemaOf } from "./payload_schema.ts";
 
 /** An option that falls back to an outbox setting. Holds only the setting's name: the catalogue reads no settings. */
@@ -148,11 +149,6 @@ export function catalogueOf(registry: Registry): Catalogue {
     ),
     anyEventReceivers: receivers.filter(listensToAll).map(receiverOf),
   };
-}
-
-// Locale-independent, so the order is the same on every machine.
-function compareStrings(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 // The mapped type makes an event option that is missing here a compile error.

@@ -48,7 +48,7 @@ class Comparison {
 
   #types(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
     const [before, after] = [typesOf(old), typesOf(now)];
-    const [was, is] = [this.#text(this.#before, old), this.#text(this.#after, now)];
+    const [was, is] = [typeOf(this.#before, old), typeOf(this.#after, now)];
     if (before === null && after !== null) return [tightened(path, `anything was allowed, now ${is}`)];
     if (before !== null && after === null) return [widened(path, `${was} became anything`)];
     if (before === null || after === null) return [];
@@ -76,7 +76,7 @@ class Comparison {
       }
       // A removed field and an added field of the same type are probably a rename.
       const renamedTo = added.find((candidate) =>
-        this.#text(this.#after, after[candidate]) === this.#text(this.#before, schema)
+        typeOf(this.#after, after[candidate]) === typeOf(this.#before, schema)
       );
       changes.push(
         renamedTo === undefined
@@ -115,17 +115,13 @@ class Comparison {
   /** Each old union member needs a compatible new one. Unmatched members are compared by position. */
   #unions(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
     const [before, after] = [optionsOf(old) ?? [old], optionsOf(now) ?? [now]];
-    const [was, is] = [this.#text(this.#before, old), this.#text(this.#after, now)];
+    const [was, is] = [typeOf(this.#before, old), typeOf(this.#after, now)];
     const fits = (a: unknown, b: unknown) => this.changes(a, b, path).length === 0;
     const left = before.filter((option) => !after.some((candidate) => fits(option, candidate)));
     const fresh = after.filter((option) => !before.some((candidate) => fits(candidate, option)));
     if (left.length === 0) return fresh.length === 0 ? [] : [widened(path, `${was} became ${is}`)];
     if (left.length === fresh.length) return left.flatMap((option, index) => this.changes(option, fresh[index], path));
     return [tightened(path, `${was} became ${is}`)];
-  }
-
-  #text(root: JsonSchema, part: unknown): string {
-    return typeOf(root, part);
   }
 }
 
@@ -187,7 +183,7 @@ export function compareConstraints(old: JsonSchema, now: JsonSchema, path: strin
   for (const keyword of LOWER_BOUNDS) compare(keyword, old[keyword] ?? -Infinity, now[keyword] ?? -Infinity, 1);
   for (const keyword of UPPER_BOUNDS) compare(keyword, old[keyword] ?? Infinity, now[keyword] ?? Infinity, -1);
   for (const keyword of CONSTRAINTS) {
-    if (now[keyword] === undefined || JSON.stringify(old[keyword]) === JSON.stringify(now[keyword])) continue;
+    if (now[keyword] === undefined || same(old[keyword], now[keyword])) continue;
     // The pattern that a validator emits for a format varies between its releases.
     if (keyword === "pattern" && now.format !== undefined) continue;
     tightened(old[keyword] === undefined ? `${keyword} is new` : `${keyword} differs`);

@@ -1,3 +1,4 @@
+import { escapeControls } from "../util/escape.ts";
 import type {
   Catalogue,
   CataloguedDelivery,
@@ -158,5 +159,5 @@ function code(value: string): string {
 }
 
 function text(value: string): string {
-  return value.replaceAll("|", "\\|").replaceAll(/\s+/g, " ");
+  return escapeControls(value).replaceAll("|", "\\|").replaceAll(/\s+/g, " ");
 }

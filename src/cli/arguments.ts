@@ -16,21 +16,32 @@ import process from "node:process";
 /** A parsed command with its arguments, or text to print (help, version, completion). */
 export type Arguments = { readonly command: string } | { readonly shown: string };
 
-/** Separates `--env-file PATH`, which may appear anywhere and repeatedly, from the rest of the command line. */
-export function extractEnvFiles(args: readonly string[]): { envFiles: string[]; line: string[] } {
-  const envFiles: string[] = [];
-  const line: string[] = [];
+interface CommonOptions {
+  readonly envFiles: string[];
+  readonly outboxes: string[];
+  readonly line: string[];
+}
+
+/** Separates the options that every command takes, anywhere and repeatedly, from the rest of the command line. */
+export function extractCommonOptions(args: readonly string[]): CommonOptions {
+  const found: CommonOptions = { envFiles: [], outboxes: [], line: [] };
+  const { envFiles, outboxes, line } = found;
   const rest = [...args];
   while (rest.length > 0 && rest[0] !== "--" && line[0] !== "completion") {
     const word = rest.shift()!;
-    const flag = /^--env-file(?:=(.*))?$/is.exec(word);
-    if (flag === null) line.push(word);
-    else envFiles.push(flag[1] ?? rest.shift() ?? "");
+    const flag = /^--(?:env-file|(outbox))(?:=(.*))?$/is.exec(word);
+    const value = flag && (flag[2] ?? rest.shift() ?? "");
+    if (value === null) line.push(word);
+    else if (flag![1]) outboxes.push(...value.split(",").map((name) => name.trim()));
+    else envFiles.push(value);
   }
-  if (envFiles.some((path) => path === "" || path.startsWith("--"))) {
+  const isMissing = (value: string) => value === "" || value.startsWith("--");
+  if (envFiles.some(isMissing)) {
     throw new UsageError("--env-file needs a path, as in --env-file .env; see relay --help");
   }
-  return { envFiles, line: [...line, ...rest] };
+  if (outboxes.some(isMissing)) throw new UsageError("--outbox needs a name, as in --outbox eu; see relay --help");
+  line.push(...rest);
+  return found;
 }
 
 /**
@@ -69,7 +80,9 @@ export function parseArguments(typed: readonly string[]): Arguments {
 that creates one from a storage. For a function, DATABASE_URL selects the database: ${text(ADDRESSES)}. \
 The default is the libSQL file owed.db in the working directory. Only that file and :memory: are migrated \
 automatically. OWED_LOG sets the log level (default: info). NO_COLOR is respected. \
-Every command accepts --env-file PATH, which loads variables from a file.`,
+Every command accepts --env-file PATH, which loads variables from a file. \
+APP may also export an object of outboxes by name: run, migrate, check and status cover them all, and \
+--outbox NAME chooses one for any command.`,
     examples: examples(
       ["relay ./shop/outbox.ts", "deliver until stopped; see relay run --help"],
       ["relay migrate ./shop/outbox.ts", "before a release"],
@@ -130,7 +143,9 @@ function suggestionFor(error: Message, command: string | undefined, first = ""):
   const wrong = error.find((term) => term.type === "optionName")?.optionName ?? "";
   const { parser } = commands.find(({ name }) => name === command) ?? {};
   const options = parser === undefined ? new Set<string>() : extractOptionNames(parser.usage);
-  if (wrong.startsWith("-")) return options.has(wrong) ? "" : didYouMean(wrong, [...options, "--help", "--version"]);
+  if (wrong.startsWith("-")) {
+    return options.has(wrong) ? "" : didYouMean(wrong, [...options, "--outbox", "--help", "--version"]);
+  }
   if (wrong !== "" && ["pause", "resume", "backfill"].includes(command ?? "")) {
     return " (name a receiver with --receiver KEY)";
   }

@@ -1,37 +1,48 @@
 import process from "node:process";
 import { createInterface } from "node:readline/promises";
 import type { Outbox } from "../core.ts";
-import { Preview, type PreviewOptions } from "../operations/preview.ts";
-import { exitCodes, UsageError } from "./exit_codes.ts";
-import { isTerminal, printNotice, sanitize } from "./output.ts";
+import { Preview, type PreviewOptions } from "../operations/shared/preview.ts";
+import { escapeControls } from "../util/escape.ts";
+import { UsageError } from "./exit_codes.ts";
+import { isTerminal, printNotice } from "./output.ts";
 
-/** The result of a prompt. */
-export interface Confirmation {
-  /** `skipped` means there was nothing to do, so no prompt was shown. */
-  readonly answer: "confirmed" | "declined" | "skipped";
-  /** What the question was about; pass its options to the change. Absent with `--yes`. */
-  readonly preview?: Preview;
+/** With either flag, nothing is asked. */
+export interface ConfirmFlags {
+  readonly yes: boolean;
+  readonly dryRun: boolean;
+}
+
+/** What the operator was asked about. */
+interface Confirmation<Result> {
+  /** Pass its options to the change. */
+  readonly preview: Preview;
+  readonly found: Result;
+  /** There was nothing to do, so no prompt was shown. */
+  readonly isEmpty: boolean;
 }
 
 /**
- * Prompts before an irreversible change, unless `--yes` was passed.
+ * Previews an irreversible change and prompts for it. Returns undefined if a flag skips this.
  *
- * @param question runs the operation with the given options and builds the prompt, such as "Delete 12 events from
- * db/shop?", or null if there is nothing to do
+ * @param run calls the operation with the given options
+ * @param question builds the prompt, or returns null if there is nothing to do
  * @throws {UsageError} without a terminal or `--yes`, even if no rows match, so a faulty script fails on its first run
+ * @throws {Error} if the operator declines
  */
-export async function confirm(
+export async function confirm<Result>(
   outbox: Outbox,
-  yes: boolean,
-  question: (dryRun: PreviewOptions) => Promise<string | null>,
-): Promise<Confirmation> {
-  if (yes) return { answer: "confirmed" };
+  { yes, dryRun }: ConfirmFlags,
+  run: (options: PreviewOptions) => Promise<Result>,
+  question: (found: Result) => string | null,
+): Promise<Confirmation<Result> | undefined> {
+  if (yes || dryRun) return undefined;
   if (!isTerminal(process.stdin) || !isTerminal(process.stderr)) {
     throw new UsageError("no interactive terminal; pass --yes to confirm; --dry-run shows what it would do");
   }
-  const { result: asked, preview } = await Preview.take(outbox, question);
-  if (asked === null) return { answer: "skipped", preview };
-  return { answer: /^y(es)?$/i.test((await reply(sanitize(asked))).trim()) ? "confirmed" : "declined", preview };
+  const { result: found, preview } = await Preview.take(outbox, run);
+  const asked = question(found);
+  if (asked !== null && !/^y(es)?$/i.test((await reply(asked)).trim())) throw new Error("nothing was changed");
+  return { preview, found, isEmpty: asked === null };
 }
 
 /** Explains why a command changed fewer rows than it asked about. */
@@ -46,17 +57,11 @@ async function reply(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   const ended = new Promise<null>((resolve) => terminal.once("close", () => resolve(null)));
   try {
-    const detail = await Promise.race([terminal.question(`${question} [y/N] `), ended]);
+    const detail = await Promise.race([terminal.question(`${escapeControls(question)} [y/N] `), ended]);
     if (detail !== null) return detail;
   } finally {
     terminal.close();
   }
   process.stderr.write("\n"); // ends the prompt's line
   return "";
-}
-
-/** Reports a declined prompt and returns the exit code. */
-export function declined(): number {
-  printNotice("relay: nothing was changed");
-  return exitCodes.failed;
 }

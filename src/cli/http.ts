@@ -79,7 +79,7 @@ function tokenFromEnvironment(variable: string, feature: string): string | undef
  * @throws {Error} if it cannot listen on the address
  */
 export async function serveHealth(
-  outbox: Outbox,
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
   settings: HttpSettings | undefined,
   signal: AbortSignal,
 ): Promise<AsyncDisposable | null> {

@@ -1,6 +1,5 @@
 import { byId } from "../storage/shared/claimed.ts";
 import { UsageError } from "./exit_codes.ts";
-import { sanitize } from "./output.ts";
 
 /** The kind of id that a list holds. */
 export interface IdFormat {
@@ -116,6 +115,6 @@ function isInOtherColumn(line: Line, first: Line): boolean {
 }
 
 function reject({ number, text }: Line, problem: string): never {
-  const found = sanitize(JSON.stringify(text.slice(0, 80)));
+  const found = JSON.stringify(text.slice(0, 80));
   throw new UsageError(`line ${number} of the standard input has ${found}${problem}; ${ONE_PER_LINE}`);
 }

@@ -7,7 +7,7 @@ import process from "node:process";
 import { buffer } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import type { Outbox } from "../core.ts";
-import { unknownIds } from "../operations/lookups.ts";
+import { unknownIds } from "../operations/inspect/lookups.ts";
 import { isDeliveryId } from "../storage/shared/keys.ts";
 import { isEventId } from "../util/uuid.ts";
 import { decodeText } from "./decode_text.ts";

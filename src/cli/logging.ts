@@ -7,10 +7,12 @@ import {
   type LogLevel,
   type TextFormatter,
 } from "@logtape/logtape";
+import { escapeControls, escapedLines, escapeEachLine } from "../util/escape.ts";
 import { isLoggingSetUp } from "../util/log.ts";
 import { UsageError } from "./exit_codes.ts";
-import { hasColors, isTerminal, printNotice } from "./output.ts";
+import { hasColors, isTerminal, printVerbatimNotice } from "./output.ts";
 import process from "node:process";
+import { inspect } from "node:util";
 
 /** Reads `OWED_LOG`: the lowest level that is shown, or null for none. */
 export function logLevel(): LogLevel | null {
@@ -31,7 +33,7 @@ export async function configureLogging(level: LogLevel | null): Promise<void> {
   if (isLoggingSetUp()) return;
   const format = formatter();
   await configure({
-    sinks: { stderr: (record) => printNotice(format(record).trimEnd()) },
+    sinks: { stderr: (record) => printVerbatimNotice(format(record).trimEnd()) },
     loggers: [
       { category: [], lowestLevel: level, sinks: ["stderr"] },
       { category: ["logtape", "meta"], lowestLevel: "warning", parentSinks: "override", sinks: ["stderr"] },
@@ -40,7 +42,27 @@ export async function configureLogging(level: LogLevel | null): Promise<void> {
 }
 
 function formatter(): TextFormatter {
-  if (!isTerminal(process.stderr)) return getJsonLinesFormatter();
-  const options = { timestamp: "time", timeZone: null, category: ".", value: "bare" } as const;
-  return hasColors(process.stderr) ? getAnsiColorFormatter(options) : getTextFormatter(options);
+  if (!isTerminal(process.stderr)) {
+    const json = getJsonLinesFormatter();
+    return (record) => escapeEachLine(json(record));
+  }
+  const options = { timestamp: "time", timeZone: null, category: ".", value: String } as const;
+  const text = hasColors(process.stderr) ? getAnsiColorFormatter(options) : getTextFormatter(options);
+  // Escapes the record rather than the line, whose colours must stay.
+  return (record) => {
+    const { hint } = record.properties;
+    const parts = typeof hint === "string" ? withHint(record.message, hint) : record.message;
+    return text({ ...record, category: record.category.map(escapeControls), message: parts.map(escapedPart) });
+  };
+}
+
+/** A message's parts alternate between text and values, and end with text. */
+function withHint(parts: readonly unknown[], hint: string): unknown[] {
+  return [...parts.slice(0, -1), `${parts.at(-1)}. ${hint}`];
+}
+
+/** An object or a stack trace may take several lines. They are indented, so that none can pass for a record. */
+function escapedPart(part: unknown): string {
+  if (typeof part === "string" && !/\n +at /.test(part)) return escapeControls(part);
+  return escapedLines(typeof part === "string" ? part : inspect(part)).join("\n  ");
 }

@@ -1,13 +1,13 @@
 import process from "node:process";
 import { commands } from "./commands.ts";
-import { extractEnvFiles, parseArguments } from "./arguments.ts";
+import { extractCommonOptions, parseArguments } from "./arguments.ts";
 import { surviveDriverCrashes } from "./crashes.ts";
 import { loadEnvFiles } from "./env_files.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
-import { setBuiltInApp } from "./open_app.ts";
-import { printLine } from "./output.ts";
+import { setInvocation } from "./open_app.ts";
+import { printVerbatim } from "./output.ts";
 
 /**
  * Parses the arguments and runs the command. Returns the exit code and never throws.
@@ -15,13 +15,12 @@ import { printLine } from "./output.ts";
  * @param app the application to use when the command line names none
  */
 export async function main(args: readonly string[], app?: unknown): Promise<number> {
-  // A closed pipe (`| head`) is not an error.
-  process.stdout.on("error", (error: { code?: unknown }) => {
-    if (error.code !== "EPIPE") throw error;
-  });
+  // Removed first, since a program may call this many times.
+  process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
+  process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
-    setBuiltInApp(app);
-    const { envFiles, line } = extractEnvFiles(args);
+    const { envFiles, outboxes, line } = extractCommonOptions(args);
+    setInvocation(app, outboxes);
     if (line[0] !== "completion") loadEnvFiles(envFiles);
     logLevel(); // validates OWED_LOG before any work starts
     return await execute(line);
@@ -33,10 +32,18 @@ export async function main(args: readonly string[], app?: unknown): Promise<numb
 async function execute(line: readonly string[]): Promise<number> {
   const args = parseArguments(line);
   if ("shown" in args) {
-    await printLine(args.shown);
+    await printVerbatim(args.shown);
     return exitCodes.ok;
   }
   using _crashes = surviveDriverCrashes();
   const command = commands.find(({ name }) => name === args.command)!;
   return await command.execute(args) ?? exitCodes.ok;
 }
+
+/** A closed pipe (`| head`) is not an error. */
+function ignoreClosedPipe(error: { code?: unknown }): void {
+  if (error.code !== "EPIPE") throw error;
+}
+
+/** A relay must outlive the reader of its log, and has nowhere else to report the failure. */
+function ignoreLogFailure(): void {}

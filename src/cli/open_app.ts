@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { coreOf, inside, type Outbox } from "../core.ts";
+import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
 import { anyEvent } from "../declaration/event.ts";
 import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
@@ -9,18 +9,20 @@ import { createOutbox } from "../outbox.ts";
 import type { Storage } from "../storage/storage.ts";
 import { warnOfUnloadedUrl } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
+import { importAdvice, importApp } from "./import_app.ts";
 import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
 import process from "node:process";
-import { deliveryStateOf } from "../delivery/state.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
 /** An application's outbox, ready for a command. */
 export interface App {
   readonly outbox: Outbox;
+  /** The outbox's own name, if it has one. */
+  readonly outboxName: string | undefined;
   /** The name given on the command line. */
   readonly name: string;
   /** The database, for messages. */
@@ -31,6 +33,13 @@ export interface App {
   readonly migratesItself: boolean;
   /** The user's application, the example shop, or direct table access without declarations. */
   readonly kind: "own" | "example" | "tables";
+}
+
+/** The outboxes that a command covers. */
+export interface Apps {
+  readonly apps: readonly App[];
+  /** Whether the module exports a record, which `--outbox` has not narrowed to one. Results are then given by name. */
+  readonly isRecord: boolean;
 }
 
 /** Which application a command works on. */
@@ -51,10 +60,22 @@ export interface AppRequest {
 
 /** The application compiled into a custom executable, if any. */
 let builtIn: unknown;
+/** The names given with `--outbox`. */
+let wanted: readonly string[] = [];
 
-/** Sets the application to use when the command line names none. */
-export function setBuiltInApp(app: unknown): void {
+/** Sets the application to use when the command line names none, and the outboxes that the command line chooses. */
+export function setInvocation(app: unknown, outboxes: readonly string[]): void {
   builtIn = app;
+  wanted = [...new Set(outboxes)];
+}
+
+/**
+ * Opens the one outbox that a command works on.
+ *
+ * @throws {UsageError} listing the names, if `--outbox` must choose among them
+ */
+export async function openApp(request: AppRequest): Promise<App> {
+  return (await openApps(request, true)).apps[0]!;
 }
 
 /**
@@ -63,41 +84,78 @@ export function setBuiltInApp(app: unknown): void {
  *
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
-export async function openApp({ app, fallback, receivers = [], isOffline }: AppRequest): Promise<App> {
+export async function openApps(
+  { app, fallback, receivers = [], isOffline }: AppRequest,
+  needsOne = false,
+): Promise<Apps> {
   const open = (): Promise<OpenedStorage> => openStorage(process.env.DATABASE_URL, !isOffline);
   const isBuiltIn = app === undefined && builtIn !== undefined;
   if (app === undefined && !isBuiltIn) {
-    if (fallback === "tables" || fallback === "new tables") {
-      return await openTables(await open(), receivers, fallback === "new tables");
+    if (wanted.length > 0) {
+      throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
     }
-    return await openExample(await open(), fallback !== "example");
+    if (fallback === "tables" || fallback === "new tables") {
+      return alone(await openTables(await open(), receivers, fallback === "new tables"));
+    }
+    return alone(await openExample(await open(), fallback !== "example"));
   }
   const name = app ?? "this relay's application";
   const exported = isBuiltIn ? builtIn : await load(urlOf(app!), name);
   // After the module, which may configure LogTape itself.
   await configureLogging(logLevel());
+  if (isRecord(exported)) {
+    const keys = choose(Object.keys(exported), name, needsOne);
+    for (const member of Object.values(exported).filter(isAnyOutbox)) requireOutbox(member, name);
+    listOutboxes(exported, `use the application "${name}"`);
+    const apps = keys.map((key) => ownApp(exported[key]!, `${name} (${key})`));
+    return { apps, isRecord: wanted.length !== 1 };
+  }
   if (typeof exported !== "function") {
     warnOfUnloadedUrl();
-    return ownApp(requireOutbox(exported, name), name);
+    return alone(ownApp(requireOutbox(exported, name), name));
   }
   const opened = await open();
   // Without this notice, a variable missing in production would run a healthy relay on an empty database.
   if (opened.isDefault) {
     printNotice(`relay: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
   }
-  return appOf(requireOutbox(await build(exported, opened.storage, name), name), name, opened, "own");
+  return alone(appOf(requireOutbox(await build(exported, opened.storage, name), name), name, opened, "own"));
+}
+
+function alone(app: App): Apps {
+  choose(app.outboxName === undefined ? [] : [app.outboxName], app.name, true);
+  return { apps: [app], isRecord: false };
+}
+
+/** Whether an export is meant as an object of outboxes, even those of another copy of the library. */
+function isRecord(value: unknown): value is Readonly<Record<string, Outbox>> {
+  return !Array.isArray(value) && !isAnyOutbox(value) && Object.values(Object(value)).some(isAnyOutbox);
+}
+
+/** Applies `--outbox` to the names that an application exports. */
+function choose(names: readonly string[], app: string, needsOne: boolean): readonly string[] {
+  const exported = names.length === 0 ? "an outbox without a name" : names.join(", ");
+  const unknown = wanted.find((name) => !names.includes(name));
+  if (unknown !== undefined) {
+    throw new UsageError(`There is no outbox "${unknown}"${didYouMean(unknown, names)}; ${app} exports ${exported}`);
+  }
+  const chosen = wanted.length > 0 ? wanted : names;
+  if (!needsOne || chosen.length <= 1) return chosen;
+  throw new UsageError(`This command works on one outbox; choose it with --outbox NAME. ${app} exports ${exported}`);
 }
 
 /** Uses getters because a libSQL storage knows its address only after connecting. */
 function ownApp(outbox: Outbox, name: string): App {
+  const outboxName = nameOf(outbox);
   return {
     outbox,
+    outboxName,
     name,
     get database() {
       return outbox.storage.address;
     },
     get label() {
-      return databaseLabel(this.database);
+      return labelOf(this.database, outboxName);
     },
     migratesItself: false,
     kind: "own",
@@ -144,7 +202,17 @@ function placeholderReceiver(key: string): Receiver {
 
 function appOf(outbox: Outbox, name: string, opened: OpenedStorage, kind: App["kind"]): App {
   const { address: database, migratesItself } = opened;
-  return { outbox, name, database, label: databaseLabel(database), migratesItself, kind };
+  const outboxName = nameOf(outbox);
+  return { outbox, outboxName, name, database, label: labelOf(database, outboxName), migratesItself, kind };
+}
+
+function nameOf(outbox: Outbox): string | undefined {
+  return coreOf(outbox, "open the application").name;
+}
+
+/** Outboxes may share a database, so a prompt also names the outbox. */
+function labelOf(database: string, outboxName: string | undefined): string {
+  return databaseLabel(database) + (outboxName === undefined ? "" : ` (outbox ${outboxName})`);
 }
 
 function describeDatabase({ address, isDefault }: OpenedStorage): string {
@@ -162,7 +230,7 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {
     // Row-level security may be hiding the records, and migrating would not help then.
-    await deliveryStateOf(coreOf(outbox, "check the database")).databaseCheck.require();
+    await coreOf(outbox, "check the database").databaseCheck.require();
     throw new MigrationsMissing(storage, missing);
   }
 }
@@ -188,16 +256,20 @@ function urlOf(app: string): string {
 }
 
 async function load(url: string, name: string): Promise<unknown> {
-  let module: { outbox?: unknown; default?: unknown };
+  let module: { outbox?: unknown; default?: unknown; outboxes?: unknown };
   try {
-    module = await import(url);
+    module = await importApp(url);
   } catch (error) {
     warnOfUnloadedUrl();
-    throw new Error(`Cannot load the application "${name}": its module does not load`, { cause: error });
+    throw new Error(`Cannot load the application "${name}": its module does not load${importAdvice(error)}`, {
+      cause: error,
+    });
   }
   // A CommonJS module's exports arrive as its default export, and Node detects only some of their names.
   if (module.outbox === undefined && isCommonJsExports(module.default)) module = module.default;
-  const exported = module.outbox ?? module.default;
+  // The default export may be something else, such as a web application.
+  const isApp = typeof module.default === "function" || isAnyOutbox(module.default);
+  const exported = module.outbox ?? (isApp ? module.default : module.outboxes ?? module.default);
   if (exported === undefined) {
     const names = Object.keys(module).join(", ") || "nothing";
     throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; it exports ${names}`);
@@ -206,7 +278,11 @@ async function load(url: string, name: string): Promise<unknown> {
 }
 
 function isCommonJsExports(value: unknown): value is object {
-  return typeof value === "object" && value !== null && ["__esModule", "outbox", "default"].some((key) => key in value);
+  if (typeof value !== "object" || value === null) return false;
+  // A record may have an outbox that is named "default".
+  const isMember = (key: string, member: unknown) => inside in Object(member) && nameOf(member as Outbox) === key;
+  return ["__esModule", "outbox", "outboxes", "default"]
+    .some((key) => key in value && !isMember(key, Reflect.get(value, key)));
 }
 
 // deno-lint-ignore ban-types -- whatever function the module exports; what it returns is checked
@@ -218,16 +294,23 @@ async function build(make: Function, storage: Storage, name: string): Promise<un
   }
 }
 
+/** Whether a value is an outbox of any copy of the library. */
+function isAnyOutbox(value: unknown): boolean {
+  return "joining" in Object(value) && "storage" in Object(value);
+}
+
 function requireOutbox(value: unknown, name: string): Outbox {
   if (typeof value === "object" && value !== null) {
     if (inside in value) return value as unknown as Outbox;
-    if ("joining" in value && "storage" in value) {
+    if (Array.isArray(value)) listOutboxes(value as never, `use the application "${name}"`);
+    if (isAnyOutbox(value)) {
       throw new Error(
         `Cannot use the application "${name}": its outbox was made by another copy of @owed/outbox than this relay; ` +
-          `run the relay of the copy that it imports`,
+          `run the relay of the copy that it imports, and without a loader such as tsx that compiles packages again`,
       );
     }
   }
   const got = value === null ? "null" : typeof value;
-  throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; got ${got}`);
+  const several = got === "object" ? ". For several, export an object whose values are outboxes" : "";
+  throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; got ${got}${several}`);
 }

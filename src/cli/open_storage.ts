@@ -1,16 +1,18 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { readVariable } from "../util/environment.ts";
+import { readVariable, unquoted } from "../util/environment.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { libsqlStorage } from "../storage/sqlite/mod.ts";
 import { isConnectionString } from "../storage/postgres/connection/connection_string.ts";
+import { ConnectionSettingError } from "../storage/postgres/connection/parameters.ts";
 import { MIN_CONNECTIONS } from "../storage/postgres/connection/pool_sizes.ts";
+import { UrlSource } from "../storage/postgres/connection/url_source.ts";
 import { postgresStorage } from "../storage/postgres/mod.ts";
 import type { Storage } from "../storage/storage.ts";
-import { DatabaseUnavailable } from "../storage/shared/errors.ts";
+import { unavailable } from "../storage/shared/errors.ts";
 import { DEFAULT_FILE, warnOfUnusedDatabase } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
-import { postgresTarget } from "./postgres_client.ts";
+import { printNotice } from "./output.ts";
 import { withoutSecrets } from "./secrets.ts";
 
 import process from "node:process";
@@ -42,8 +44,7 @@ export async function openStorage(
   probesTls = false,
 ): Promise<OpenedStorage> {
   if (configured === "") warnOfUnusedDatabase();
-  // Secret files end in a newline, and `docker --env-file` keeps quotes.
-  const url = (configured || `file:${DEFAULT_FILE}`).trim().replace(/^(["'])(.*)\1$/, "$2");
+  const url = unquoted(configured || `file:${DEFAULT_FILE}`);
   if (isConnectionString(url)) return await openPostgres(url, probesTls);
   if (/^mysql2?:/i.test(url)) return await openMysql(url, probesTls);
   const path = pathOf(url);
@@ -78,7 +79,10 @@ async function open(url: string): Promise<Storage> {
 }
 
 async function openPostgres(text: string, probesTls: boolean): Promise<OpenedStorage> {
-  const { connect, address, isPooled } = await postgresTarget(text, probesTls);
+  const warn = (warning: string): void => printNotice(`relay: ${warning}`);
+  const source = new UrlSource(text, { name: "DATABASE_URL", applicationName: "owed relay", warn });
+  const { address, isPooled } = source;
+  const connect = await source.load(probesTls);
   const schema = process.env.OWED_SCHEMA;
   const options = { ...schema && { schema }, ...isPooled && { prepare: false }, ...connectionLimit() };
   const shown = withoutSecrets(text);
@@ -104,7 +108,7 @@ async function openMysql(url: string, probesTls: boolean): Promise<OpenedStorage
 }
 
 function connectionLimit(): { maxConnections?: number } {
-  const text = readVariable("OWED_MAX_CONNECTIONS")?.trim().replace(/^(["'])(.*)\1$/, "$2");
+  const text = unquoted(readVariable("OWED_MAX_CONNECTIONS") ?? "");
   if (!text) return {};
   const maxConnections = Number(text);
   if (Number.isInteger(maxConnections) && maxConnections >= MIN_CONNECTIONS && maxConnections <= 1000) {
@@ -132,10 +136,10 @@ async function openLibsql(url: string): Promise<Storage> {
   const connect = () => {
     // libSQL creates missing files, so a mistyped path would run a healthy relay on an empty database.
     if (path !== undefined && !isMigrating && !existsSync(path) && existsSync(dirname(path))) {
-      throw new DatabaseUnavailable(
+      throw unavailable(
+        "unreachable",
         `Cannot open the database: there is no file ${path}, and only the command "migrate" makes one; check the path`,
         address,
-        undefined,
       );
     }
     try {
@@ -173,7 +177,7 @@ function named(variable: string, make: () => Storage): Storage {
   try {
     return make();
   } catch (error) {
-    if (error instanceof UsageError) throw error;
+    if (error instanceof UsageError || error instanceof ConnectionSettingError) throw error;
     throw new UsageError(`Cannot use ${variable}: ${(error as Error).message}`);
   }
 }

@@ -21,7 +21,11 @@ export function appArgument(
       commandNames.includes(input)
         ? { success: false, error: message`${input} is a command and comes first: ${commandLine(`relay ${input}`)}` }
         : (isUuid(input) || isDeliveryId(input)) && !isOther(input)
-        ? { success: false, error: message`Expected the path or URL of a module, but got an id.` }
+        ? {
+          success: false,
+          error:
+            message`Expected the path or URL of a module, but got an id, which needs an option such as --delivery-id.`,
+        }
         : plain.parse(input),
   };
   return optional(argument(value, {
@@ -127,6 +131,13 @@ export function yesOption(): Parser<"sync", boolean, unknown> {
 /** Converts an empty repeatable option to undefined, meaning no filter. */
 export function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {
   return list.length === 0 ? undefined : list;
+}
+
+/** Drops undefined values, as `exactOptionalPropertyTypes` requires. */
+export function definedOptions<T extends object>(options: T): { [K in keyof T]?: NonNullable<T[K]> } {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
+    [K in keyof T]?: NonNullable<T[K]>;
+  };
 }
 
 /** The fingerprint of a group of errors. */

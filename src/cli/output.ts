@@ -1,9 +1,17 @@
 import process from "node:process";
-import { stripVTControlCharacters } from "node:util";
 import { findSimilar } from "@optique/core/suggestion";
+import { escapeControls } from "../util/escape.ts";
 
-/** Writes a line to stdout. Resolves once it is flushed, so the process may exit. */
-export async function printLine(text: string): Promise<void> {
+/** One line or several. A line feed inside a line is data, and is escaped. */
+export type Lines = string | readonly string[];
+
+/** Writes lines to stdout, with their control characters escaped. Resolves once they are flushed. */
+export async function printLines(lines: Lines): Promise<void> {
+  await printVerbatim(textOf(lines));
+}
+
+/** Writes text that holds no stored data, such as help or SQL, to stdout unescaped. Resolves once it is flushed. */
+export async function printVerbatim(text: string): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     process.stdout.write(`${text}\n`, (error) => {
       // A closed pipe (`| head`) is not an error.
@@ -13,18 +21,19 @@ export async function printLine(text: string): Promise<void> {
   });
 }
 
-/** Control characters other than newline, including those that change the text's direction. */
-const CONTROL_CHARACTERS = /(?!\n)[\p{Cc}\p{Bidi_Control}]/gu;
-
-/** Removes escape sequences and control characters from untrusted text. */
-export function sanitize(text: string): string {
-  return stripVTControlCharacters(text).replaceAll(CONTROL_CHARACTERS, " ");
+/** Writes lines to stderr, with their control characters escaped. */
+export function printNotice(lines: Lines): void {
+  printVerbatimNotice(textOf(lines));
 }
 
-/** Writes a line to stderr. Avoids `console.error` on a terminal, where Bun colours it red. */
-export function printNotice(text: string): void {
+/** Writes text to stderr unescaped. Avoids `console.error` on a terminal, where Bun colours it red. */
+export function printVerbatimNotice(text: string): void {
   if (process.stderr.isTTY) process.stderr.write(`${text}\n`);
   else console.error(text);
+}
+
+function textOf(lines: Lines): string {
+  return [lines].flat().map(escapeControls).join("\n");
 }
 
 /** Formats a duration in its two largest units: `3 d 4 h`, `12 s`. */
@@ -39,9 +48,14 @@ export function formatAge(seconds: number): string {
   return parts.slice(0, 2).join(" ") || "0 s";
 }
 
+/** Formats the time since `date`. `now` is in milliseconds since 1970. */
+export function ageOf(date: Date, now: number): string {
+  return formatAge((now - date.getTime()) / 1000);
+}
+
 /** A recorded error in one line, for a table. */
 export function errorLineOf(error: string | null): string {
-  return error === null ? "-" : stripVTControlCharacters(error).trim().replaceAll(/\s+/g, " ");
+  return error === null ? "-" : error.trim().replaceAll(/\s*\n\s*/g, " ");
 }
 
 /** Formats a count with its singular or plural noun. */

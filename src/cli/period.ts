@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { Parser } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
-import type { EventPeriod } from "../operations/event_scan.ts";
+import type { EventPeriod } from "../operations/shared/event_scan.ts";
 import { UsageError } from "./exit_codes.ts";
 import { oneIdOption } from "./ids.ts";
 import { timeOption } from "./options.ts";

@@ -1,16 +1,18 @@
 import { stripVTControlCharacters } from "node:util";
-import { DatabaseUnreachable, OutcomeUnknown } from "../errors.ts";
+import { DatabaseUnreachable } from "../errors.ts";
 import { logger } from "../util/log.ts";
 import { isError, isInstance } from "../util/realm.ts";
 import { withConnectionAdvice } from "./connection_advice.ts";
 import { exitCodeOf } from "./exit_codes.ts";
-import { printNotice } from "./output.ts";
+import { errorLineOf, printNotice } from "./output.ts";
 import { redactSecrets } from "./secrets.ts";
+import { currentOutboxName } from "../util/outbox_name.ts";
 
 /** Prints a fatal error on one line and returns the exit code. */
 export function reportFailure(thrown: unknown): number {
   const error = withConnectionAdvice(thrown);
-  printNotice(`relay: ${formatError(error)}`);
+  const name = currentOutboxName();
+  printNotice(`relay: ${name === undefined ? "" : `[${name}] `}${formatError(error)}`);
   const stack = stackOf(error);
   if (stack !== undefined) logger(["cli"]).debug("{stack}", { stack: redactSecrets(stack) });
   return exitCodeOf(error);
@@ -20,9 +22,10 @@ export function reportFailure(thrown: unknown): number {
 export function formatError(error: unknown): string {
   const detail = textOf(error);
   const cause = isError(error) && error.cause !== undefined ? textOf(error.cause) : "";
-  const isUnreachable = error instanceof DatabaseUnreachable && !(error instanceof OutcomeUnknown);
-  const hint = isUnreachable ? ", and that DATABASE_URL is right" : "";
-  return oneLine(cause === "" || detail.includes(cause) ? detail + hint : `${detail}${hint} (${cause})`);
+  // Only the advice for a database that did not respond can be continued.
+  const isUnreachable = error instanceof DatabaseUnreachable && detail.endsWith("can be reached from here");
+  const hint = isUnreachable && currentOutboxName() === undefined ? ", and that DATABASE_URL is right" : "";
+  return redactSecrets(cause === "" || detail.includes(cause) ? detail + hint : `${detail}${hint} (${plain(cause)})`);
 }
 
 function textOf(error: unknown): string {
@@ -37,6 +40,7 @@ function stackOf(error: unknown): string | undefined {
   return isError(error.cause) ? `${error.stack}\ncaused by ${error.cause.stack}` : error.stack;
 }
 
-function oneLine(text: string): string {
-  return stripVTControlCharacters(redactSecrets(text)).trim().replaceAll(/\s*\n\s*/g, " ");
+/** A runtime lays out some errors, such as a module's syntax error, in colour and over several lines. */
+function plain(cause: string): string {
+  return errorLineOf(stripVTControlCharacters(cause));
 }

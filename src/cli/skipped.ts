@@ -1,6 +1,7 @@
-import type { Skipped, SkipReason } from "../operations/skipped.ts";
+import type { Skipped, SkipReason } from "../operations/recover/skipped.ts";
 import { printResult } from "./command.ts";
-import { pluralize } from "./output.ts";
+import { type Lines, pluralize } from "./output.ts";
+import { relayCommand } from "../util/outbox_name.ts";
 
 const ID = ["id", "ids"] as const;
 const EVENT = ["event", "events"] as const;
@@ -26,13 +27,13 @@ export async function printChange(
   json: boolean,
   result: object,
   skipped: Skipped,
-  summary: (width: number | undefined) => string,
+  summary: (width: number | undefined) => Lines,
 ): Promise<void> {
   const counts = Object.entries(skipped).filter(([, count]) => count > 0);
   const lines = counts.map(([reason, count]) => {
     const [one, many, why] = REASONS[reason as SkipReason];
-    return `Skipped ${pluralize(count, one, many)}: ${why}.`;
+    return `Skipped ${pluralize(count, one, many)}: ${why.replace("relay replay", relayCommand("replay"))}.`;
   });
   const document = counts.length === 0 ? result : { ...result, skipped: Object.fromEntries(counts) };
-  await printResult(json, document, (width) => [summary(width), ...lines].join("\n"));
+  await printResult(json, document, (width) => [summary(width), lines].flat());
 }

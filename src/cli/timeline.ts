@@ -1,12 +1,16 @@
-import { type FailedAttempt, formatErrorDetail, type ShownMessage } from "../operations/attempt_history.ts";
-import type { EventSummary, ShownDelivery, ShownEvent } from "../operations/show.ts";
-import { foldStack } from "../operations/stack_frames.ts";
+import { isDeepStrictEqual } from "node:util";
+import { type FailedAttempt, formatErrorDetail, type ShownMessage } from "../operations/inspect/attempt_history.ts";
+import type { EventSummary, ShownDelivery, ShownEvent } from "../operations/inspect/show.ts";
+import { foldStack } from "../operations/inspect/stack_frames.ts";
+import { escapedLines } from "../util/escape.ts";
 import { formatAge, pluralize } from "./output.ts";
-import { singleLine, wrapLine } from "./table.ts";
+import { wrapLine } from "./table.ts";
 
 interface Entry {
   readonly at: Date;
   readonly text: string;
+  /** Lines below the text, such as an error. */
+  readonly details?: readonly string[];
 }
 
 /** Options of {@linkcode formatTimeline}. */
@@ -18,7 +22,7 @@ export interface FormatTimelineOptions {
 }
 
 /** Formats an event's metadata, followed by its history and upcoming attempts. */
-export function formatTimeline(event: ShownEvent, { now = new Date(), width }: FormatTimelineOptions = {}): string {
+export function formatTimeline(event: ShownEvent, { now = new Date(), width }: FormatTimelineOptions = {}): string[] {
   const entries = [
     ...event.cause === null ? [] : [{ at: event.cause.occurredAt, text: `caused by ${summaryOf(event.cause)}` }],
     { at: event.occurredAt, text: `${event.name} happened` },
@@ -31,41 +35,39 @@ export function formatTimeline(event: ShownEvent, { now = new Date(), width }: F
   if (event.isErased) lines.push("erased: its payload and attribution were removed");
   if (event.causedMore) lines.push("and caused more events than are listed");
   if (event.deliveries.length === 0) lines.push("nothing was owed for it");
-  return [...headOf(event, width), "", ...lines, ...payloadOf(event)].join("\n");
+  return [...headOf(event, width), "", ...lines, ...payloadOf(event)];
 }
 
 /** Formats a consumed message's state and failed attempts. */
-export function formatMessageTimeline(message: ShownMessage, width?: number): string {
+export function formatMessageTimeline(message: ShownMessage, width?: number): string[] {
   const { consumer, messageId, topic, status, attempts, lastError, failures } = message;
   return [
-    singleLine(
-      `${consumer}: message ${messageId} of ${topic} is ${status} (${pluralize(attempts, "attempt", "attempts")})`,
-    ),
-    ...lastError === null || status === "processed" ? [] : [lastError],
-    ...linesOf(failureEntries(singleLine(consumer), failures), width),
+    `${consumer}: message ${messageId} of ${topic} is ${status} (${pluralize(attempts, "attempt", "attempts")})`,
+    ...lastError === null || status === "processed" ? [] : escapedLines(lastError).map((line) => `  ${line}`),
+    ...linesOf(failureEntries(consumer, failures), width),
     ...payloadOf(message),
-  ].join("\n");
+  ];
 }
 
 function linesOf(entries: readonly Entry[], width: number | undefined): string[] {
-  return entries.flatMap(({ at, text }) => {
-    const [first, ...rest] = text.split("\n");
+  return entries.flatMap(({ at, text, details = [] }) => {
     // Stack frames are not wrapped, so that their paths can be copied.
-    return [`${stampOf(at)}  ${first}`, ...rest.map((line) => " ".repeat(MARGIN) + line)]
-      .map((line) => /^\s+at /.test(line) ? line : wrapLine(line, MARGIN, width));
+    return [`${stampOf(at)}  ${text}`, ...details.map((line) => " ".repeat(MARGIN) + line)]
+      .flatMap((line) => /^\s+at /.test(line) ? line : wrapLine(line, MARGIN, width));
   });
 }
 
 function failureEntries(who: string, failures: readonly FailedAttempt[]): Entry[] {
   const details = failures.map(({ error }) =>
-    foldStack(formatErrorDetail(error)).flatMap(({ lines, summary }) => summary ?? lines).join("\n")
+    foldStack(formatErrorDetail(error)).flatMap(({ lines, summary }) => summary ?? lines)
   );
   return failures.map(({ sequence, attempt, outcome, at, durationMs, worker }, index) => {
     const dropped = sequence - (failures[index - 1]?.sequence ?? 0) - 1;
     const what = `attempt ${attempt} ${outcome === "deferred" ? "deferred" : "failed"} after ${durationMs} ms`;
     const note = dropped > 0 ? ` (${dropped} before it not kept)` : "";
-    const error = details[index] === details[index - 1] ? ", with the same error" : `\n${details[index]}`;
-    return { at, text: `${who} ${what} on ${singleLine(worker)}${note}${error}` };
+    const text = `${who} ${what} on ${worker}${note}`;
+    const isRepeat = isDeepStrictEqual(details[index], details[index - 1]);
+    return isRepeat ? { at, text: `${text}, with the same error` } : { at, text, details: details[index]! };
   });
 }
 
@@ -83,12 +85,12 @@ function headOf(event: ShownEvent, width: number | undefined): string[] {
   ];
   const present = facts.filter(([, value]) => value !== null);
   const margin = Math.max(...present.map(([fact]) => fact.length)) + 2;
-  return present.map(([fact, value]) => wrapLine(`${fact.padEnd(margin)}${singleLine(value!)}`, margin, width));
+  return present.flatMap(([fact, value]) => wrapLine(`${fact.padEnd(margin)}${value}`, margin, width));
 }
 
 function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   const { status, target, owedSince, claimedAt, claimedBy, completedAt, attempts, maxAttempts, lastError } = delivery;
-  const who = singleLine(target === "" ? delivery.receiverKey : `${delivery.receiverKey} [${target}]`);
+  const who = target === "" ? delivery.receiverKey : `${delivery.receiverKey} [${target}]`;
   const entries: Entry[] = [{ at: owedSince, text: `${who} owed` }];
   if (claimedAt !== null && status !== "claimed") {
     entries.push({ at: claimedAt, text: `${who} claimed by ${claimedBy}` });
@@ -96,18 +98,19 @@ function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   entries.push(...failureEntries(who, delivery.failures ?? []));
   const of = `${attempts} of ${maxAttempts} ${maxAttempts === 1 ? "attempt" : "attempts"}`;
   const spent = `${of}${delivery.lapses > 0 ? `, ${delivery.lapses} lapsed` : ""}`;
-  const error = lastError === null || status === "succeeded" ? "" : `\n${lastError}`;
-  if (completedAt !== null) return [...entries, { at: completedAt, text: `${who} ${status} (${spent})${error}` }];
+  const details = lastError === null || status === "succeeded" ? [] : escapedLines(lastError);
+  if (completedAt !== null) return [...entries, { at: completedAt, text: `${who} ${status} (${spent})`, details }];
   if (status === "claimed") {
     const age = formatAge((now.getTime() - claimedAt!.getTime()) / 1000);
-    return [...entries, { at: claimedAt!, text: `${who} running for ${age} by ${claimedBy} (${spent})${error}` }];
+    return [...entries, { at: claimedAt!, text: `${who} running for ${age} by ${claimedBy} (${spent})`, details }];
   }
   // The last entry of an owed delivery is its next attempt.
   const what = status === "failed" ? "awaits a retry" : status;
-  const why = delivery.waiting ? `\nwaiting: ${singleLine(delivery.waiting.message)}` : "";
+  const why = delivery.waiting ? [`waiting: ${delivery.waiting.message}`] : [];
   return [...entries, {
     at: delivery.availableAt,
-    text: `${who} ${what}, ${whenText(delivery, now)} (${spent})${error}${why}`,
+    text: `${who} ${what}, ${whenText(delivery, now)} (${spent})`,
+    details: [...details, ...why],
   }];
 }
 
@@ -119,7 +122,7 @@ function whenText({ availableAt }: ShownDelivery, now: Date): string {
 function payloadOf({ payload }: ShownEvent | ShownMessage): string[] {
   if (payload === undefined) return [];
   if ("withheld" in payload) return ["", `The payload is withheld: ${payload.withheld}.`];
-  return ["", JSON.stringify(payload.value, null, 2)];
+  return ["", ...JSON.stringify(payload.value, null, 2).split("\n")];
 }
 
 function summaryOf({ name, id }: EventSummary): string {

@@ -1,7 +1,8 @@
 import { coreOf } from "../core.ts";
-import { type KnownNames, knownNames, unknownIds } from "../operations/lookups.ts";
+import { type KnownNames, knownNames, unknownIds } from "../operations/inspect/lookups.ts";
+import type { DeliveryMatch } from "../storage/event_log.ts";
 import { exitCodes, UsageError } from "./exit_codes.ts";
-import { didYouMean, printNotice, sanitize } from "./output.ts";
+import { didYouMean, printNotice } from "./output.ts";
 import type { App } from "./open_app.ts";
 
 const MAX_LISTED_IDS = 5;
@@ -13,10 +14,7 @@ const MAX_LISTED_IDS = 5;
  */
 export async function warnUnknownIds(
   { outbox }: App,
-  { eventIds = [], deliveryIds = [] }: {
-    readonly eventIds?: readonly string[];
-    readonly deliveryIds?: readonly string[];
-  },
+  { eventIds = [], deliveryIds = [] }: Pick<DeliveryMatch, "eventIds" | "deliveryIds">,
 ): Promise<{ unknown: number; code: number }> {
   const { events, deliveries } = await unknownIds(outbox, { eventIds, deliveryIds });
   report(events, "event");
@@ -72,7 +70,7 @@ export async function warnUnknownNames(
 
 function hint(what: string, name: string, known: readonly string[]): void {
   if (known.includes(name)) return;
-  printNotice(sanitize(`relay: unknown ${what} "${name}"${didYouMean(name, known)}`));
+  printNotice(`relay: unknown ${what} "${name}"${didYouMean(name, known)}`);
 }
 
 function namesIn({ outbox, kind }: App): Promise<KnownNames> {

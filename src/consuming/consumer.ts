@@ -2,10 +2,11 @@ import { type Clock, systemClock } from "../util/clock.ts";
 import { type Core, coreOf, inside, type Outbox } from "../core.ts";
 import { type ResolvedSettings, resolveSettings } from "../declaration/settings.ts";
 import { rejectUnknownOptions, requireName, show } from "../util/validation.ts";
+import { type Backend, completeStorage } from "../storage/backend.ts";
 import type { Storage } from "../storage/storage.ts";
 import { isHandler, type MessageHandler } from "./handler.ts";
 import { type ConsumerOptions, type ConsumerPolicy, policyOf, rejectUnusedSettings } from "./options.ts";
-import { DatabaseCheck } from "../delivery/database_check.ts";
+import { DatabaseCheck } from "../storage/database_check.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
@@ -38,10 +39,10 @@ export interface Consumer<Client = unknown> {
 }
 
 /** A consumer's internal state. */
-export class BoundConsumer<Client = unknown> implements Consumer<Client> {
+export class BoundConsumer<Client = unknown> {
   readonly name: string;
   readonly topics: readonly string[];
-  readonly storage: Storage<Client>;
+  readonly storage: Backend<Client>;
   /** The outbox that its handlers fire in, if it was given one. */
   readonly core: Core | undefined;
   readonly clock: Clock;
@@ -50,12 +51,14 @@ export class BoundConsumer<Client = unknown> implements Consumer<Client> {
   readonly settings: ResolvedSettings;
   readonly policy: ConsumerPolicy;
   readonly handlers: ReadonlyMap<string, MessageHandler>;
+  /** The topics for which it has warned of a rounded decimal. */
+  readonly roundedTopics: Set<string> = new Set();
 
   constructor(name: string, options: ConsumerOptions<Client>) {
     this.name = name;
     const { storage, outbox } = options;
     this.core = outbox === undefined ? undefined : coreOf(outbox as Outbox, `make consumer "${name}"`);
-    this.storage = (this.core?.storage ?? storage) as Storage<Client>;
+    this.storage = this.core?.storage as Backend<Client> ?? completeStorage(storage!);
     this.clock = this.core?.clock ?? systemClock;
     this.settings = this.core?.settings ?? resolveSettings(options.settings ?? {});
     this.policy = policyOf(name, options as ConsumerOptions, this.settings);
@@ -64,10 +67,6 @@ export class BoundConsumer<Client = unknown> implements Consumer<Client> {
     this.databaseCheck = new DatabaseCheck(this.storage, "consumer");
     this.versionSkew = new VersionSkew(this.clock, this.settings.orphanAfterMs);
     Object.freeze(this);
-  }
-
-  get [inside](): this {
-    return this;
   }
 }
 
@@ -128,7 +127,8 @@ export function consumer<Client = unknown>(name: string, options: ConsumerOption
       `Cannot make consumer "${name}": storage must be what postgresStorage(), mysqlStorage() or libsqlStorage() returned`,
     );
   }
-  return new BoundConsumer(name, options);
+  const bound = new BoundConsumer(name, options);
+  return Object.freeze({ name, topics: bound.topics, storage: storage ?? outbox!.storage, [inside]: bound });
 }
 
 /**

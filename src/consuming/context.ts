@@ -39,6 +39,8 @@ export interface ConsumedMessage {
 export interface ConsumerContext<Client = unknown> extends ConsumedMessage, Tx<Client> {
   /** The consumer's name. */
   readonly consumer: string;
+  /** The `name` of the consumer's outbox, if it has one. */
+  readonly outboxName?: string | undefined;
   /** The maximum number of attempts for this message. */
   readonly maxAttempts: number;
   /**
@@ -88,6 +90,9 @@ export class HandlerContext implements ConsumerContext, FiringSource {
 
   get consumer(): string {
     return this.#consumer.name;
+  }
+  get outboxName(): string | undefined {
+    return this.#consumer.core?.name;
   }
   get messageId(): string {
     return this.#received.envelope.messageId;

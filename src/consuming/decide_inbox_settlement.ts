@@ -5,71 +5,50 @@ import { VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
 import { decideSettlement } from "../retry/decide_settlement.ts";
 import type { InboxSettlement } from "../storage/inbox.ts";
-import type { Fence } from "../storage/settlement.ts";
 import type { BoundConsumer } from "./consumer.ts";
+import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
 
 /** The settlement of a message that could not be processed. */
 export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>>;
 
-/** The facts about a message that the retry policy needs. */
-export interface SettlementContext {
-  readonly topic: string;
-  readonly version: number;
-  /** The payload as it arrived, whose private values are masked in errors. */
-  readonly payload: unknown;
-  /** Number of the attempt that failed, from 1. */
-  readonly attempt: number;
-  readonly maxAttempts: number;
-  /** Time since the message arrived, in milliseconds. */
-  readonly ageMs: number;
-  /** The worker's name. */
-  readonly worker: string;
-  /** Monotonic time at which the attempt started. */
-  readonly startedAt: number;
-  /** The claimed inbox row, on a retry. */
-  readonly parked?: { readonly fence: Fence; readonly attempts: number };
-}
-
 /** Decides the settlement of a failed attempt, with the same backoff, control errors and limits as a delivery. */
-export function decideInboxSettlement(
-  consumer: BoundConsumer,
-  error: unknown,
-  info: SettlementContext,
-): FailureSettlement {
-  return withHistoryEntry(consumer, applyRetryPolicy(consumer, error, info), error, info);
+export function decideInboxSettlement(attempt: InboxAttempt, error: unknown): FailureSettlement {
+  return withHistoryEntry(attempt, applyRetryPolicy(attempt, error), error);
 }
 
 function withHistoryEntry(
-  { handlers }: BoundConsumer,
+  { consumer: { handlers }, envelope: { topic, version, payload }, attempt, worker, startedAt }: InboxAttempt,
   settlement: FailureSettlement,
   error: unknown,
-  { topic, version, payload, attempt, worker, startedAt }: SettlementContext,
 ): FailureSettlement {
   // NotYet is not a failure.
   if (settlement.error === null) return settlement;
   const outcome = settlement.kind === "dead" ? "dead" : settlement.counted ? "failed" : "deferred";
   const durationMs = Math.round(performance.now() - startedAt);
-  const failure = { attempt, outcome, durationMs, worker, error: errorDetail(error) } as const;
+  const failure = { attempt, outcome, durationMs, worker: worker.name, error: errorDetail(error) } as const;
   const mask = maskOf(privateValuesOf(handlers.get(topic)!.event, payload, version));
   return withMask({ ...settlement, error: settlement.error, failure }, mask);
 }
 
-function applyRetryPolicy(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
+function applyRetryPolicy(
+  { consumer, envelope, attempt, maxAttempts, ageMs }: InboxAttempt,
+  error: unknown,
+): FailureSettlement {
   const { clock, policy: { curve, giveUpAfterMs } } = consumer;
   const settlement = decideSettlement({ kind: "failed", error }, {
     receiverKey: consumer.name,
     who: describeConsumer(consumer),
     publishes: false,
     keepSettled: true,
-    eventName: info.topic,
-    version: info.version,
-    attempt: info.attempt,
-    maxAttempts: info.maxAttempts,
+    eventName: envelope.topic,
+    version: envelope.version,
+    attempt,
+    maxAttempts,
     lapses: 0,
     curve,
-    owedSince: (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(Math.round(info.ageMs * 1000)),
-    owedForMs: info.ageMs,
+    owedSince: (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(Math.round(ageMs * 1000)),
+    owedForMs: ageMs,
     graceMs: consumer.settings.orphanAfterMs,
     giveUpAfterMs,
     maxRetryAfterMs: consumer.settings.maxRetryAfterMs,
@@ -81,6 +60,9 @@ function applyRetryPolicy(consumer: BoundConsumer, error: unknown, info: Settlem
       return { kind: "parked", counted: false, wait: { ms: settlement.delayMs }, error: settlement.error };
     case "notYetUntil":
       return { kind: "parked", counted: false, wait: { until: settlement.until }, error: null };
+    case "cancelled":
+      // Only a handler may decline a message; this was thrown by `rank` or `current`.
+      return { kind: "dead", counted: true, reason: "permanent", error: settlement.error };
     case "dead": {
       // An uncounted deferral dies because giveUpAfter has passed, not because attempts ran out.
       const spent = settlement.counted ? "exhausted" : "givenUp";
@@ -102,20 +84,16 @@ export function unreadable({ reason, error }: Pick<Unreadable, "reason" | "error
 }
 
 /** A payload that does not match the handler's declaration is dead immediately, since a retry would fail too. */
-export function mismatched(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
-  const text = errorText(error, describeConsumer(consumer));
-  return withHistoryEntry(consumer, { kind: "dead", counted: true, reason: "mismatched", error: text }, error, info);
+export function mismatched(attempt: InboxAttempt, error: unknown): FailureSettlement {
+  const text = errorText(error, describeConsumer(attempt.consumer));
+  return withHistoryEntry(attempt, { kind: "dead", counted: true, reason: "mismatched", error: text }, error);
 }
 
 /**
  * Parks a message that needs another release, as during a rolling deploy, for up to `orphanAfter`. The time counts from
  * when this process first saw it, not from its arrival: the other release may have deferred it for days.
  */
-export function awaitOtherRelease(
-  consumer: BoundConsumer,
-  what: string,
-  { parked }: SettlementContext,
-): FailureSettlement {
+export function awaitOtherRelease({ consumer, parked }: InboxAttempt, what: string): FailureSettlement {
   const graceMs = consumer.settings.orphanAfterMs;
   const waitedMs = parked === undefined ? 0 : consumer.versionSkew.observe(parked);
   const error = storable(`Consumer "${consumer.name}" has no handler for ${what}; deploy the release that has one`);

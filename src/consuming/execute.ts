@@ -1,16 +1,22 @@
 import { isThrown } from "../retry/control_errors.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
-import { DatabaseUnreachable } from "../errors.ts";
+import { DatabaseUnreachable, NoLongerNeeded } from "../errors.ts";
 import type { Core } from "../core.ts";
-import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "../firing/ambient.ts";
+import { memberSlotsOf, type TransactionSlots } from "../delivery/executor/transaction_slots.ts";
+import { ambient, isAnyOpen, runWithAmbient } from "../firing/ambient.ts";
 import { ownTransaction } from "../firing/own_transaction.ts";
-import { runScope, TxScope } from "../firing/transaction.ts";
+import type { TxScope } from "../firing/transaction.ts";
 import { LockConflict } from "../storage/inbox.ts";
+import { blameOf } from "../storage/shared/errors.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
+import type { Blame } from "../util/failure_policy.ts";
+import { logger } from "../util/log.ts";
 import { isPromise } from "../util/realm.ts";
 import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
-import { HandlerContext, type MessageAttempt } from "./context.ts";
+import { HandlerContext } from "./context.ts";
 import type { MessageHandler } from "./handler.ts";
+import type { InboxAttempt } from "./inbox_attempt.ts";
 import { payloadFor } from "./payload.ts";
 import { columnsOf } from "./stored_message.ts";
 import {
@@ -18,12 +24,12 @@ import {
   decideInboxSettlement,
   type FailureSettlement,
   mismatched,
-  type SettlementContext,
 } from "./decide_inbox_settlement.ts";
 
-/** A decoded message and its handler. */
-export interface PreparedMessage {
-  readonly received: MessageAttempt;
+const log = logger(["consuming"]);
+
+/** An attempt with its handler and decoded payload. */
+export interface PreparedMessage extends InboxAttempt {
   readonly handler: MessageHandler;
   readonly payload: unknown;
 }
@@ -33,9 +39,30 @@ export function isDatabaseUnreachable(error: unknown): boolean {
   return isThrown(error, DatabaseUnreachable);
 }
 
+/**
+ * Finds why a message's transaction failed: the database's own failure, else the handler's, else what was thrown.
+ * `blame` says who a database's failure counts against.
+ */
+export function classifyFailure(
+  { storage }: BoundConsumer,
+  tx: StorageTransaction | undefined,
+  handlerFailure: { readonly error: unknown } | undefined,
+  thrown: unknown,
+): { readonly error: unknown; readonly blame?: Blame | undefined } {
+  const outage = tx && storage.inbox.outageOf(tx);
+  if (handlerFailure && !outage) return handlerFailure;
+  const error = outage ?? thrown;
+  return isDatabaseUnreachable(error) ? { error, blame: blameOf(error) } : { error };
+}
+
 /** Whether the handler was interrupted rather than failed. Safe for any thrown value. */
 export function isInterruption(error: unknown): boolean {
   return isThrown(error, Interrupted);
+}
+
+/** Whether the handler declined its message, which then counts as processed. Safe for any thrown value. */
+export function isNoLongerNeeded(error: unknown): boolean {
+  return isThrown(error, NoLongerNeeded);
 }
 
 /** Whether the inbox could not lock the message or its rank. Safe for any thrown value. */
@@ -52,40 +79,51 @@ export function serverLimitMs({ policy: { timeoutMs } }: BoundConsumer): number 
 }
 
 /** Runs `work` in a transaction on the consumer's database. It can fire events if the consumer has an outbox. */
-export async function inTransaction<R>(
-  consumer: BoundConsumer,
+export function inTransaction<R>(
+  { core, storage }: BoundConsumer,
+  work: (scope: TxScope) => Promise<R>,
+  onEnded?: () => void,
+): Promise<R> {
+  // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
+  return ownTransaction(core ?? { storage } as Core, work, undefined, onEnded);
+}
+
+/** The consumer's part of its pool's connections. */
+export function transactionSlotsOf(consumer: BoundConsumer): TransactionSlots {
+  return memberSlotsOf(consumer, () => consumer.topics.length);
+}
+
+/**
+ * Like `inTransaction`, for work that runs the message's handler and so may hold its connection for long.
+ *
+ * @throws {Interrupted} if its worker stops during the wait for a connection
+ */
+export async function inHandlerTransaction<R>(
+  { consumer, envelope: { topic }, worker: { stop } }: InboxAttempt,
   work: (scope: TxScope) => Promise<R>,
 ): Promise<R> {
-  const { core, storage } = consumer;
-  if (core !== undefined) return await ownTransaction(core, work);
-  // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
-  const storageOnly = { storage } as Core;
-  rejectSelfDeadlock(storageOnly, "open a transaction");
-  const here = withTransaction(storageOnly);
-  try {
-    return await storage.transaction((tx) => runWithAmbient(here, () => runScope(new TxScope(storageOnly, tx), work)));
-  } finally {
-    here.transaction.open = false;
-  }
+  const slots = transactionSlotsOf(consumer);
+  // Without a worker on the pool, the caller of `receiveMessage` decides how many connections it uses. A call inside a
+  // transaction could wait for its own caller's slot.
+  if (!slots.hasWorkers || isAnyOpen(ambient()?.transaction)) return await inTransaction(consumer, work);
+  const release = slots.tryAcquire(topic) ?? await slots.wait(topic, stop);
+  if (release === undefined) throw Interrupted.by(stop!);
+  // Eager deliveries after the commit may need the slot.
+  return await inTransaction(consumer, work, release).finally(release);
 }
 
 /** Whether the message's rank is below its key's current rank. */
-export async function isStale(
-  consumer: BoundConsumer,
-  work: PreparedMessage,
-  scope: TxScope,
-  stop: AbortSignal | undefined,
-): Promise<boolean> {
+export async function isStale(work: PreparedMessage, scope: TxScope): Promise<boolean> {
+  const { consumer, envelope, headers, attempt, worker: { stop } } = work;
   const { rank, current } = consumer.policy;
   if (rank === undefined) return false;
-  const { envelope, headers, attempt } = work.received;
   const { messageId, topic, version, key, occurredAt, correlationId, causationId, trace } = envelope;
   const info = { messageId, topic, version, occurredAt, correlationId, causationId, trace, headers, attempt };
   const message = { ...info, key: key ?? undefined, payload: work.payload };
   const own = rankOf(consumer, "rank", rank(message));
   if (own === undefined) return false;
   if (current !== undefined) {
-    const ctx = new HandlerContext(consumer, work.received, scope);
+    const ctx = new HandlerContext(consumer, work, scope);
     const read = () => runWithAmbient(ctx.ambient, () => current(message, ctx));
     const highest = rankOf(
       consumer,
@@ -109,18 +147,11 @@ function rankOf(consumer: BoundConsumer, what: string, rank: unknown): bigint | 
 }
 
 /** Runs the message's handler under the consumer's timeout. */
-export async function runHandler(
-  consumer: BoundConsumer,
-  { received, handler, payload }: PreparedMessage,
-  scope: TxScope | null,
-  stop: AbortSignal | undefined,
-): Promise<void> {
-  const ctx = new HandlerContext(consumer, received, scope);
-  await runWithTimeout(
-    consumer,
-    { ctx, scope, stop },
-    () => runWithAmbient(ctx.ambient, () => handler.work(payload, ctx)),
-  );
+export async function runHandler(work: PreparedMessage, scope: TxScope | null, stop = work.worker.stop): Promise<void> {
+  const { consumer, handler, payload } = work;
+  const ctx = new HandlerContext(consumer, work, scope);
+  const run = () => runWithAmbient(ctx.ambient, () => handler.work(payload, ctx));
+  await runWithTimeout(consumer, { ctx, scope, stop }, run);
 }
 
 /** A message ready for its handler, or its settlement if no handler can run. */
@@ -140,31 +171,36 @@ const UNKNOWN = { reason: "unknown topic or version" };
  *
  * @throws {Interrupted} when its worker stops meanwhile
  */
-export async function prepare(
-  consumer: BoundConsumer,
-  received: MessageAttempt,
-  info: SettlementContext,
-  stop: AbortSignal | undefined,
-): Promise<PrepareResult> {
-  const { topic, version } = received.envelope;
+export async function prepare(attempt: InboxAttempt): Promise<PrepareResult> {
+  const { consumer, envelope, worker: { stop } } = attempt;
+  const { topic, version } = envelope;
   const handler = consumer.handlers.get(topic);
-  if (handler === undefined) {
-    return { decision: awaitOtherRelease(consumer, `topic "${topic}"`, info), details: UNKNOWN };
-  }
+  if (handler === undefined) return { decision: awaitOtherRelease(attempt, `topic "${topic}"`), details: UNKNOWN };
   if (version > handler.event.version) {
-    return { decision: awaitOtherRelease(consumer, `version ${version} of topic "${topic}"`, info), details: UNKNOWN };
+    return { decision: awaitOtherRelease(attempt, `version ${version} of topic "${topic}"`), details: UNKNOWN };
   }
   try {
-    const decoded = payloadFor(handler.event, received.envelope, consumer.policy.exactDecimals);
-    if (!isPromise(decoded)) return { work: { received, handler, payload: decoded } };
+    const onRounded = (): void => warnOfRounding(consumer, topic);
+    const decoded = payloadFor(handler.event, envelope, consumer.policy.exactDecimals, onRounded);
+    if (!isPromise(decoded)) return { work: { ...attempt, handler, payload: decoded } };
     // An async schema can hang. Its rejection after the timeout must not go unhandled.
     decoded.catch(() => {});
-    return { work: { received, handler, payload: await runWithTimeout(consumer, { stop }, () => decoded) } };
+    return { work: { ...attempt, handler, payload: await runWithTimeout(consumer, { stop }, () => decoded) } };
   } catch (error) {
     if (isInterruption(error)) throw error;
     const decision = error instanceof HandlerTimeout
-      ? decideInboxSettlement(consumer, error, info)
-      : mismatched(consumer, error, info);
+      ? decideInboxSettlement(attempt, error)
+      : mismatched(attempt, error);
     return { decision, details: { error } };
   }
+}
+
+function warnOfRounding({ name, roundedTopics }: BoundConsumer, topic: string): void {
+  if (roundedTopics.has(topic)) return;
+  roundedTopics.add(topic);
+  log.warn(
+    "consumer {consumer} rounded a long decimal in a message of topic {topic}; to keep every digit, set " +
+      "exactDecimals: true and read the field as text. This is logged once per topic",
+    { consumer: name, topic },
+  );
 }

@@ -1,12 +1,12 @@
-import { errorType, logger } from "../util/log.ts";
 import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
+import { sweep } from "../maintenance/sweep.ts";
+import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
+import { logger } from "../util/log.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { serverLimitMs } from "./execute.ts";
+import { logStorageFailure } from "./storage_failure.ts";
 
 const log = logger(["consuming"]);
-const ANNOUNCE_EVERY_MS = 300_000;
-/** How often to check for sessions of frozen processes that still lock a message. */
-const STALL_CHECK_EVERY_MS = 60_000;
 /** A session cannot be traced to its consumer, so allow time for other consumers' slow cursor reads. */
 const STALLED_MS = 900_000;
 
@@ -16,56 +16,34 @@ export async function announce({ name, storage, handlers, clock }: BoundConsumer
   await storage.inbox.announce(name, reads, clock.now());
 }
 
-/** Periodic inbox maintenance, run while no retries are due. */
-export class InboxMaintenance {
-  readonly #consumer: BoundConsumer;
-  readonly #signal: AbortSignal;
-  #announcedAt: number;
-  #prunedAt: number;
-  #stallCheckedAt: number;
+/** Schedules a consumer's tasks, until the signal aborts. All are delayed, since it has just announced itself. */
+export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upkeep {
+  const { storage: { inbox }, settings, clock } = consumer;
+  const stalledMs = Math.max(STALLED_MS, serverLimitMs(consumer));
+  const tasks: UpkeepTask[] = [
+    { name: "announce its topics", everyMs: 300_000, run: () => announce(consumer) },
+    { name: "end stalled sessions", everyMs: 60_000, run: () => logEndedSessions(inbox.endStalled(stalledMs)) },
+    { name: "clean up", everyMs: 60_000, run: (signal) => sweep(consumer, "page", signal) },
+    {
+      name: "prune its inbox",
+      everyMs: settings.prune ? settings.pruneEveryMs : Infinity,
+      run: (signal) => pruneInbox(consumer, signal),
+    },
+  ];
+  return new Upkeep(tasks.map((task) => ({ ...task, isDelayed: true })), clock, signal, (name, error) => {
+    logStorageFailure(`consumer {consumer} could not ${name} ({error})`, { consumer: consumer.name, error });
+  });
+}
 
-  /**
-   * Each task first runs after a full interval: the caller has just announced, and restarts must not trigger pruning.
-   */
-  constructor(consumer: BoundConsumer, signal: AbortSignal) {
-    this.#consumer = consumer;
-    this.#signal = signal;
-    this.#announcedAt = this.#prunedAt = this.#stallCheckedAt = consumer.clock.monotonic();
+async function pruneInbox(
+  { name, storage, settings, policy, clock }: BoundConsumer,
+  signal: AbortSignal,
+): Promise<void> {
+  let count = 0;
+  for (let pruned = Infinity; pruned >= settings.pruneBatchRows && !signal.aborted; count += pruned) {
+    pruned = await storage.inbox.prune(name, policy.windowMs, settings.pruneBatchRows, clock.now());
   }
-
-  /** Runs the tasks that are due. */
-  async runDueTasks(): Promise<void> {
-    const { clock, settings } = this.#consumer;
-    const now = clock.monotonic();
-    if (now - this.#announcedAt >= ANNOUNCE_EVERY_MS) {
-      this.#announcedAt = now;
-      await announce(this.#consumer);
-    }
-    if (now - this.#stallCheckedAt >= STALL_CHECK_EVERY_MS) {
-      this.#stallCheckedAt = now;
-      const afterMs = Math.max(STALLED_MS, serverLimitMs(this.#consumer));
-      await logEndedSessions(this.#consumer.storage.inbox.endStalled(afterMs));
-    }
-    if (!settings.prune || now - this.#prunedAt < settings.pruneEveryMs) return;
-    this.#prunedAt = now;
-    await this.#prune();
-  }
-
-  // Prunes in batches. After a failure, the next run catches up.
-  async #prune(): Promise<void> {
-    const { name, storage, settings: { pruneBatchRows }, policy: { windowMs }, clock } = this.#consumer;
-    let total = 0;
-    try {
-      while (!this.#signal.aborted) {
-        const pruned = await storage.inbox.prune(name, windowMs, pruneBatchRows, clock.now());
-        total += pruned;
-        if (pruned < pruneBatchRows) break;
-      }
-    } catch (error) {
-      log.warn("consumer {consumer} could not prune its inbox ({error})", { consumer: name, error: errorType(error) });
-    }
-    if (total > 0) {
-      log.info("consumer {consumer} pruned {count} messages older than its window", { consumer: name, count: total });
-    }
+  if (count > 0) {
+    log.info("consumer {consumer} pruned {count} messages older than its window", { consumer: name, count });
   }
 }

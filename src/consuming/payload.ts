@@ -16,17 +16,22 @@ type Path = readonly PropertyKey[];
  * Upgrades and validates a message's payload. A schema gets the exact data first, and other readings only if it rejects
  * or mishandles that. May return a promise.
  *
+ * @param onRounded called if the result was computed from a decimal that lost digits
  * @throws the error of the reading that came closest to the schema
  */
 export function payloadFor(
   event: AnyEventDefinition,
   { payload, alternative, version }: Envelope,
   exactDecimals: boolean,
+  onRounded: () => void,
 ): unknown | Promise<unknown> {
   if (alternative === undefined) return decodeJson(event, payload as Json, version);
+  const decode = (value: unknown): unknown => decodeJson(event, value as Json, version);
+  const rounded = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
+  const isExact = isDeepStrictEqual(payload, rounded);
   if (event.schema === undefined) {
-    const value = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
-    return decodeJson(event, value as Json, version);
+    if (!isExact) onRounded();
+    return decode(rounded);
   }
   const read = (decimals: Decimals): unknown => {
     try {
@@ -36,21 +41,25 @@ export function payloadFor(
       return undefined;
     }
   };
-  const decode = (value: unknown): unknown => decodeJson(event, value as Json, version);
   const accept = async (value: unknown, decimals: Decimals): Promise<unknown> => {
     try {
       return await decode(value);
     } catch (error) {
-      return await firstAccepted(event, readings(read(decimals), exactDecimals ? undefined : read("rounded")), error);
+      const exact = read(decimals);
+      const candidates = readings(exact, exactDecimals ? undefined : read("rounded"));
+      const { reading, result } = await firstAccepted(event, candidates, error);
+      if (decimals === "exact" && !isDeepStrictEqual(reading, exact)) onRounded();
+      return result;
     }
   };
-  const rounded = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
-  if (isDeepStrictEqual(payload, rounded)) return accept(payload, "exact");
+  if (isExact) return accept(payload, "exact");
   return accept(payload, "exact").then(async (result) => {
     try {
       const fromNumbers = await decode(rounded);
       if (isDeepStrictEqual(result, fromNumbers)) return result;
-      return corrected(result, fromNumbers, await accept(alternative.read("rounded text"), "rounded text"));
+      const mixed = corrected(result, fromNumbers, await accept(alternative.read("rounded text"), "rounded text"));
+      if (!isDeepStrictEqual(mixed, result)) onRounded();
+      return mixed;
     } catch {
       // The schema needs the exact text.
       return result;
@@ -81,11 +90,15 @@ function isContainer(value: unknown): value is Readonly<Record<string, unknown>>
 /** Yields upgraded payloads, and receives the paths at which the schema rejected each. */
 type Readings = Generator<unknown, void, readonly Path[]>;
 
-async function firstAccepted(event: AnyEventDefinition, candidates: Readings, firstError: unknown): Promise<unknown> {
+async function firstAccepted(
+  event: AnyEventDefinition,
+  candidates: Readings,
+  firstError: unknown,
+): Promise<{ reading: unknown; result: unknown }> {
   let closest = firstError;
   for (let next = candidates.next(); !next.done;) {
     try {
-      return await decodeJson(event, next.value as Json, event.version);
+      return { reading: next.value, result: await decodeJson(event, next.value as Json, event.version) };
     } catch (error) {
       if (distance(error) < distance(closest)) closest = error;
       const issues = error instanceof PayloadUndecodable ? error.issues : [];

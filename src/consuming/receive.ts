@@ -1,13 +1,17 @@
 import type { KeptMessage } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
 import { DUE_NOW, runUnderClaim } from "./settle.ts";
 import {
+  classifyFailure,
+  inHandlerTransaction,
   inTransaction,
   isDatabaseUnreachable,
   isInterruption,
   isLockConflict,
+  isNoLongerNeeded,
   isStale,
   prepare,
   type PreparedMessage,
@@ -15,12 +19,8 @@ import {
   serverLimitMs,
 } from "./execute.ts";
 import { callOnDead, type ConsumeOutcome, report } from "./report.ts";
-import {
-  decideInboxSettlement,
-  type FailureSettlement,
-  type SettlementContext,
-  unreadable,
-} from "./decide_inbox_settlement.ts";
+import { decideInboxSettlement, type FailureSettlement, unreadable } from "./decide_inbox_settlement.ts";
+import { startAttempt } from "./inbox_attempt.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readIncoming } from "./stored_message.ts";
 import { isolate } from "../util/async_context.ts";
@@ -46,79 +46,56 @@ async function processIncoming(
   if (topic !== "" && !consumer.handlers.has(topic)) return report(consumer, "ignored", { messageId: id ?? "", topic });
   const { read, row } = readIncoming(consumer, message);
   if (isUnreadable(read)) return await storeUnprocessed(consumer, row, unreadable(read));
-  const { maxAttempts } = consumer.policy;
   if (!consumer.handlers.has(read.topic)) return report(consumer, "ignored", row);
   // A redelivered message may have crashed a worker. Park it, so that further crashes count as lapsed claims. With site
   // "outside", the row is always committed before the handler starts.
   if (message.redelivered && !consumer.policy.isOutside) {
     return await storeUnprocessed(consumer, row, DUE_NOW, { reason: "redelivered" });
   }
-  const info: SettlementContext = {
-    topic: read.topic,
-    version: read.version,
-    payload: read.payload,
-    attempt: 1,
-    maxAttempts,
-    ageMs: 0,
-    worker: worker.name,
-    startedAt: performance.now(),
-  };
-  const { work, decision, details } = await prepare(
-    consumer,
-    { envelope: read, headers, attempt: 1, maxAttempts },
-    info,
-    worker.stop,
-  );
+  const { work, decision, details } = await prepare(startAttempt(consumer, worker, { envelope: read, headers }));
   if (decision) return await storeUnprocessed(consumer, row, decision, details);
-  return consumer.policy.isOutside
-    ? await receiveOutside(consumer, row, work, info, worker)
-    : await receiveInside(consumer, row, work, info, worker);
+  return consumer.policy.isOutside ? await receiveOutside(work, row) : await receiveInside(work, row);
 }
 
 /** Inserts the inbox row, checks the rank and runs the handler in one transaction. */
-async function receiveInside(
-  consumer: BoundConsumer,
-  row: KeptMessage,
-  work: PreparedMessage,
-  info: SettlementContext,
-  worker: Worker,
-): Promise<ConsumeOutcome> {
+async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandler = false): Promise<ConsumeOutcome> {
+  const { consumer } = work;
   const { storage: { inbox }, clock } = consumer;
-  let isBegun = false;
+  let begun: StorageTransaction | undefined;
   let isWorking = false;
   let hasSessionEnded = false;
   let failure: { readonly error: unknown } | undefined;
   let outcome: ConsumeOutcome;
   try {
-    outcome = await inTransaction(consumer, async (scope) => {
+    outcome = await inHandlerTransaction(work, async (scope) => {
       const tx = scope.storageTx;
       if (!await inbox.begin(tx, row, serverLimitMs(consumer), clock.now())) return "duplicate";
-      isBegun = true;
+      begun = tx;
       try {
-        if (await isStale(consumer, work, scope, worker.stop)) {
+        if (await isStale(work, scope)) {
           await inbox.outrank(tx, row, clock.now());
           return "stale";
         }
         isWorking = true;
-        await runHandler(consumer, work, scope, worker.stop);
+        if (!skipsHandler) await runHandler(work, scope);
         await inbox.confirm(tx);
         return "processed";
       } catch (error) {
-        const outage = inbox.outageOf?.(tx);
-        if (outage) throw outage;
-        hasSessionEnded = inbox.hasSessionEnded?.(tx) ?? false;
+        hasSessionEnded = inbox.hasSessionEnded(tx);
         // A database outage before the handler starts must not use an attempt; see below.
         if (isWorking) failure = { error };
         throw error;
       }
     });
   } catch (thrown) {
-    const { error } = failure ?? { error: thrown };
+    const { error, blame } = classifyFailure(consumer, begun, failure, thrown);
+    // The inbox row was rolled back with the handler's writes.
+    if (failure && isNoLongerNeeded(error)) return await receiveInside(work, row, true);
     if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
-    // Not a handler failure: it never started, was interrupted, or the commit's result is unknown. The message is
-    // delivered again, and is a duplicate if it did commit.
-    if (!isBegun || isInterruption(error) || (failure === undefined && isDatabaseUnreachable(error))) throw error;
-    const decision = hasSessionEnded ? DUE_NOW : decideInboxSettlement(consumer, error, info);
+    // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and is
+    // a duplicate if it did commit.
+    if (begun === undefined || isInterruption(error) || blame === "outage" || blame === "either") throw error;
+    const decision = hasSessionEnded && blame === undefined ? DUE_NOW : decideInboxSettlement(work, error);
     return await storeUnprocessed(consumer, row, decision, { error });
   }
   return report(consumer, outcome, row);
@@ -127,13 +104,8 @@ async function receiveInside(
 /**
  * Commits the claim and rank, runs the handler, then records the outcome. A crash in between leaves the row claimed.
  */
-async function receiveOutside(
-  consumer: BoundConsumer,
-  row: KeptMessage,
-  work: PreparedMessage,
-  info: SettlementContext,
-  worker: Worker,
-): Promise<ConsumeOutcome> {
+async function receiveOutside(work: PreparedMessage, row: KeptMessage): Promise<ConsumeOutcome> {
+  const { consumer, worker } = work;
   const { storage: { inbox }, policy: { leaseMs, maxAttempts }, clock } = consumer;
   let isBegun = false;
   let claimed: { readonly fence: Fence | null; readonly isStale: boolean };
@@ -142,18 +114,18 @@ async function receiveOutside(
       const lease = { worker: worker.name, leaseMs, maxAttempts };
       const fence = await inbox.hold(scope.storageTx, row, lease, clock.now());
       isBegun = true;
-      if (fence === null || !await isStale(consumer, work, scope, worker.stop)) return { fence, isStale: false };
+      if (fence === null || !await isStale(work, scope)) return { fence, isStale: false };
       await inbox.outrank(scope.storageTx, row, clock.now());
       return { fence, isStale: true };
     });
   } catch (error) {
     if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
     if (!isBegun || isInterruption(error) || isDatabaseUnreachable(error)) throw error;
-    return await storeUnprocessed(consumer, row, decideInboxSettlement(consumer, error, info), { error });
+    return await storeUnprocessed(consumer, row, decideInboxSettlement(work, error), { error });
   }
   if (claimed.fence === null) return report(consumer, "duplicate", row);
   if (claimed.isStale) return report(consumer, "stale", row);
-  return await runUnderClaim(consumer, { ...row, fence: claimed.fence, attempts: 0 }, work, info, worker);
+  return await runUnderClaim(work, { ...row, fence: claimed.fence, attempts: 0 });
 }
 
 /** Stores an unprocessed message as parked or dead. After a crash before this write, the broker redelivers it. */

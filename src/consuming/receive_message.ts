@@ -8,6 +8,7 @@ import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
 import { retry } from "./retry.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 /** Options of {@linkcode receiveMessage}. */
 export interface ReceiveMessageOptions {
@@ -58,7 +59,7 @@ export async function receiveMessage(
   await bound.databaseCheck.requireOnce();
   const worker = new SingleCallWorker(bound, options.signal);
   try {
-    return await receive(bound, message, worker);
+    return await withOutboxName(bound.core?.name, () => receive(bound, message, worker));
   } catch (error) {
     throw await translateSchemaError(bound, error);
   } finally {
@@ -105,7 +106,7 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
       const [claimed] = await claimParked(bound, worker, 1);
       if (claimed === undefined) break;
       using _claim = worker.claims.hold(claimed.fence);
-      outcomes.push(await retry(bound, claimed, worker));
+      outcomes.push(await withOutboxName(bound.core?.name, () => retry(bound, claimed, worker)));
     }
   } catch (error) {
     throw await translateSchemaError(bound, error);

@@ -1,12 +1,17 @@
 import { DatabaseUnreachable } from "../errors.ts";
+import { outageWaitMs } from "../retry/backoff.ts";
 import type { ClaimedMessage, InboxSettlement } from "../storage/inbox.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
 import { decideOrRelease, DUE_NOW, record, reportLostClaim, reportSettlement, runUnderClaim } from "./settle.ts";
 import {
+  classifyFailure,
+  inHandlerTransaction,
   inTransaction,
   isDatabaseUnreachable,
   isInterruption,
+  isNoLongerNeeded,
   isStale,
   prepare,
   type PreparedMessage,
@@ -15,7 +20,8 @@ import {
 } from "./execute.ts";
 import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
-import { lapsedTooOften, type SettlementContext, unreadable } from "./decide_inbox_settlement.ts";
+import { lapsedTooOften, unreadable } from "./decide_inbox_settlement.ts";
+import { startAttempt } from "./inbox_attempt.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readStored } from "./stored_message.ts";
 import { isolate } from "../util/async_context.ts";
@@ -31,37 +37,25 @@ async function processParked(
   claimed: ClaimedMessage,
   worker: Worker,
 ): Promise<ConsumeOutcome> {
-  const { attempts, maxAttempts, lapses, ageMs } = claimed;
-  if (lapses > consumer.settings.maxLapses) return await record(consumer, claimed, lapsedTooOften(consumer, lapses));
+  const { lapses } = claimed;
+  if (lapses > consumer.settings.maxLapses) {
+    return await record(consumer, worker, claimed, lapsedTooOften(consumer, lapses));
+  }
   const { read, message } = readStored(consumer, claimed);
-  if (isUnreadable(read)) return await record(consumer, claimed, unreadable(read));
+  if (isUnreadable(read)) return await record(consumer, worker, claimed, unreadable(read));
   // The row of a webhook that was unreadable on arrival has no topic.
   const { topic } = read;
   if (read.messageId !== claimed.messageId && consumer.handlers.has(topic)) {
     return await receiveUnderOwnId(consumer, claimed, message, worker);
   }
-  const attempt = attempts + 1;
-  const info: SettlementContext = {
-    topic,
-    version: read.version,
-    payload: read.payload,
-    attempt,
-    maxAttempts,
-    ageMs,
-    parked: claimed,
-    worker: worker.name,
-    startedAt: performance.now(),
-  };
-  const received = { envelope: read, headers: message.headers, attempt, maxAttempts };
-  const { work, decision, details } = await prepare(consumer, received, info, worker.stop).catch((error) => ({
+  const attempt = startAttempt(consumer, worker, { envelope: read, headers: message.headers }, claimed);
+  const { work, decision, details } = await prepare(attempt).catch((error) => ({
     work: undefined,
-    decision: decideOrRelease(consumer, error, info),
+    decision: decideOrRelease(attempt, error),
     details: { error },
   }));
-  if (decision) return await record(consumer, claimed, decision, details.error);
-  return consumer.policy.isOutside
-    ? await retryOutside(consumer, claimed, work, info, worker)
-    : await retryInside(consumer, claimed, work, info, worker);
+  if (decision) return await record(consumer, worker, claimed, decision, details.error);
+  return consumer.policy.isOutside ? await retryOutside(work, claimed) : await retryInside(work, claimed);
 }
 
 /**
@@ -76,11 +70,11 @@ async function receiveUnderOwnId(
 ): Promise<ConsumeOutcome> {
   try {
     const outcome = await receive(consumer, message, worker);
-    await consumer.storage.inbox.settle(claimed.fence, { kind: "processed" }, consumer.clock.now());
+    await worker.claims.settle(claimed.fence, { kind: "processed" });
     return outcome;
   } catch (error) {
     if (!isInterruption(error)) throw error;
-    return await record(consumer, claimed, DUE_NOW);
+    return await record(consumer, worker, claimed, DUE_NOW);
   }
 }
 
@@ -89,78 +83,79 @@ async function receiveUnderOwnId(
  * its rollback keeps the lock: no other worker can claim the row before the failure is recorded, even if the lease
  * lapses.
  */
-async function retryInside(
-  consumer: BoundConsumer,
-  claimed: ClaimedMessage,
-  work: PreparedMessage,
-  info: SettlementContext,
-  worker: Worker,
-): Promise<ConsumeOutcome> {
+async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Promise<ConsumeOutcome> {
+  const { consumer, worker } = work;
   const { storage: { inbox }, clock } = consumer;
   const { fence } = claimed;
   let failure: { readonly error: unknown } | undefined;
   // The message stays due unless the handler finishes.
   let settlement: InboxSettlement = DUE_NOW;
-  let isOpen = false;
+  let opened: StorageTransaction | undefined;
   let isWorking = false;
   let hasSessionEnded = false;
   try {
-    const isHeld = await inTransaction(consumer, async (scope) => {
+    const isHeld = await inHandlerTransaction(work, async (scope) => {
       if (!await inbox.open(scope.storageTx, fence, serverLimitMs(consumer))) return false;
-      isOpen = true;
+      opened = scope.storageTx;
       try {
         await scope.savepoint(async (inner) => {
-          if (await isStale(consumer, work, inner, worker.stop)) {
+          if (await isStale(work, inner)) {
             settlement = { kind: "stale" };
             return;
           }
           isWorking = true;
-          await runHandler(consumer, work, inner, worker.stop);
+          await runHandler(work, inner);
           await inbox.confirm(inner.storageTx);
           settlement = { kind: "processed" };
         });
       } catch (error) {
-        const outage = inbox.outageOf?.(scope.storageTx);
+        const outage = inbox.outageOf(scope.storageTx);
         if (outage) throw outage;
-        hasSessionEnded = inbox.hasSessionEnded?.(scope.storageTx) ?? false;
+        hasSessionEnded = inbox.hasSessionEnded(scope.storageTx);
         // A database outage must not use an attempt.
         if (!isWorking || hasSessionEnded) throw error;
-        failure = { error };
-        settlement = decideOrRelease(consumer, error, info);
+        if (isNoLongerNeeded(error)) {
+          // The rank was rolled back with the handler's writes.
+          settlement = { kind: await isStale(work, scope) ? "stale" : "processed" };
+        } else {
+          failure = { error };
+          settlement = decideOrRelease(work, error);
+        }
       }
       return await inbox.settle(fence, settlement, clock.now(), scope.storageTx);
     });
     return isHeld
       ? await reportSettlement(consumer, claimed, settlement, failure?.error)
       : reportLostClaim(consumer, claimed);
-  } catch (error) {
+  } catch (thrown) {
+    if (opened === undefined && isInterruption(thrown)) return await record(consumer, worker, claimed, DUE_NOW, thrown);
+    const { error, blame } = classifyFailure(consumer, opened, failure, thrown);
+    if (blame === "delivery" && opened) {
+      return await record(consumer, worker, claimed, decideOrRelease(work, error), error);
+    }
+    if (blame === "outage" && worker.claims.outage.stop) {
+      const postponed = { ...DUE_NOW, wait: { ms: outageWaitMs(consumer.policy.curve, work.ageMs, Math.random()) } };
+      await worker.claims.settle(fence, postponed);
+    }
     // The row was never locked, or the commit's result is unknown. If it did not commit, the lease lapses.
-    if (!isOpen || (failure === undefined && isDatabaseUnreachable(error))) throw error;
+    if (opened === undefined || blame !== undefined) throw error;
     if (hasSessionEnded) throw new DatabaseUnreachable("process a message", consumer.storage.address, error);
     // The transaction was aborted or failed to commit. Record the failure outside it, fenced by the claim.
-    if (failure === undefined) settlement = decideOrRelease(consumer, error, info);
-    return await record(consumer, claimed, settlement, failure?.error ?? error);
+    if (failure === undefined) settlement = decideOrRelease(work, error);
+    return await record(consumer, worker, claimed, settlement, failure?.error ?? error);
   }
 }
 
 /** Checks the rank in a separate transaction, then runs the handler under the claim. */
-async function retryOutside(
-  consumer: BoundConsumer,
-  claimed: ClaimedMessage,
-  work: PreparedMessage,
-  info: SettlementContext,
-  worker: Worker,
-): Promise<ConsumeOutcome> {
+async function retryOutside(work: PreparedMessage, claimed: ClaimedMessage): Promise<ConsumeOutcome> {
+  const { consumer, worker } = work;
   try {
-    if (
-      consumer.policy.rank !== undefined &&
-      await inTransaction(consumer, (scope) => isStale(consumer, work, scope, worker.stop))
-    ) {
-      return await record(consumer, claimed, { kind: "stale" });
+    if (consumer.policy.rank !== undefined && await inTransaction(consumer, (scope) => isStale(work, scope))) {
+      return await record(consumer, worker, claimed, { kind: "stale" });
     }
   } catch (error) {
     if (isDatabaseUnreachable(error)) throw error;
-    return await record(consumer, claimed, decideOrRelease(consumer, error, info), error);
+    return await record(consumer, worker, claimed, decideOrRelease(work, error), error);
   }
-  return await runUnderClaim(consumer, claimed, work, info, worker);
+  return await runUnderClaim(work, claimed);
 }

@@ -7,7 +7,7 @@ import { claimParked } from "./receive_message.ts";
 import type { ConsumeOutcome } from "./report.ts";
 import { retry } from "./retry.ts";
 import type { Slots } from "./slots.ts";
-import { InboxMaintenance } from "./maintenance.ts";
+import { inboxUpkeepOf } from "./maintenance.ts";
 import { logStorageFailure } from "./storage_failure.ts";
 import type { Worker } from "./worker.ts";
 
@@ -25,6 +25,8 @@ export class RetryLoop {
   readonly #worker: Worker;
   readonly #slots: Slots;
   readonly #onOutcome: (outcome: ConsumeOutcome) => void;
+  /** Why the latest claim failed, until one succeeds. */
+  claimError: unknown;
   /** Retries that are running or waiting for a slot. */
   readonly #held = new Set<Promise<void>>();
   readonly #waiting = new Set<ClaimedMessage>();
@@ -41,7 +43,7 @@ export class RetryLoop {
   /** Resolves after the signal has aborted and every claimed message is settled or released. */
   async run(signal: AbortSignal): Promise<void> {
     const { settings, clock, name } = this.#consumer;
-    const maintenance = new InboxMaintenance(this.#consumer, signal);
+    await using upkeep = inboxUpkeepOf(this.#consumer, signal);
     signal.addEventListener("abort", () => this.#wake.abort(), { once: true });
     let waitMs = 0;
     while (!signal.aborted) {
@@ -51,18 +53,26 @@ export class RetryLoop {
         await Promise.race(this.#held);
         continue;
       }
+      const { outage } = this.#worker.claims;
+      if (outage.over) {
+        await outage.over;
+        continue;
+      }
       try {
         // Otherwise the backlog of a slow topic would fill every claim.
         const busyTopics = [...new Set([...this.#waiting].map(({ topic }) => topic))];
         const claimed = await claimParked(this.#consumer, this.#worker, limit, busyTopics);
         if (waitMs > 0) log.info("consumer {consumer} can claim messages again", { consumer: name });
         waitMs = 0;
+        this.claimError = undefined;
         await this.#dispatch(claimed, signal);
         if (claimed.length > 0) continue;
-        await maintenance.runDueTasks();
+        // Not awaited: its statements have the long deadline, which retries must not wait for.
+        void upkeep.runDue();
         // The next due message may belong to a busy topic.
         await clock.sleep(busyTopics.length > 0 ? settings.pollMs : await this.#pollDelayMs(), this.#wake.signal);
       } catch (error) {
+        this.claimError = error;
         waitMs = Math.min(Math.max(settings.pollMs, waitMs * 2), MAX_BACKOFF_MS);
         logStorageFailure("consumer {consumer} could not claim messages ({error}); trying again in {wait} ms", {
           consumer: name,
@@ -108,6 +118,7 @@ export class RetryLoop {
 
   async #retry(message: ClaimedMessage, access: "shared" | "exclusive", signal: AbortSignal): Promise<void> {
     const work = async (): Promise<void> => {
+      await this.#worker.claims.outage.over;
       this.#waiting.delete(message);
       this.#wake.abort();
       if (signal.aborted) await this.#release(message);
@@ -118,7 +129,7 @@ export class RetryLoop {
     try {
       await (access === "shared" ? this.#slots.shared(message.topic, work) : this.#slots.exclusive(work));
     } catch (error) {
-      logStorageFailure("consumer {consumer} could not record message {message} ({error}); its claim will lapse", {
+      logStorageFailure("consumer {consumer} could not record message {message} ({error}); it runs again later", {
         consumer: this.#consumer.name,
         message: message.messageId,
         error,
@@ -127,6 +138,6 @@ export class RetryLoop {
   }
 
   async #release({ fence }: ClaimedMessage): Promise<void> {
-    await this.#consumer.storage.inbox.settle(fence, DUE_NOW, this.#consumer.clock.now());
+    await this.#worker.claims.settle(fence, DUE_NOW);
   }
 }

@@ -2,7 +2,7 @@ import { rejectUnknownOptions, requireInteger, show } from "../util/validation.t
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
-import type { ConsumerReport } from "../operations/workers.ts";
+import type { ConsumerReport, Outage } from "../operations/monitor/workers.ts";
 import { hostName, workerName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
@@ -10,6 +10,7 @@ import { MigrationsMissing } from "../errors.ts";
 import { LogThrottle } from "../util/log.ts";
 import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
+import { isDatabaseUnreachable, transactionSlotsOf } from "./execute.ts";
 import { RetryLoop } from "./retry_loop.ts";
 import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
@@ -18,6 +19,7 @@ import type { IncomingMessage, Subscription } from "../messaging/subscription.ts
 import { announce } from "./maintenance.ts";
 import { Interrupted } from "./timeout.ts";
 import { logStorageFailure } from "./storage_failure.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 /** Options of {@linkcode runConsumer}. */
 export interface RunConsumerOptions {
@@ -37,6 +39,9 @@ export interface RunConsumerOptions {
 
 /** Message counts by outcome. */
 export type ConsumeCounts = Record<ConsumeOutcome, number>;
+
+/** How long a message that met an outage fails readiness. Another worker may take it, and none may follow. */
+const FAILURE_TTL_MS = 30_000;
 
 const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady"];
 
@@ -86,9 +91,10 @@ export async function runConsumer(
   if (missing.length > 0) throw new MigrationsMissing(bound.storage, missing);
   await announce(bound);
   if (bound.core) bound.core.liveness.isWriter = true;
+  using _connections = bound.policy.isOutside ? null : transactionSlotsOf(bound).addWorker();
 
-  const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true));
-  return await runner.run(subscription, signal, graceMs, onReady);
+  const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true), signal);
+  return await withOutboxName(bound.core?.name, () => runner.run(subscription, graceMs, onReady));
 }
 
 /** One run of a consumer. */
@@ -96,37 +102,47 @@ class ConsumerRunner {
   readonly #consumer: BoundConsumer;
   readonly #slots: Slots;
   readonly #worker: Worker;
+  readonly #ended = new AbortController();
+  /** Aborts when the consumer is stopped, or its subscription has ended. */
+  readonly #stop: AbortSignal;
   /** Aborts when the shutdown grace period ends. */
   readonly #graceExpired = new AbortController();
   readonly #logThrottle = new LogThrottle();
   readonly #counts: ConsumeCounts = { processed: 0, duplicate: 0, stale: 0, ignored: 0, parked: 0, dead: 0 };
+  #outage: Outage | undefined;
+  /** The outage that the latest message met. */
+  #failure: { readonly error: unknown; readonly at: number } | undefined;
 
-  constructor(consumer: BoundConsumer, workerId: string | undefined, concurrency: number) {
+  constructor(consumer: BoundConsumer, workerId: string | undefined, concurrency: number, signal: AbortSignal) {
     this.#consumer = consumer;
+    this.#stop = AbortSignal.any([signal, this.#ended.signal]);
     const reserved = consumer.settings.reservedSlots ?? defaultReservedSlots(concurrency);
     this.#slots = new Slots(concurrency, consumer.topics, reserved);
     const name = workerName(workerId, "consumer ");
-    this.#worker = { name, claims: new InboxClaims(consumer), stop: this.#graceExpired.signal };
+    this.#worker = { name, claims: new InboxClaims(consumer, this.#stop), stop: this.#graceExpired.signal };
   }
 
   async run(
     subscription: Subscription,
-    signal: AbortSignal,
     graceMs: number | undefined,
     onReady: () => void,
   ): Promise<ConsumeCounts> {
     const { name, topics, clock } = this.#consumer;
-    await using heartbeat = new Heartbeat(this.#consumer, this.#worker.name, () => this.#report());
-    void heartbeat.run();
-    const ended = new AbortController();
-    const stop = AbortSignal.any([signal, ended.signal]);
+    const stop = this.#stop;
     const queues = topics.map((topic) => ({ topic, name: queueOf(name, topic) }));
     const count = (outcome: ConsumeOutcome): void => void this.#counts[outcome]++;
-    const retrying = new RetryLoop(this.#consumer, this.#worker, this.#slots, count).run(stop);
+    const { claims } = this.#worker;
+    const retries = new RetryLoop(this.#consumer, this.#worker, this.#slots, count);
+    const findError = (): unknown => claims.outage.error ?? retries.claimError ?? this.#recentFailure;
+    using _readiness = this.#consumer.core?.liveness.watch(findError);
+    await using heartbeat = new Heartbeat(this.#consumer, this.#worker.name, () => this.#report(), findError);
+    void heartbeat.run();
+    const retrying = retries.run(stop);
     const consuming = subscription.run(queues, (message) => this.#receive(message), {
       concurrency: this.#slots.size,
       signal: stop,
       onReady,
+      onOutage: (cause) => this.#setOutage(cause),
     });
     const done = new AbortController();
     if (graceMs !== undefined) {
@@ -139,12 +155,20 @@ class ConsumerRunner {
       await consuming;
     } finally {
       // If the subscription fails, stop the retry loop too, so that the caller gets the error and can restart.
-      ended.abort();
+      this.#ended.abort();
+      this.#setOutage(null);
       await retrying;
       done.abort();
-      this.#worker.claims.close();
+      claims.close();
     }
     return this.#counts;
+  }
+
+  #setOutage(cause: string | null): void {
+    const { name, core } = this.#consumer;
+    this.#outage = cause === null ? undefined : { name, cause };
+    if (this.#outage) core?.liveness.brokerOutages.set(this.#worker.name, this.#outage);
+    else core?.liveness.brokerOutages.delete(this.#worker.name);
   }
 
   #report(): ConsumerReport {
@@ -158,14 +182,27 @@ class ConsumerRunner {
       busySlots: this.#slots.busy,
       consumer: name,
       topics,
+      outages: this.#outage ? [this.#outage] : [],
     };
   }
 
+  get #recentFailure(): unknown {
+    const { error, at = -Infinity } = this.#failure ?? {};
+    return this.#consumer.clock.monotonic() - at < FAILURE_TTL_MS ? error : undefined;
+  }
+
   async #receive(message: IncomingMessage): Promise<void> {
+    const { outage } = this.#worker.claims;
+    if (outage.over) {
+      await outage.over;
+      if (!outage.waits) throw new Interrupted("The consumer was stopped while it was waiting for the database");
+    }
     try {
       const outcome = await this.#slots.shared(message.topic, () => receive(this.#consumer, message, this.#worker));
       this.#counts[outcome]++;
+      this.#failure = undefined;
     } catch (error) {
+      if (isDatabaseUnreachable(error)) this.#failure = { error, at: this.#consumer.clock.monotonic() };
       logStorageFailure(
         "consumer {consumer} could not record a message of {topic} ({error}); the broker keeps it",
         { consumer: this.#consumer.name, topic: message.topic, error },

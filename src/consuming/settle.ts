@@ -3,9 +3,10 @@ import type { InboxMessage, InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { callOnDead, type ConsumeOutcome, report } from "./report.ts";
-import { decideInboxSettlement, type FailureSettlement, type SettlementContext } from "./decide_inbox_settlement.ts";
+import { decideInboxSettlement, type FailureSettlement } from "./decide_inbox_settlement.ts";
+import type { InboxAttempt } from "./inbox_attempt.ts";
 import { Interrupted } from "./timeout.ts";
-import { isInterruption, isLockConflict, type PreparedMessage, runHandler } from "./execute.ts";
+import { isInterruption, isLockConflict, isNoLongerNeeded, type PreparedMessage, runHandler } from "./execute.ts";
 import type { Worker } from "./worker.ts";
 
 const log = logger(["consuming"]);
@@ -29,44 +30,35 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
 const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
 
 /** Decides the settlement of a failed attempt. An interruption or an early lock conflict uses no attempt. */
-export function decideOrRelease(consumer: BoundConsumer, error: unknown, info: SettlementContext): FailureSettlement {
-  const isReleased = isInterruption(error) || isLockConflict(error) && info.ageMs < LOCK_CONFLICT_GRACE_MS;
-  return isReleased ? DUE_NOW : decideInboxSettlement(consumer, error, info);
+export function decideOrRelease(attempt: InboxAttempt, error: unknown): FailureSettlement {
+  const isReleased = isInterruption(error) || isLockConflict(error) && attempt.ageMs < LOCK_CONFLICT_GRACE_MS;
+  return isReleased ? DUE_NOW : decideInboxSettlement(attempt, error);
 }
 
 /** Runs a `site: "outside"` handler under a committed claim, then records the outcome. */
-export async function runUnderClaim(
-  consumer: BoundConsumer,
-  message: HeldMessage,
-  work: PreparedMessage,
-  info: SettlementContext,
-  worker: Worker,
-): Promise<ConsumeOutcome> {
+export async function runUnderClaim(work: PreparedMessage, message: HeldMessage): Promise<ConsumeOutcome> {
+  const { consumer, worker } = work;
   const lost = new AbortController();
   const reason = new Interrupted(`Consumer "${consumer.name}" no longer holds the message: its lease has lapsed`);
   using _claim = worker.claims.hold(message.fence, () => lost.abort(reason));
   const stop = worker.stop === undefined ? lost.signal : AbortSignal.any([worker.stop, lost.signal]);
-  let settlement: InboxSettlement = DUE_NOW;
-  let failure: unknown;
   try {
-    await runHandler(consumer, work, null, stop);
-    settlement = { kind: "processed" };
+    await runHandler(work, null, stop);
   } catch (error) {
-    failure = error;
-    settlement = decideOrRelease(consumer, error, info);
+    if (!isNoLongerNeeded(error)) return await record(consumer, worker, message, decideOrRelease(work, error), error);
   }
-  return await record(consumer, message, settlement, failure);
+  return await record(consumer, worker, message, { kind: "processed" });
 }
 
 /** Records and reports the settlement of a claimed message. */
 export async function record(
   consumer: BoundConsumer,
+  worker: Worker,
   message: HeldMessage,
   settlement: InboxSettlement,
   failure?: unknown,
 ): Promise<ConsumeOutcome> {
-  const { storage: { inbox }, clock } = consumer;
-  const isHeld = await inbox.settle(message.fence, settlement, clock.now());
+  const isHeld = await worker.claims.settle(message.fence, settlement);
   return isHeld ? await reportSettlement(consumer, message, settlement, failure) : reportLostClaim(consumer, message);
 }
 

@@ -1,7 +1,10 @@
 import { NOT_IN_SET } from "../delivery/attempt.ts";
 import { LeaseRenewer } from "../delivery/lease_renewer.ts";
+import { DatabaseUnreachable } from "../errors.ts";
+import type { InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
 import { latestClaims } from "../storage/shared/settle.ts";
+import { WriteOutage } from "../util/write_outage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 
 /** The state of one call to `runConsumer`, `receiveMessage` or `retryParked`. */
@@ -15,22 +18,39 @@ export interface Worker {
 
 /** The messages that a worker has claimed. */
 export class InboxClaims {
-  readonly #leaseMs: number;
+  readonly outage: WriteOutage;
+  readonly #consumer: BoundConsumer;
   readonly #renewer: LeaseRenewer;
 
-  constructor({ storage, clock, policy: { leaseMs } }: BoundConsumer) {
-    this.#leaseMs = leaseMs;
-    this.#renewer = new LeaseRenewer((all) =>
-      storage.inbox.renew(latestClaims(all).map(({ fence }) => fence), leaseMs, clock.now())
+  /** @param stop until this aborts, outcomes wait for the database during an outage. Default: they do not wait. */
+  constructor(consumer: BoundConsumer, stop?: AbortSignal) {
+    this.outage = new WriteOutage(stop);
+    const { storage, clock, policy: { leaseMs } } = this.#consumer = consumer;
+    this.#renewer = new LeaseRenewer(
+      (all) => storage.inbox.renew(latestClaims(all).map(({ fence }) => fence), leaseMs, clock.now()),
+      this.outage,
     );
   }
 
   /** Renews a claim until the result is disposed. Calls `onLost` if this worker no longer holds it. */
   hold(fence: Fence, onLost: () => void = () => {}): Disposable {
-    const leaseMs = this.#leaseMs;
+    const { leaseMs } = this.#consumer.policy;
     const lease = { fence, leaseMs, onLost, isLocked: false, isParked: false, renewedAt: 0, leaseIndex: NOT_IN_SET };
     this.#renewer.add([lease], performance.now());
     return { [Symbol.dispose]: () => this.#renewer.delete(lease) };
+  }
+
+  /** Records the settlement of a claimed message, and returns whether this worker still held it. */
+  settle(fence: Fence, settlement: InboxSettlement): Promise<boolean> {
+    const { name, storage: { inbox }, clock } = this.#consumer;
+    const write = (): Promise<boolean> => inbox.settle(fence, settlement, clock.now());
+    return write().catch((error) =>
+      this.outage.retry(write, error, {
+        what: `record an outcome of consumer ${name}`,
+        shouldRetry: (error) => error instanceof DatabaseUnreachable && this.outage.waits,
+        sleep: (ms, signal) => clock.sleep(ms, signal),
+      })
+    );
   }
 
   /** Stops renewing. */

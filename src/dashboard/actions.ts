@@ -1,15 +1,16 @@
-import { cancelDeliveries } from "../operations/cancel.ts";
-import { changeDeadMessages } from "../operations/dead_messages.ts";
-import { erase } from "../operations/erase.ts";
+import { cancelDeliveries } from "../operations/recover/cancel.ts";
+import { changeDeadMessages } from "../operations/recover/dead_messages.ts";
+import { erase } from "../operations/remove/erase.ts";
 import { pause, type PauseOptions, type PauseTarget, resume } from "../operations/pause.ts";
-import { Preview, type PreviewOptions } from "../operations/preview.ts";
-import { replayDeliveries, type ReplayDeliveriesOptions } from "../operations/replay_deliveries.ts";
-import { requeueDead } from "../operations/requeue.ts";
-import { retryNow, type RetryNowOptions } from "../operations/retry.ts";
-import { unblockKey } from "../operations/unblock.ts";
+import { Preview, type PreviewOptions } from "../operations/shared/preview.ts";
+import { replayDeliveries, type ReplayDeliveriesOptions } from "../operations/recover/replay_deliveries.ts";
+import { requeueDead } from "../operations/recover/requeue.ts";
+import { retryNow, type RetryNowOptions } from "../operations/recover/retry.ts";
+import { unblockKey } from "../operations/recover/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "./request.ts";
 import { plural } from "./ui/format.ts";
+import { relayCommand } from "../util/outbox_name.ts";
 
 const log = logger(["dashboard"]);
 
@@ -25,7 +26,7 @@ export const INPUTS: Fields = { reason: undefined, minutes: undefined, rate: und
 
 type RunOptions = PreviewOptions & { readonly limit?: number };
 
-/** What an action changed, or would change. All but `count` is for its preview. */
+/** What an action changed, or would change. All but `count` and `causedEventIds` is for its preview. */
 export interface ActionResult {
   readonly count: number;
   /** Further counts by label. */
@@ -34,6 +35,8 @@ export interface ActionResult {
   readonly messageIds?: readonly string[];
   /** Copies of the data that an erasure leaves. */
   readonly unreachable?: readonly string[];
+  /** The caused events that an erasure leaves. */
+  readonly causedEventIds?: readonly string[];
 }
 
 /** A change that an operator previews and then confirms. */
@@ -193,14 +196,22 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     explanation: "Payloads, attribution, error text and stored messages are removed, and owed deliveries are " +
       "cancelled. This cannot be undone.",
     isDestructive: true,
-    selectors: ["event", "key", "actor"],
+    selectors: ["event", "key", "actor", "caused"],
     run: eraseSubject,
   },
 };
 
-/** Runs and logs a confirmed action. Returns the URL that shows the result. */
-export async function perform(name: string, action: Action, context: PageContext): Promise<string> {
-  const { actor, fields } = context;
+/** Runs and logs a confirmed action. Returns its result, and the URL of the page that it changed. */
+export async function perform(
+  name: string,
+  action: Action,
+  context: PageContext,
+): Promise<ActionResult & { readonly url: string }> {
+  const { actor, fields, core } = context;
+  // The previewed ids would select other rows here.
+  if ((fields.previewedIn ?? core.name) !== core.name) {
+    throw new RequestError(403, "This was previewed in another outbox. Preview the action again.");
+  }
   const limit = Number(required(fields, "count"));
   const selection = { ...selectionOf(action, fields) };
   // The log must not keep what is being erased.
@@ -209,10 +220,16 @@ export async function perform(name: string, action: Action, context: PageContext
   try {
     // A script that posts without a preview is limited by its count alone.
     const preview = await withUserInput(() => fields.preview ? Preview.decode(fields.preview) : undefined);
-    const { count } = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
+    const result = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
+    const { count } = result;
     const skipped = name === "erase" ? 0 : Math.min(preview?.size ?? 0, limit) - count;
     log.info("{actor} ran {action} on {selection}: {count} affected", { ...entry, count });
-    return returnUrl(context, { done: name, count: String(count), ...skipped > 0 && { skipped: String(skipped) } });
+    const url = returnUrl(context, {
+      done: name,
+      count: String(count),
+      ...skipped > 0 && { skipped: String(skipped) },
+    });
+    return { ...result, url };
   } catch (error) {
     // Earlier batches may have committed.
     log.warn("{actor} ran {action} on {selection}: failed with {error}", { ...entry, error: errorType(error) });
@@ -272,7 +289,7 @@ function pacedOptions(fields: Fields, options: RunOptions): RetryNowOptions {
   const slowest = Math.ceil(options.limit! / MAX_PACED_SECONDS);
   if (rate >= slowest) return { ...selected, rate };
   const message = `At this rate the request would take over ${MAX_PACED_SECONDS} seconds. Enter at least ${slowest}, ` +
-    `or run "relay ${fields.page} --rate ${rate}" with the same selection.`;
+    `or run "${relayCommand(fields.page!)} --rate ${rate}" with the same selection.`;
   throw new RequestError(400, message, "rate");
 }
 
@@ -324,8 +341,8 @@ async function eraseSubject(
   // A count alone cannot limit an erasure.
   if (!options.dryRun) required(fields, "preview");
   const subject = event ? { eventIds: [event.toLowerCase()] } : key ? { key } : { actor: actor! };
-  const erased = await erase(outbox, { ...subject, ...options });
-  const { events, deliveries, cancelled, running, messages, unreachable } = erased;
+  const erased = await erase(outbox, { ...subject, includeCaused: fields.caused === "1", ...options });
+  const { events, deliveries, cancelled, running, messages, unreachable, causedEventIds } = erased;
   return {
     count: events + deliveries + messages,
     counts: {
@@ -336,5 +353,6 @@ async function eraseSubject(
       ...running > 0 && { "In use; erase again later": running },
     },
     unreachable,
+    causedEventIds,
   };
 }

@@ -1,13 +1,13 @@
 import { Hono } from "hono";
-import { coreOf, type Outbox } from "../core.ts";
-import { currentTime, requireSamples } from "../operations/summaries/samples.ts";
+import { type Core, coreOf, listOutboxes, type Outbox } from "../core.ts";
+import { currentTime } from "../operations/summaries/samples.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Action, ACTIONS, noticeOf, perform, returnUrl, selectionOf } from "./actions.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
 import { confirmPage } from "./pages/confirm.ts";
 import { deliveriesPage } from "./pages/deliveries.ts";
 import { deliveryPage } from "./pages/delivery.ts";
-import { erasePage } from "./pages/erase.ts";
+import { erasedPage, erasePage } from "./pages/erase.ts";
 import { eventPage } from "./pages/event.ts";
 import { failuresPage } from "./pages/failures.ts";
 import { flowPage } from "./pages/flow.ts";
@@ -22,6 +22,8 @@ import { href, isBadInput, type PageContext, readFields, RequestError } from "./
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
 import { errorPage, layout, type Page, type Viewer } from "./ui/layout.ts";
+import { urlWithin, withinOutbox } from "./outbox_scope.ts";
+import { relayCommand, withOutboxName } from "../util/outbox_name.ts";
 
 const log = logger(["dashboard"]);
 
@@ -39,11 +41,18 @@ const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Page>>> =
   workers: workersPage,
 };
 
-type App = Hono<{ Variables: { viewer: Viewer; context: PageContext } }>;
+interface Choice {
+  readonly outbox: Outbox;
+  readonly core: Core;
+}
+
+type App = Hono<{ Variables: { viewer: Viewer; chosen: Choice; context: PageContext } }>;
 
 /**
  * Creates the dashboard as a request handler. Route GET and POST requests for one path to it; it needs no base path and
  * owns no timer or socket. Actions are logged under `["owed", "dashboard"]`.
+ *
+ * Given several outboxes, such as `{ eu, us }`, it has a switcher, and each URL names one in the parameter `outbox`.
  *
  * @throws {TypeError} for an invalid option, or unless exactly one of `token` and `authorize` is given
  *
@@ -63,12 +72,21 @@ type App = Hono<{ Variables: { viewer: Viewer; context: PageContext } }>;
  * ```
  */
 export function createDashboard(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options: CreateDashboardOptions,
+): (request: Request) => Promise<Response>;
+/** The same for one outbox. `Parameters` reads this last signature. */
+export function createDashboard(
   outbox: Outbox,
   options: CreateDashboardOptions,
+): (request: Request) => Promise<Response>;
+export function createDashboard(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options: CreateDashboardOptions,
 ): (request: Request) => Promise<Response> {
-  const core = coreOf(outbox, "create the dashboard");
+  const outboxes = listOutboxes(outbox, "create the dashboard")
+    .map((outbox) => ({ outbox, core: coreOf(outbox, "create the dashboard") }));
   validateOptions(options);
-  requireSamples(core);
   const app: App = new Hono({
     getPath: ({ url }) => `/${encodeURIComponent(new URL(url).searchParams.get("page") || "overview")}`,
   });
@@ -87,11 +105,12 @@ export function createDashboard(
   for (const [name, { type, text }] of Object.entries(ASSETS)) {
     app.get(`/${name}`, (c) => c.body(text, 200, { "content-type": type, "cache-control": "private, max-age=86400" }));
   }
-  requireUser(app, options, core.identity.app);
+  requireUser(app, options, outboxes[0]!.core.identity.app);
+  chooseOutbox(app, outboxes);
   app.use(async (c, next) => {
-    const { actor, readOnly } = c.var.viewer;
-    const fields = await readFields(c.req.raw, { allowsPreview: !readOnly });
-    c.set("context", { outbox, core, actor, readOnly, fields, nowMs: await currentTime(core) });
+    const { chosen, viewer: { actor, readOnly } } = c.var;
+    const { outbox: _, ...fields } = await readFields(c.req.raw, { allowsPreview: !readOnly });
+    c.set("context", { ...chosen, actor, readOnly, fields, nowMs: await currentTime(chosen.core) });
     await next();
   });
   addPages(app);
@@ -103,9 +122,9 @@ export function createDashboard(
     }
     log.error("dashboard page {page} failed with {error}", { page: c.req.path, error: errorType(error) });
     const message = viewer
-      ? `The request failed with ${
-        errorType(error)
-      }. Run "relay check" to see whether the database is reachable and migrated.`
+      ? `The request failed with ${errorType(error)}. Run "${
+        relayCommand("check")
+      }" to see whether the database is reachable and migrated.`
       : "Authorization failed. See the application's log.";
     return c.html(layout(errorPage(500, message), viewer), 500);
   });
@@ -148,7 +167,34 @@ function requireUser(app: App, { token, authorize, readOnly }: CreateDashboardOp
   if (!sessions) return;
   app.post("/sign-out", (c) => {
     c.header("set-cookie", sessions.signOut(c.req.raw));
-    return c.redirect(href("overview"), 303);
+    return c.redirect(href("overview", { outbox: c.req.query("outbox") }), 303);
+  });
+}
+
+/** Serves the routes added after this call from the outbox that the URL names. */
+function chooseOutbox(app: App, outboxes: readonly Choice[]): void {
+  const names = outboxes.flatMap(({ core }) => core.name ?? []);
+  app.use(async (c, next) => {
+    const { search, searchParams } = new URL(c.req.url);
+    // Two values match no name, since `authorize` may have read either.
+    const asked = searchParams.has("outbox") ? searchParams.getAll("outbox").join() : undefined;
+    const name = names.length === 0 ? undefined : asked ?? (names[1] ? undefined : names[0]);
+    // A redirect, so that `authorize` sees the name of every outbox that is shown.
+    if (name === undefined && names.length > 0 && c.req.method !== "POST") {
+      return c.redirect(urlWithin(search, names[0]!));
+    }
+    const chosen = outboxes.find(({ core }) => core.name === name);
+    if (chosen === undefined) {
+      throw new RequestError(name ? 404 : 400, `The URL's "outbox" must be one of ${names.join(", ")}.`);
+    }
+    c.set("chosen", chosen);
+    c.set("viewer", { ...c.var.viewer, appName: chosen.core.identity.app, outbox: name, outboxes: names });
+    await withOutboxName(name, next);
+    if (name === undefined) return;
+    const response = await withinOutbox(c.res, name);
+    // Hono would copy the old response's headers over the new ones.
+    c.res = undefined;
+    c.res = response;
   });
 }
 
@@ -166,7 +212,12 @@ function addPages(app: App): void {
       const { context, viewer } = c.var;
       if (context.readOnly) throw new RequestError(403, "Your access is read-only.");
       try {
-        if (c.req.method === "POST") return c.redirect(await perform(name, action, context), 303);
+        if (c.req.method === "POST") {
+          const { url, count, causedEventIds = [] } = await perform(name, action, context);
+          // The list is too long for a URL, and the key that found it is gone.
+          if (causedEventIds.length > 0) return c.html(layout(erasedPage(count, causedEventIds, url), viewer));
+          return c.redirect(url, 303);
+        }
         const asksWhose = name === "erase" && Object.keys(selectionOf(action, context.fields)).length === 0;
         return c.html(layout(asksWhose ? erasePage(context) : await confirmPage(name, action, context), viewer));
       } catch (error) {

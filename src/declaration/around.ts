@@ -9,7 +9,8 @@ import type { DeliveryContext } from "./context.ts";
  * outside it. On libSQL that would deadlock, so `next` rejects.
  *
  * Hooks of concurrent attempts overlap, unless `concurrency` is 1. Hooks of one batch always overlap, because the
- * receiver runs only after all have called `next`. Keep per-attempt state in an `AsyncLocalStorage`.
+ * receiver runs only after all have called `next`. Keep per-attempt state in an `AsyncLocalStorage`. A batch handler
+ * does not see that async context, because each of its deliveries has its own; it reads `ctx.deliveries` instead.
  *
  * @example Log each attempt's duration
  * ```ts
@@ -37,7 +38,7 @@ export type AroundDelivery = (ctx: DeliveryContext, next: () => Promise<void>) =
  *
  * @throws {TypeError} if a hook is not a function
  *
- * @example Make the tenant and actor available to every receiver
+ * @example Make the tenant and actor available to receivers without `batch`
  * ```ts
  * import { AsyncLocalStorage } from "node:async_hooks";
  * import { composeAround } from "@owed/outbox";

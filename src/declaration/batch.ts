@@ -19,6 +19,8 @@ export type BatchDelivery = Omit<DeliveryContext, "transaction" | "acknowledge">
 
 /** A batch handler's second argument: the deliveries and their shared transaction. */
 export interface BatchContext<Client = unknown> {
+  /** The outbox's `name`, if it has one. */
+  readonly outboxName?: string | undefined;
   /** The receiver's key. */
   readonly receiverKey: string;
   /** A delivery for each event, in the same order. Its `signal` also aborts when its own lease is lost. */
@@ -40,7 +42,8 @@ export interface BatchContext<Client = unknown> {
    * `savepoint` that throws.
    *
    * @param index the event's index in the batch
-   * @param error whatever a receiver may throw: `RetryAfter`, `PermanentFailure`, `NotYet` or any other error
+   * @param error whatever a receiver may throw: `RetryAfter`, `PermanentFailure`, `NotYet`, `NoLongerNeeded` or any
+   * other error
    * @throws {RangeError} if the index is out of range
    * @throws {TypeError} after the receiver has returned
    */

@@ -1,6 +1,9 @@
 /** An open transaction. Pass it to `fire`, and run queries on its `client`. */
 export interface Tx<Client = unknown> {
-  /** The driver's transaction handle. */
+  /**
+   * The driver's transaction handle, or the ORM's if the storage is wrapped in `withOrm`. In a receiver it is `unknown`
+   * unless you declare the receiver with `withTransactionType<YourTransaction>().receiver`.
+   */
   readonly client: Client;
   /**
    * Runs `work` in a savepoint. If it throws, its writes and fired events are rolled back, and those events trigger no
@@ -28,6 +31,8 @@ export interface DeliveryLog {
 
 /** A handler's second argument: metadata of the event and delivery, and access to the delivery's transaction. */
 export interface DeliveryContext<Client = unknown> {
+  /** The outbox's `name`, if it has one. */
+  readonly outboxName?: string | undefined;
   /** The event's UUID v7, also used as its message id. */
   readonly eventId: string;
   /** The event's name. */
@@ -65,11 +70,13 @@ export interface DeliveryContext<Client = unknown> {
    * identifies the cause.
    */
   readonly signal: AbortSignal;
-  /** A logger that adds the delivery to each record. Silent unless the application configures a LogTape sink. */
+  /** A logger that adds the delivery to each record. Without a LogTape sink, only warnings and errors are printed. */
   readonly log: DeliveryLog;
   /**
    * Returns the transaction that acknowledges this delivery, opening it on the first call. Its writes commit if and
    * only if the delivery is recorded as succeeded. An inline receiver gets the firing transaction.
+   *
+   * To give its `client` a type, declare the receiver with `withTransactionType<YourTransaction>().receiver`.
    *
    * @throws {LeaseLost} if another worker has claimed the delivery; the attempt ends and nothing is recorded
    * @throws {TypeError} for an on-commit receiver, which has nothing to acknowledge, or after the receiver returned

@@ -204,6 +204,11 @@ export function listensTo(receiver: Receiver, event: AnyEventDefinition): boolea
   return listensToAll(receiver) || eventsNamedBy(receiver).includes(event);
 }
 
+/** Whether this is `sqlIntake()`: the only receiver that lists no event, because SQL writes its deliveries. */
+export function isIntake(receiver: Receiver): boolean {
+  return !listensToAll(receiver) && eventsNamedBy(receiver).length === 0;
+}
+
 /** Whether a value was made by {@linkcode receiver}. */
 export function isReceiver(value: unknown): value is Receiver {
   return typeof value === "object" && value !== null && declared.has(value);

@@ -7,6 +7,8 @@
 export interface TaskMessage {
   /** The message format version. */
   readonly v: 1;
+  /** The name of the outbox that holds the delivery. Absent if it has none. */
+  readonly outbox?: string;
   /** The delivery's id. */
   readonly deliveryId: string;
   /** The id of the worker that claimed the delivery. */

@@ -2,7 +2,6 @@ import type { Core } from "../core.ts";
 import type { DeliveryContext } from "../declaration/context.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { LeaseLost } from "../errors.ts";
-import type { AfterCommit } from "../firing/after_commit.ts";
 import type { Ambient, AmbientTransaction } from "../firing/ambient.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { RetryContext } from "../retry/decide_settlement.ts";
@@ -11,7 +10,6 @@ import type { Masked } from "../retry/private_values.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import type { Answer, Fence, Settlement } from "../storage/settlement.ts";
 import { waitingSince } from "../storage/shared/claimed.ts";
-import type { Acknowledgement, AcknowledgementLimits, StorageTransaction } from "../storage/storage.ts";
 import { type Isolate, isolate } from "../util/async_context.ts";
 import type { Probe } from "./admission/circuit_breaker.ts";
 import type { TargetSlot } from "./admission/target_shares.ts";
@@ -22,21 +20,26 @@ export type Interruption = { readonly kind: "timeout" | "lost" | "released"; rea
 /** The index of an attempt that is not in an `AttemptSet`. */
 export const NOT_IN_SET = -1;
 
-const NO_WORK: readonly AfterCommit[] = [];
+/** What the attempts of one claim have in common. */
+export interface AttemptOptions {
+  /** Monotonic time just before the claim was sent. */
+  readonly claimedAt?: number;
+  /** How long a row may wait for a process that can run it. Default: the setting `orphanAfter`. */
+  readonly graceMs?: number | undefined;
+  /** Enters the async context in which the attempts' callbacks start. */
+  readonly isolate?: Isolate;
+}
 
-/** One attempt at a claimed delivery. Each pipeline component fills in its own fields. */
+/** One attempt at a claimed delivery. `AttemptRunner` shows the order in which its fields are set. */
 export class Attempt {
   readonly delivery: ClaimedDelivery;
   /** Undefined when this process does not list the receiver. */
   readonly receiver: Receiver | undefined;
   readonly leaseMs: number;
   readonly timeoutMs: number | null;
-  /** How long the row may wait for a process that can run it. */
+  readonly claimedAt: number;
   readonly graceMs: number;
-  /** Enters the async context in which the attempt's callbacks start. */
   readonly isolate: Isolate;
-  /** Set only while the outbox has observers. */
-  timing: Timing | undefined;
 
   // Lease renewer; see `HeldLease`
   renewedAt = 0;
@@ -47,53 +50,49 @@ export class Attempt {
   probes: readonly Probe[] | undefined;
   /** Set while it runs, if its receiver has targets. */
   slot: TargetSlot | undefined;
+  /** See `RetryContext`. */
+  ambiguousFailures: number | undefined;
 
-  // Executor
+  // Running
+  /** Paused time that does not count towards `giveUpAfter`, in milliseconds. */
+  pausedMs = 0;
   payload: unknown;
-  decoding: Promise<void> | "done" | undefined;
-  context: AttemptContext | undefined;
   batch: AttemptBatch | undefined;
+  /** Set if the attempt reached the middleware or the handler. */
+  context: AttemptContext | undefined;
+  /** Set once the receiver has asked for it. */
+  transaction: AttemptTransaction | undefined;
   /** The handler's promise, which can outlive an interrupted attempt. */
   running: Promise<unknown> | undefined;
-  /** Monotonic time at which the attempt started. */
+  /** Monotonic times. */
   startedAt: number | undefined;
-  /** Monotonic time at which the attempt times out. */
-  endsAt = Infinity;
-  /** Monotonic time since which the timeout is paused. */
-  pausedAt: number | undefined;
+  endedAt: number | undefined;
+  /** Monotonic time from which the timeout counts. */
+  timedFrom = 0;
   interruption: Interruption | undefined;
-  /** Ends the executor's current wait. */
-  onInterrupt: ((interruption: Interruption, attempt: Attempt) => void) | undefined;
-  /** Called once, when the handler ends or is interrupted. */
-  ended: (() => void) | undefined;
   outcome: Outcome | undefined;
+  #ended: PromiseWithResolvers<void> | undefined;
 
-  // Completer
+  // Recording
   /** What to record; null records nothing. */
   settlement: Masked<Settlement> | null | undefined;
   /** The database's result for the settlement. */
   answer: Answer | undefined;
-  /** After-commit work for events fired in the receiver's transaction. */
-  firedInside: readonly AfterCommit[] = NO_WORK;
+  /** Whether the next row of its ordering key was claimed, or the request for it got no answer. */
+  handOver: "done" | "unanswered" | undefined;
 
   // Positions in the `AttemptSet`s that contain this attempt.
   runningIndex = NOT_IN_SET;
   unfinishedIndex = NOT_IN_SET;
   leaseIndex = NOT_IN_SET;
   timeoutIndex = NOT_IN_SET;
-  /** Paused time that does not count towards `giveUpAfter`, in milliseconds. */
-  pausedMs = 0;
 
-  constructor(
-    core: Core,
-    delivery: ClaimedDelivery,
-    graceMs: number = core.settings.orphanAfterMs,
-    inContext: Isolate = isolate,
-  ) {
+  constructor(core: Core, delivery: ClaimedDelivery, options: AttemptOptions = {}) {
     this.delivery = delivery;
     this.receiver = core.registry.receivers.get(delivery.receiverKey);
-    this.graceMs = graceMs;
-    this.isolate = inContext;
+    this.claimedAt = options.claimedAt ?? 0;
+    this.graceMs = options.graceMs ?? core.settings.orphanAfterMs;
+    this.isolate = options.isolate ?? isolate;
     this.leaseMs = leaseOf(core, this.receiver);
     this.timeoutMs = timeoutOf(core, this.receiver);
   }
@@ -109,7 +108,7 @@ export class Attempt {
 
   /** Whether the receiver's transaction has locked the row. */
   get isLocked(): boolean {
-    return this.context?.hasTransaction ?? false;
+    return this.transaction !== undefined || this.context?.acknowledgedElsewhere === true;
   }
 
   /** Ends the attempt because another worker may hold its row. */
@@ -122,12 +121,27 @@ export class Attempt {
     return this.answer === "applied" || this.answer === "already";
   }
 
-  /** Ends the attempt early. Does nothing if it was already interrupted or has an outcome. */
+  /** Resolves once the attempt has an outcome. Every wait for the receiver's code also waits for this. */
+  get ended(): Promise<void> {
+    return this.outcome ? Promise.resolve() : (this.#ended ??= Promise.withResolvers()).promise;
+  }
+
+  /** Sets the outcome, after which `ctx` rejects further use. Only the first call has an effect. */
+  end(outcome: Outcome): void {
+    if (this.outcome) return;
+    this.outcome = outcome;
+    this.endedAt = performance.now();
+    this.#ended?.resolve();
+    this.#ended = undefined;
+  }
+
+  /** Ends the attempt early and aborts `ctx.signal`, unless it has an outcome. The handler may keep running. */
   interrupt(interruption: Interruption): void {
-    if (this.interruption || this.outcome) return;
-    this.interruption = interruption;
-    // One timer interrupts many attempts, and this runs their abort listeners and failure hooks.
-    if (this.onInterrupt) this.isolate(this.onInterrupt, interruption, this);
+    if (this.outcome) return;
+    const { kind, reason } = this.interruption = interruption;
+    this.end(kind === "timeout" ? { kind: "failed", error: reason } : { kind });
+    // One caller interrupts many attempts, and this runs their abort listeners.
+    this.isolate(() => this.context?.abort(reason));
   }
 
   /** A queued attempt often reaches V8's old generation, where it would retain these until a full collection. */
@@ -137,62 +151,38 @@ export class Attempt {
     this.payload = undefined;
     this.context = undefined;
     this.running = undefined;
-    this.ended = undefined;
-    this.firedInside = NO_WORK;
+    this.transaction = undefined;
   }
 }
 
-/** Monotonic timestamps of an attempt, for metrics. */
-export class Timing {
-  readonly claimedAt: number;
-  endedAt: number | undefined;
-
-  constructor(claimedAt: number) {
-    this.claimedAt = claimedAt;
-  }
+/** Implemented and documented in `executor/receiver_transaction.ts`. */
+export interface AttemptTransaction {
+  readonly attempts: readonly Attempt[];
+  readonly opened: Promise<TxScope>;
+  readonly isOpening: boolean;
+  readonly scope: TxScope | undefined;
+  committing: Promise<void> | undefined;
+  finish(settlements: readonly Settlement[]): Promise<Answer[]>;
+  abandon(): Promise<void>;
 }
 
-/** The transaction that a receiver opened with `ctx.transaction()`. */
-export interface ReceiverTransaction {
-  readonly acknowledgement: Acknowledgement;
-  readonly scope: TxScope;
-  /** Monotonic time just before it was opened. */
-  readonly openedAt: number;
-}
-
-/** The pipeline's view of a receiver's `ctx`. Implemented and documented in `executor/context.ts`. */
+/** Implemented and documented in `executor/context.ts`. */
 export interface AttemptContext extends DeliveryContext {
   readonly core: Core;
   readonly ambient: Ambient & { readonly transaction: AmbientTransaction };
-  readonly used: boolean;
-  readonly busy: boolean;
-  readonly hasTransaction: boolean;
-  readonly isOpening: boolean;
-  readonly unreachable: boolean;
+  readonly isBusy: boolean;
   readonly acknowledgedElsewhere: boolean;
   abort(reason: unknown): void;
-  share(transaction: Promise<ReceiverTransaction>): void;
-  end(): void;
-  close(): Promise<ReceiverTransaction | undefined>;
-  closeAfterFailure(): Promise<ReceiverTransaction | undefined>;
-  abandon(): void;
+  finish(): Promise<void>;
 }
 
-/** The pipeline's view of the batch that an attempt belongs to. Implemented and documented in `executor/batch.ts`. */
+/** Implemented and documented in `executor/batch.ts`. */
 export interface AttemptBatch {
   readonly isForming: boolean;
-  readonly isOpening: boolean;
   readonly running: readonly Attempt[];
-  readonly transaction: Promise<ReceiverTransaction> | undefined;
-  committing: Promise<void> | undefined;
   slot: TargetSlot | undefined;
   enter(attempt: Attempt): Promise<void>;
   leave(attempt: Attempt): boolean;
-  openTransaction(
-    by: AttemptContext,
-    limits: AcknowledgementLimits,
-    within?: StorageTransaction,
-  ): Promise<ReceiverTransaction>;
 }
 
 /** How long the receiver's claims last without renewal, in milliseconds. */
@@ -221,6 +211,7 @@ export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
     attempt: attempt.number,
     maxAttempts: delivery.maxAttempts,
     lapses: delivery.lapses,
+    ambiguousFailures: attempt.ambiguousFailures,
     // A receiver's base delay may exceed the default cap; it then acts as the cap.
     curve: { baseMs, capMs: receiver?.policy.backoffCapMs ?? Math.max(settings.backoffCapMs, baseMs) },
     owedSince,

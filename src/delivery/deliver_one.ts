@@ -6,7 +6,6 @@ import { logger } from "../util/log.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
-import { deliveryStateOf } from "./state.ts";
 
 const log = logger(["delivery"]);
 
@@ -25,7 +24,8 @@ export interface DeliverOneOptions {
  * @param into an outbox, or a transaction of one
  * @param deliveryId the delivery's id, as `ctx.deliveryId` and the logs give it
  * @returns the new status, or null if the delivery is settled, not due, unknown to this process, claimed by another
- * worker, paused, over its receiver's limits, or behind another with the same ordering key
+ * worker, paused, over its receiver's limits, or behind another with the same ordering key. After `NoLongerNeeded` or
+ * an erasure the status is `"cancelled"`, which the type omits for compatibility
  * @throws the database's error if it is unreachable
  *
  * @example Run a delivery now
@@ -56,7 +56,7 @@ async function deliver(
     throw new TypeError("Cannot deliver one: deliveryId must be a string of digits");
   }
   options.signal?.throwIfAborted();
-  if (!within) await deliveryStateOf(core).databaseCheck.requireOnce();
+  if (!within) await core.databaseCheck.requireOnce();
   const now = core.clock.now();
   using pipeline = new DeliveryPipeline(core, {
     worker: workerName(options.workerId),
@@ -66,8 +66,8 @@ async function deliver(
     claimNow: now,
     settleNow: now,
   });
-  await pipeline.fetcher.pauses.reload();
-  const claim = await pipeline.fetcher.fetchOnly(core.registry.durableKeys, { deliveryIds: [deliveryId] });
+  await pipeline.pauses.reload();
+  const claim = await pipeline.claimOnly(core.registry.durableKeys, { deliveryIds: [deliveryId] });
   if (claim.rows.length === 0) {
     log.debug("delivery {delivery} was not run: it is settled, not due, or held by another", { delivery: deliveryId });
     return null;

@@ -9,6 +9,7 @@ import { DeliveryPipeline } from "./pipeline.ts";
 import { CircuitBreaker } from "./admission/circuit_breaker.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
+import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
@@ -127,7 +128,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   const { lane, limit, once, stop } = request;
   requireLane(core, lane);
   // The check needs a connection, and the caller's transaction may hold the only one.
-  if (!within && !stop?.aborted) await deliveryStateOf(core).databaseCheck.requireOnce();
+  if (!within && !stop?.aborted) await core.databaseCheck.requireOnce();
   using pipeline = new DeliveryPipeline(core, {
     ...request,
     within,
@@ -139,18 +140,18 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
     breaker: new CircuitBreaker(() => 0),
   });
-  const { fetcher, admission, completer } = pipeline;
+  const { fetcher, completer } = pipeline;
   // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.
   if (!within && request.graceMs > 0) {
     core.announceIfDue();
-    core.recordLastSuccessesIfDue();
+    core.startUpkeep();
   }
   if (!within) await assignOrderKeys(core);
-  if (!stop?.aborted) await fetcher.pauses.reload();
+  if (!stop?.aborted) await pipeline.pauses.reload();
   let emptyClaims = 0;
   while (!stop?.aborted && !completer.hasFailed) {
-    const capacity = admission.capacity(limit);
-    let claim = await fetcher.fetch(capacity);
+    const { plan, ...due } = await pipeline.claim(limit);
+    let claim: ClaimResult = due;
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
@@ -158,7 +159,9 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     if (once) break;
     if (claim.rows.length > 0) emptyClaims = 0;
     // A claim can miss a row that another worker releases at the same moment.
-    else if (within || ++emptyClaims > 1 || (await fetcher.nextDue(capacity) ?? 1) > 0) break;
+    else if (
+      within || ++emptyClaims > 1 || (await fetcher.nextDue(plan.flatMap(({ receivers }) => receivers)) ?? 1) > 0
+    ) break;
   }
   return completer.counts;
 }

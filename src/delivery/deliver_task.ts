@@ -1,4 +1,4 @@
-import { coreOf, type Outbox } from "../core.ts";
+import { type Core, coreOf, type Outbox } from "../core.ts";
 import type { TaskMessage } from "../declaration/task.ts";
 import { TaskRefused } from "../errors.ts";
 import { logger } from "../util/log.ts";
@@ -7,6 +7,7 @@ import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { deliveryStateOf } from "./state.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 const log = logger(["delivery"]);
 
@@ -23,9 +24,9 @@ export interface DeliverTaskOptions {
  * then runs the receiver. Duplicate and stale messages run nothing. Waits first if the receiver has reached its
  * `concurrency` in this process.
  *
- * @returns the delivery's new status, or null if it did not run
- * @throws {TaskRefused} for a malformed message or unsupported version. Do not requeue it: the delivery is claimed
- * again when its lease lapses
+ * @returns the delivery's new status, as `deliverOne` gives it, or null if it did not run
+ * @throws {TaskRefused} for a malformed message, an unsupported version or another outbox's message. Do not requeue it:
+ * the delivery is claimed again when its lease lapses
  * @throws the database's error if it is unreachable; let the queue redeliver the message
  *
  * @example In a worker
@@ -43,9 +44,16 @@ export async function deliverTask(
   options: DeliverTaskOptions = {},
 ): Promise<"succeeded" | "failed" | "dead" | "pending" | null> {
   const core = coreOf(outbox, "deliver a task");
-  const { deliveryId, claimedBy, claimedAt } = checkedMessage(message);
+  return await withOutboxName(core.name, () => runTask(core, checkedMessage(message), options));
+}
+
+async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOptions): ReturnType<typeof deliverTask> {
+  const { outbox, deliveryId, claimedBy, claimedAt } = message;
+  const isForeign = outbox !== undefined && outbox !== core.name;
+  // While a name is being rolled out, a worker without one may be the right outbox. The claim decides.
+  if (isForeign && core.name !== undefined) throw wrongOutbox(outbox);
   options.signal?.throwIfAborted();
-  await deliveryStateOf(core).databaseCheck.requireOnce();
+  await core.databaseCheck.requireOnce();
   const [row] = await core.storage.findDeliveries({ deliveryId });
   const receiver = row && core.registry.receivers.get(row.receiverKey);
   // Not an orphan, because the relay that enqueued it lists the receiver. Let the lease lapse.
@@ -67,6 +75,7 @@ export async function deliverTask(
   const fence = { id: deliveryId, claimedBy, claimedAt: BigInt(claimedAt) };
   const claim = row && await pipeline.fetcher.takeOver(fence, row.receiverKey);
   if (claim?.rows.length) return statusOfOne(await pipeline.deliver(claim));
+  if (isForeign) throw wrongOutbox(outbox);
   log.warn(
     "delivery {delivery} is not claimed as its message says (settled, released, or taken over): nothing is run",
     {
@@ -76,18 +85,27 @@ export async function deliverTask(
   return null;
 }
 
+/** Also logs, because queue adapters log only an error's class. */
+function wrongOutbox(name: string): TaskRefused {
+  const advice = "pass deliverTask the outbox that message.outbox names";
+  log.error(`a task of outbox {expected} reached another outbox; ${advice}`, { expected: name });
+  return new TaskRefused(`it belongs to outbox ${JSON.stringify(name)}`, advice);
+}
+
 // An incomplete claim must never run unfenced, and invalid values must not surface as retryable database errors.
 function checkedMessage(message: TaskMessage): TaskMessage {
   const given = message as Partial<Record<keyof TaskMessage, unknown>> | null | undefined;
   if (typeof given !== "object" || given === null) throw new TaskRefused("the message is not an object");
-  const { v, deliveryId, claimedBy, claimedAt } = given;
+  const { v, outbox, deliveryId, claimedBy, claimedAt } = given;
   if (v !== 1) throw new TaskRefused("the message is of another version");
   if (!isInt64Text(deliveryId)) throw new TaskRefused("its deliveryId is not a valid id");
   if (!isInt64Text(claimedAt)) throw new TaskRefused("its claimedAt is not a timestamp");
   if (typeof claimedBy !== "string" || claimedBy === "" || claimedBy.includes("\0") || !claimedBy.isWellFormed()) {
     throw new TaskRefused("its claimedBy is not a worker name");
   }
-  return { v, deliveryId, claimedBy, claimedAt };
+  // A queue with a schema may fill in null.
+  if (typeof (outbox ?? "") !== "string") throw new TaskRefused("its outbox is not a name");
+  return { v, deliveryId, claimedBy, claimedAt, ...outbox ? { outbox: outbox as string } : {} };
 }
 
 // Timestamps have the same 64-bit range as ids.

@@ -12,6 +12,8 @@ const SETTLE_TIMEOUT_MS = 5_000;
 const SLOT_WAIT_TIMEOUT_MS = 1_000;
 /** A delivery that has been due this long is a backlog, not one that another eager call is about to claim. */
 const BACKLOG_MS = 1_000;
+/** How long a relay counts as running after its heartbeat. */
+const RELAY_ALIVE_MS = 20_000;
 
 /**
  * Claims the rows just committed for eager receivers, and returns a function that delivers them. The claims are ordinary
@@ -24,17 +26,20 @@ export async function claimEager(
 ): Promise<() => Promise<void>> {
   // Only order is at risk here: rows that this role cannot see are left to the relay.
   if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
-    await deliveryStateOf(core).databaseCheck.requireOnce();
+    await core.databaseCheck.requireOnce();
   }
   // Lowered first, or every commit would log the warning.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);
+  // Rows that fit their limits make way for others only if a relay will deliver them.
+  const mayYield = await hasRelayForLimited(core, receiverKeys);
   const pipeline = new DeliveryPipeline(core, {
     worker: workerName("eager"),
     concurrency: clampedConcurrency(core.storage, concurrency),
     settleTimeoutMs: SETTLE_TIMEOUT_MS,
-    onOverLimit: ({ receiverKey }) => watchBacklog(core, receiverKey),
+    reservesForTargets: mayYield && core.settings.reservedSlots !== 0,
   });
-  const claim = await pipeline.fetcher.fetchOnly(await withoutBacklog(core, receiverKeys), { eventIds });
+  const claim = await pipeline.claimOnly(await withoutBacklog(core, receiverKeys), { eventIds });
+  for (const key of mayYield ? claim.atLimit : claim.overLimit) watchBacklog(core, key);
   return async () => {
     using running = pipeline;
     await deliver(running, claim);
@@ -43,7 +48,7 @@ export async function claimEager(
 
 /** Releases rows that wait behind slow handlers, and claims those that no relay took as slots become free. */
 async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<void> {
-  const { admission, scheduler, fetcher, completer: { rejections } } = pipeline;
+  const { admission, scheduler, completer: { rejections } } = pipeline;
   const released: ClaimedDelivery[] = [];
   const signal = rejections.failed;
   await pipeline.submit(claim, {
@@ -58,16 +63,31 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
         await scheduler.waitUntil(() => state.available > 0, signal);
         if (signal.aborted) break;
         const deliveryIds = rows.splice(0, state.available).map(({ fence }) => fence.id);
-        await pipeline.submit(await fetcher.fetchOnly([key], { deliveryIds }), { signal });
+        await pipeline.submit(await pipeline.claimOnly([key], { deliveryIds }), { signal });
       }
     }
   } finally {
-    await scheduler.idle();
+    await pipeline.idle();
   }
   if (rejections.firstRejection) throw rejections.firstRejection;
 }
 
-/** Called when a delivery is left to the relay. Later ones must not keep taking the limit that it waits for. */
+/** Whether any of the receivers has limits, and each that does is in the lane of a running relay. */
+async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<boolean> {
+  const { registry, clock, storage } = core;
+  const { relayedUntil } = deliveryStateOf(core);
+  const limited = keys.map((key) => registry.receivers.get(key)!.policy).filter(({ limits }) => limits);
+  const isRelayed = (): boolean => limited.every(({ lane }) => (relayedUntil.get(lane) ?? 0) > clock.monotonic());
+  if (isRelayed()) return limited.length > 0;
+  for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
+    const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
+    const { lanes = [] }: { lanes?: string[] } = JSON.parse(report);
+    for (const lane of lanes) relayedUntil.set(lane, Math.max(until, relayedUntil.get(lane) ?? 0));
+  }
+  return isRelayed();
+}
+
+/** Called when a limit is reached. Older deliveries may be waiting for it, and later ones must not keep taking it. */
 function watchBacklog(core: Core, key: string): void {
   const { registry, clock } = core;
   const delivery = deliveryStateOf(core);

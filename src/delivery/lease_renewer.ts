@@ -2,6 +2,7 @@ import type { Fence } from "../storage/settlement.ts";
 import { claimKey, latestClaims } from "../storage/shared/settle.ts";
 import type { Renewal } from "../storage/storage.ts";
 import { errorType, logger } from "../util/log.ts";
+import type { WriteOutage } from "../util/write_outage.ts";
 import { AttemptSet } from "./attempt_set.ts";
 
 const log = logger(["delivery"]);
@@ -30,19 +31,23 @@ export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
  */
 export class LeaseRenewer {
   readonly #send: Renew;
+  readonly #outage: WriteOutage | undefined;
   readonly #held = new AttemptSet<"leaseIndex", HeldLease>("leaseIndex");
   #timer: ReturnType<typeof setTimeout> | undefined;
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
   #failing = false;
 
-  constructor(send: Renew) {
+  /** @param outage learns of failed renewals, so that the worker does not claim its own lapsed rows again */
+  constructor(send: Renew, outage?: WriteOutage) {
     this.#send = send;
+    this.#outage = outage;
   }
 
   /** Starts renewing claims made no earlier than the monotonic time `claimedAt`. */
   add(leases: readonly HeldLease[], claimedAt: number): void {
     for (const lease of leases) {
+      if (this.#held.has(lease)) continue;
       lease.renewedAt = claimedAt;
       this.#held.add(lease);
       const due = claimedAt + lease.leaseMs / 3;
@@ -53,11 +58,16 @@ export class LeaseRenewer {
   /** Stops renewing a claim. Its lease lapses unless an outcome is recorded. */
   delete(lease: HeldLease): void {
     this.#held.delete(lease);
+    // No later renewal would notice the end of the outage.
+    if (this.#failing && this.#held.size === 0) this.#outage?.clear(this);
   }
 
-  /** Renews a nearly expired lease before its handler starts. A blocked event loop or an outage can delay renewals. */
-  async ensureLive(lease: HeldLease): Promise<void> {
-    if (!this.isLive(lease, performance.now())) await this.#renew();
+  /**
+   * Renews a nearly expired lease before its handler starts. A blocked event loop or an outage can delay renewals.
+   * Returns a promise only if that is needed.
+   */
+  ensureLive(lease: HeldLease): Promise<unknown> | void {
+    if (this.#held.has(lease) && performance.now() - lease.renewedAt >= lease.leaseMs * 0.8) return this.#renew();
   }
 
   /**
@@ -72,11 +82,6 @@ export class LeaseRenewer {
     await this.#renewing;
     if (!await this.#renew()) throw new Error("Cannot hand a delivery over: its lease could not be renewed");
     return this.#held.has(lease);
-  }
-
-  /** Whether the handler can start without a renewal. */
-  isLive(lease: HeldLease, now: number): boolean {
-    return !this.#held.has(lease) || now - lease.renewedAt < lease.leaseMs * 0.8;
   }
 
   /** Stops renewing. */
@@ -131,9 +136,11 @@ export class LeaseRenewer {
         });
       }
       this.#failing = true;
+      if (this.#held.size > 0) this.#outage?.report(this, error);
       return false;
     }
     this.#failing = false;
+    this.#outage?.clear(this);
     for (const lease of leases) {
       // The handler ended meanwhile, so the row may be settled rather than lost.
       if (!this.#held.has(lease)) continue;

@@ -1,112 +1,219 @@
 import type { Core } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
-import { captureContext } from "../util/async_context.ts";
+import type { ClaimOnlyRequest } from "../storage/storage.ts";
 import type { Instant } from "../util/instant.ts";
-import { errorType, logger, LogThrottle } from "../util/log.ts";
+import { WriteOutage } from "../util/write_outage.ts";
 import { Admission, type AdmissionOptions } from "./admission/admission.ts";
-import type { TargetGate } from "./admission/target_gate.ts";
-import { Attempt, Timing } from "./attempt.ts";
-import { Completer, type DeliveryCounts } from "./completer/completer.ts";
+import { admissible, type Claim, type Hold, planClaims, refusalOf } from "./admission/policy.ts";
+import { Rotation } from "./admission/receiver_state.ts";
+import type { Attempt } from "./attempt.ts";
+import { AttemptRunner, type AttemptScheduler } from "./attempt_runner.ts";
+import type { Completer, DeliveryCounts } from "./completer/completer.ts";
 import type { SettlementBatcherOptions } from "./completer/settlement_batcher.ts";
-import { Executor } from "./executor/executor.ts";
-import { groupForBatches } from "./executor/open_batches.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
+import { HandOver } from "./hand_over.ts";
+import { LeaseRenewer } from "./lease_renewer.ts";
+import { Limiter } from "./limits/limiter.ts";
+import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
-
-const log = logger(["delivery"]);
+import { Suspensions } from "./scheduler/suspensions.ts";
+import { deliveryStateOf } from "./state.ts";
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions
-  extends Omit<FetcherOptions, "within">, Omit<AdmissionOptions, "serial">, SettlementBatcherOptions {
+  extends
+    FetcherOptions,
+    Omit<AdmissionOptions, "serial" | "isStrict">,
+    Omit<SettlementBatcherOptions, "outage" | "onRetry"> {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
   /** Claims in due order across targets. Default: only with one slot. */
   readonly isStrict?: boolean;
+  /** Keeps part of a receiver's concurrency limits for its idle targets. Default: if slots are reserved, unless strict. */
+  readonly reservesForTargets?: boolean;
+  /** Runs receivers with `site: "task"` in this process instead of enqueuing them. */
+  readonly runsTasks?: boolean;
+  /** The time that decides what is due, for tests. Default: the outbox's clock. */
+  readonly claimNow?: Instant | undefined;
   /** The time recorded with outcomes, for tests. Default: the outbox's clock. */
   readonly settleNow?: Instant | undefined;
   /** Called when more rows may be claimable: a retry was scheduled, a row released, or an ordering key freed. */
   readonly onClaimable?: () => void;
-  /** Called with each claimed row that is released because it would exceed a limit. */
-  readonly onOverLimit?: (row: ClaimedDelivery) => void;
+  /** While `isOn`, a success may claim the next row of its ordering key, which waits for a slot within these limits. */
+  readonly handOver?: WaitLimits & { isOn(): boolean };
+}
+
+/** A claim whose rows are within their limits. */
+export interface AdmittedClaim extends ClaimResult {
+  /** The receivers that have now reached a limit. */
+  readonly atLimit: readonly string[];
+  /** Those of them of which a row did not fit. */
+  readonly overLimit: readonly string[];
 }
 
 /**
- * Connects the four components that a delivery passes through:
+ * Connects the components that a delivery passes through:
  *
- * 1. The fetcher claims due rows within their receivers' limits, and renews their leases.
- * 2. The scheduler queues them and starts each when `Admission` allows it, which also sizes the claims.
- * 3. The executor decodes the payload and runs the receiver.
- * 4. The completer decides the settlement, records it and reports it.
+ * 1. The policy plans claims from what `admission` knows.
+ * 2. The fetcher runs them, and the limiter counts their rows against the stored limits.
+ * 3. The scheduler queues the rows, and starts them in the order that the policy chooses.
+ * 4. The runner calls the receiver, records the outcome and reports it.
  *
- * The relay, `deliverPending`, `deliverOne`, eager delivery and tasks each get claims from `fetcher` and pass them to
- * `submit`. The methods below follow one delivery from there to its end.
+ * The relay, `deliverPending`, `deliverOne`, eager delivery and tasks each get a claim and pass it to `submit`.
  */
 export class DeliveryPipeline implements Disposable {
   readonly admission: Admission;
+  readonly pauses: PauseCache;
   readonly fetcher: Fetcher;
+  /** Undefined if no receiver has limits. */
+  readonly limiter: Limiter | undefined;
   readonly scheduler: Scheduler;
-  readonly executor: Executor;
+  readonly suspensions: Suspensions;
+  readonly runner: AttemptRunner;
   readonly completer: Completer;
+  readonly handOver: HandOver;
+  /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
+  readonly outage: WriteOutage;
+  /** Transactions that cannot be opened. Other deliveries still start, because one row may be the cause. */
+  readonly openings: WriteOutage;
   readonly #core: Core;
   readonly #options: DeliveryPipelineOptions;
-  readonly #serial: boolean;
-  readonly #logThrottle = new LogThrottle();
-  /** The creator's async context. An attempt is often started by the end of another, whose context it must not inherit. */
-  readonly #isolate = captureContext();
+  readonly #leases: LeaseRenewer;
 
   constructor(core: Core, options: DeliveryPipelineOptions) {
+    const { clock, storage, registry, fairLanes } = core;
+    const { runsTasks = false, reservedSlots = 0, onClaimable = () => {} } = options;
+    const shared = deliveryStateOf(core);
     const within = options.within?.storageTx;
     const concurrency = within ? 1 : options.concurrency;
     // In serial mode a delivery keeps its slot until its outcome is recorded. A caller's transaction requires that, and
     // so does middleware that sets session state (a role, a tenant) and relies on `concurrency: 1`.
     const serial = within !== undefined || (core.aroundDelivery !== undefined && concurrency === 1);
+    const resolved = { ...options, concurrency, serial, isStrict: options.isStrict ?? concurrency === 1 };
+    const now = (): Instant | undefined => options.claimNow ?? clock.now();
     this.#core = core;
     this.#options = options;
-    this.#serial = serial;
-    const policy = { ...options, concurrency, serial };
-    this.admission = new Admission(policy, {
-      receivers: core.registry.receivers,
-      now: () => core.clock.monotonic(),
-      isPaused: (key, target) => this.fetcher.isPaused(key, target),
-      batchRoom: (key) => this.executor.batches.roomOf(key),
+    const openings = this.openings = new WriteOutage(options.awaitRepairUntil);
+    const outage = this.outage = new WriteOutage(options.awaitRepairUntil);
+    const leases = this.#leases = new LeaseRenewer((renewals) => storage.renew(renewals, clock.now()), outage);
+    // A transaction may see outdated pauses, which must not reach other pipelines.
+    const pauses = this.pauses = within ? new PauseCache(core, within) : shared.pauses;
+    const admission = this.admission = new Admission(resolved, {
+      receivers: registry.receivers,
+      fairLanes,
+      // Deliveries that were not planned must not use up their receiver's turns.
+      rotation: options.receivers ? shared.rotation : new Rotation(),
+      now: () => clock.monotonic(),
+      isPaused: (key, target) => pauses.remainingMs(key, now(), target) > 0,
+      hasPausedTarget: (key) => pauses.hasPausedTarget(key),
+      batchRoom: (key) => this.runner.batches.roomOf(key),
     });
-    this.fetcher = new Fetcher(core, { ...options, within }, {
-      targets: this.#targetGate(options.isStrict ?? concurrency === 1),
-      startable: (key) => this.admission.startable(this.admission.stateOf(key)),
-      release: (rows) => {
-        for (const row of rows) options.onOverLimit?.(row);
-        return this.submit({ rows, sentAt: performance.now() }, { signal: AbortSignal.abort() });
-      },
+    const limiter = this.limiter = !registry.hasLimits ? undefined : new Limiter(core, {
+      within,
+      now,
+      runsTasks,
+      ignoresRate: options.ignoreBackoff ?? false,
+      reservesForTargets: options.reservesForTargets ?? (reservedSlots > 0 && !resolved.isStrict),
+      localSlots: shared.localSlots,
+      onClaimable,
     });
-    this.executor = new Executor(core, this.fetcher.leases, { within, runsTasks: options.runsTasks ?? false });
-    this.completer = new Completer(core, options);
-    this.scheduler = new Scheduler(core, policy, this.admission, this.fetcher, {
-      batches: this.executor.batches,
-      start: (attempt) => this.completer.hasFailed ? this.#finish(attempt) : this.#isolate(this.#execute, attempt),
-      release: (attempt, delayMs) => this.#release(attempt, delayMs),
-      wake: () => options.onClaimable?.(),
+    const { keyCursor, orderingKeys } = shared;
+    this.fetcher = new Fetcher(core, { ...options, admission, limiter, pauses, keyCursor, within, now });
+    this.suspensions = new Suspensions(core, admission, shared.ambiguousFailures, onClaimable);
+    const scheduler = this.#attemptScheduler(onClaimable);
+    const runner = this.runner = new AttemptRunner(core, resolved, {
+      leases,
+      pauses,
+      limiter,
+      outage,
+      openings,
+      scheduler,
+      state: shared,
     });
-    this.executor.batches.onClosed = (attempt) => this.#onBatchClosed(attempt);
+    this.completer = runner.completer;
+    this.scheduler = new Scheduler(core, { admission, pauses, orderingKeys, limiter, runner, onClaimable });
+    this.handOver = new HandOver(core, {
+      worker: options.worker,
+      isAllowed: (attempt) => options.handOver!.isOn() && this.scheduler.mayHandOver(attempt),
+      submit: (claim) => void this.submit(claim, options.handOver),
+    });
   }
 
-  /** Combines admission's rules for targets with their stored limits. */
-  #targetGate(isStrict: boolean): TargetGate {
-    const { admission } = this;
+  /** Passes the runner's reports on to the components that decide what starts next. */
+  #attemptScheduler(onClaimable: () => void): AttemptScheduler {
+    const { admission, fetcher, limiter, suspensions } = this;
+    const settle = (attempt: Attempt): void => {
+      if (!suspensions.onSettled(attempt)) return;
+      this.scheduler.notify();
+      onClaimable();
+    };
     return {
-      isStrict,
-      holdsAny: (key) => {
-        const { receiver, targetBreaker } = admission.stateOf(key);
-        return receiver?.policy.limits?.perTarget !== undefined || (targetBreaker?.suspended().length ?? 0) > 0;
+      isPaused: ({ delivery }) => admission.inputs.isPaused(delivery.receiverKey, delivery.target),
+      readmit: ({ delivery, batch, probes }) => {
+        const state = admission.stateOf(delivery.receiverKey);
+        if (batch!.slot) state.targets!.resume(batch!.slot);
+        return refusalOf(admission, state, delivery.target, probes);
       },
-      waitMs: (key, target) =>
-        this.fetcher.limiter?.targetWaitMs(key, target) || admission.waitMs(admission.stateOf(key), target),
-      quotas: (key, [...candidates], limit) => {
-        const deal = (capOf?: (target: string) => number): Map<string, number> =>
-          admission.quotas(admission.stateOf(key), candidates, limit, capOf);
-        return this.fetcher.limiter?.targetQuotas(key, deal) ?? Promise.resolve(deal());
+      unfinished: () => this.scheduler.unfinished,
+      onExecuted: (attempt) => {
+        suspensions.onExecuted(attempt);
+        this.scheduler.onExecuted(attempt);
+      },
+      freeSlot: (attempt) => this.scheduler.freeSlot(attempt),
+      handOver: (attempt) => this.#options.handOver && this.handOver.pass(attempt),
+      onSettled: (attempt) => {
+        settle(attempt);
+        if (fetcher.onSettled(attempt)) onClaimable();
+      },
+      onReleased: ({ delivery }) => {
+        fetcher.onReleased(delivery);
+        onClaimable();
+      },
+      onFinished: (attempt) => {
+        if (limiter?.onFinished(attempt.delivery)) onClaimable();
+        settle(attempt);
+        this.scheduler.onFinished(attempt);
       },
     };
+  }
+
+  /**
+   * Plans and claims up to `size` due rows.
+   *
+   * @param isAhead see `planClaims`
+   */
+  async claim(size: number, isAhead: boolean = false): Promise<AdmittedClaim & { readonly plan: readonly Claim[] }> {
+    const { admission } = this;
+    const refreshing = this.pauses.refreshForClaim();
+    if (refreshing) await refreshing;
+    const limit = Math.min(size, admission.recoveryLimit);
+    const plan = planClaims(admission, limit, isAhead);
+    const fetched = await this.fetcher.fetch(plan, limit);
+    const claim = await this.#admit(fetched);
+    const backlogged = admission.slots.backlogged.size;
+    admission.onClaimed(fetched.asked, claim.rows);
+    if (admission.slots.backlogged.size < backlogged) this.scheduler.onSlotAvailable();
+    return { ...claim, plan };
+  }
+
+  /** Claims specific deliveries, or those of specific events, under the same pauses and limits. */
+  async claimOnly(keys: readonly string[], only: ClaimOnlyRequest["only"]): Promise<AdmittedClaim> {
+    return await this.#admit(await this.fetcher.fetchOnly(keys, only));
+  }
+
+  async #admit({ rows: claimed, sentAt }: ClaimResult): Promise<AdmittedClaim> {
+    const { admission, limiter } = this;
+    if (!limiter) return { rows: claimed, sentAt, atLimit: [], overLimit: [] };
+    const { rows, surplus, atLimit } = await limiter.admit(
+      claimed,
+      (key) => admissible(admission, admission.stateOf(key)),
+    ).catch(async (error) => {
+      await this.fetcher.tryRelease(claimed);
+      throw error;
+    });
+    if (surplus.length > 0) await this.release({ rows: surplus, sentAt });
+    return { rows, sentAt, atLimit, overLimit: surplus.map(({ receiverKey }) => receiverKey) };
   }
 
   /**
@@ -117,7 +224,7 @@ export class DeliveryPipeline implements Disposable {
   async deliver(claim: ClaimResult, { signal }: Pick<WaitLimits, "signal"> = {}): Promise<DeliveryCounts> {
     const { rejections, counts } = this.completer;
     await this.submit(claim, { signal: signal ? AbortSignal.any([signal, rejections.failed]) : rejections.failed });
-    await this.scheduler.idle();
+    await this.idle();
     if (rejections.firstRejection) throw rejections.firstRejection;
     return counts;
   }
@@ -128,119 +235,38 @@ export class DeliveryPipeline implements Disposable {
    * @returns how many got a slot within the limits
    */
   submit({ rows, sentAt }: ClaimResult, limits: WaitLimits = {}): Promise<number> {
-    const core = this.#core;
-    const attempts = groupForBatches(rows.map((row) => new Attempt(core, row, this.#options.graceMs, this.#isolate)));
-    if (core.observers.current) {
-      for (const attempt of attempts) attempt.timing = new Timing(sentAt);
-    }
-    // A caller's transaction keeps its rows locked, so their leases need no renewal.
-    if (!this.#options.within) this.fetcher.leases.add(attempts, sentAt);
-    return this.scheduler.schedule(attempts, limits);
+    return this.scheduler.schedule(this.runner.accept(rows, sentAt), limits);
   }
 
-  /** Runs an attempt to which the scheduler has given a slot. */
-  readonly #execute = (attempt: Attempt): void => {
-    if (attempt.receiver?.policy.giveUpAfterMs) attempt.pausedMs = this.fetcher.pauses.pausedMs(attempt.delivery);
-    if (!attempt.batch) this.fetcher.limiter?.onStarted(attempt.delivery);
-    if (!this.#serial && this.executor.tryFastPath(attempt, this.#completeFast)) return;
-    // Completion is a callback because `aroundDelivery` middleware wraps it together with the handler.
-    this.#finishAfter(attempt, this.executor.execute(attempt, () => this.#complete(attempt)));
-  };
-
-  /** A batch may have lingered, so its members are admitted again and timed from here. */
-  #onBatchClosed(attempt: Attempt): void {
-    const { delivery, batch, probes } = attempt;
-    const state = this.admission.stateOf(delivery.receiverKey);
-    if (batch!.slot) state.targets!.resume(batch!.slot);
-    const hold = this.admission.refusalOf(state, delivery.target);
-    if (hold === "paused" || (hold === "suspended" && !probes)) {
-      attempt.interrupt({ kind: "released", reason: new Error(`The delivery was ${hold} before its batch started`) });
-      void this.fetcher.limiter?.onReleased(delivery);
-    } else {
-      this.fetcher.limiter?.onStarted(delivery);
-    }
+  /** Gives up a claim without starting any of its rows. */
+  async release(claim: ClaimResult): Promise<void> {
+    await this.submit(claim, { signal: AbortSignal.abort() });
   }
 
-  /** Records the outcome of an attempt whose handler has ended. */
-  async #complete(attempt: Attempt): Promise<void> {
-    this.scheduler.onExecuted(attempt);
-    // If the outcome cannot be recorded within the lease, another worker must be able to claim the row.
-    this.fetcher.leases.delete(attempt);
-    await this.completer.commit(attempt);
-    if (!this.#serial) this.scheduler.freeSlot(attempt);
-    await this.completer.record(attempt);
-    await this.#report(attempt);
+  /** Resolves when every attempt has finished, and the stored limits have been corrected. */
+  async idle(): Promise<void> {
+    await this.scheduler.idle();
+    await this.limiter?.flushed;
   }
 
-  /** `#complete` without promises for a plain success: at full speed, collecting them is the relay's main cost. */
-  readonly #completeFast = (attempt: Attempt): void => {
-    if (attempt.outcome?.kind !== "succeeded" || attempt.context!.used) {
-      return this.#finishAfter(attempt, this.#complete(attempt));
-    }
-    this.fetcher.leases.delete(attempt);
-    this.scheduler.freeSlot(attempt);
-    this.completer.recordSuccess(attempt, this.#reportFast);
-  };
-
-  readonly #reportFast = (attempt: Attempt): void => {
-    if (attempt.probes || !attempt.wasRecorded) {
-      return this.#finishAfter(
-        attempt,
-        this.#isolate(() => this.#report(attempt)),
-      );
-    }
-    if (this.fetcher.onSettled(attempt)) this.#options.onClaimable?.();
-    this.completer.count(attempt);
-    this.#finish(attempt);
-  };
-
-  /** Passes the recorded outcome to the circuit breaker, the fetcher, metrics, logs and hooks. */
-  async #report(attempt: Attempt): Promise<void> {
-    const wasProbe = attempt.probes !== undefined;
-    this.scheduler.onSettled(attempt);
-    if (this.fetcher.onSettled(attempt) || wasProbe) this.#options.onClaimable?.();
-    this.completer.count(attempt);
-    await this.completer.report(attempt);
-  }
-
-  /** Releases the claim of an attempt that did not start. */
-  async #release(attempt: Attempt, delayMs: number): Promise<void> {
-    this.fetcher.leases.delete(attempt);
-    await this.completer.release(attempt, delayMs);
-    await this.fetcher.limiter?.onReleased(attempt.delivery);
-    this.#finish(attempt);
-    if (delayMs > 0) return;
-    this.fetcher.onReleased(attempt.delivery);
-    this.#options.onClaimable?.();
-  }
-
-  // No step should throw. If one does, the lease lapses and the other deliveries continue.
-  #finishAfter(attempt: Attempt, steps: Promise<void>): void {
-    void steps.catch((error) => {
-      log[this.#logThrottle.level("abandoned", "error")]("delivery {delivery} was abandoned after {error}", {
-        delivery: attempt.delivery.fence.id,
-        error: errorType(error),
-      });
-    }).finally(() => this.#finish(attempt));
-  }
-
-  #finish(attempt: Attempt): void {
-    this.fetcher.leases.delete(attempt);
-    if (this.fetcher.limiter?.onFinished(attempt.delivery)) this.#options.onClaimable?.();
-    this.scheduler.onFinished(attempt);
-    attempt.dropReferences();
+  /** The targets that are suspended or at a limit. */
+  *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
+    for (const held of this.suspensions.targets()) yield { ...held, hold: "suspended" };
+    yield* this.limiter?.heldTargets() ?? [];
   }
 
   /** Releases rows that are leased to this worker but never arrived, because the reply to a claim was lost. */
-  async releaseLostClaims(notYetSubmitted: readonly ClaimedDelivery[]): Promise<void> {
-    const known = [...notYetSubmitted, ...this.scheduler.unfinished.map(({ delivery }) => delivery)];
-    await this.#core.storage.releaseUnknown(this.#options.worker, known.map(({ fence }) => fence.id));
+  releaseLostClaims(notYetSubmitted: readonly ClaimedDelivery[]): Promise<void> {
+    return this.handOver.releasing(() => {
+      const known = [...notYetSubmitted, ...this.scheduler.unfinished.map(({ delivery }) => delivery)];
+      return this.#core.storage.releaseUnknown(this.#options.worker, known.map(({ fence }) => fence.id));
+    });
   }
 
   /** Stops lease renewal and timeouts. */
   [Symbol.dispose](): void {
-    this.fetcher.leases.close();
-    this.fetcher.limiter?.close();
-    this.executor.close();
+    this.#leases.close();
+    this.limiter?.close();
+    this.runner.close();
   }
 }

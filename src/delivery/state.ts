@@ -2,11 +2,11 @@ import type { Core } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import type { Clock } from "../util/clock.ts";
 import type { Observers } from "../util/observers.ts";
-import { DatabaseCheck, needsOf } from "./database_check.ts";
-import { FairShare } from "./fetcher/fair_share.ts";
+import { Rotation } from "./admission/receiver_state.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
 import { LocalSlots } from "./limits/local_slots.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
+import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
 
@@ -21,31 +21,21 @@ export function deliveryStateOf(core: Core): DeliveryState {
 
 /** In-memory state that all pipelines of one outbox share. None of it needs to survive a restart. */
 class DeliveryState {
-  readonly fairShare: FairShare = new FairShare();
+  readonly rotation: Rotation = new Rotation();
   readonly keyCursor: KeyCursor = new KeyCursor();
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
+  readonly ambiguousFailures: AmbiguousFailures = new AmbiguousFailures();
   readonly localSlots: LocalSlots = new LocalSlots();
-  /** Monotonic time at which each limited receiver last got rows. */
-  readonly limitedClaimAt: Map<string, number> = new Map();
-  /** Whether limited receivers filled the last claim. The others then go first in the next. */
-  limitedFilledClaim = false;
   /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
   readonly eagerBacklogUntil: Map<string, number> = new Map();
+  /** Monotonic time until which eager delivery counts on a relay for each lane. */
+  readonly relayedUntil: Map<string, number> = new Map();
   readonly pauses: PauseCache;
-  readonly databaseCheck: DatabaseCheck;
   readonly versionSkew: VersionSkew;
-  /**
-   * Receivers whose transaction once lasted more than half their lease. On Postgres, other receivers' successes are
-   * written before the work, which saves a row lock. Recording a failure then requires a rollback, after which only the
-   * lease protects the row. These receivers therefore lock the row first.
-   */
+  /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string> = new Set();
   /** Receivers already warned about deferring without `giveUpAfter`. */
   readonly warnedOfDeferral: Set<string> = new Set();
-  /** The kinds of claim, starting with the one that went first longest ago. */
-  readonly claimKinds: ("ordered" | "unordered" | "byTarget")[] = ["ordered", "unordered", "byTarget"];
-  /** Whether any receiver has targets. */
-  readonly hasTargets: boolean;
   /** Monotonic time at which missing ordering keys were last assigned. */
   orderKeysAssignedAt = -Infinity;
   readonly #clock: Clock;
@@ -54,9 +44,7 @@ class DeliveryState {
 
   constructor(source: Core) {
     const { clock, observers, settings: { orphanAfterMs } } = source;
-    this.hasTargets = [...source.registry.receivers.values()].some(({ policy }) => policy.targets !== undefined);
     this.pauses = new PauseCache(source);
-    this.databaseCheck = new DatabaseCheck(source.storage, needsOf(source));
     this.#clock = clock;
     this.#observers = observers;
     this.versionSkew = new VersionSkew(clock, orphanAfterMs);

@@ -1,5 +1,7 @@
 import { trackInBackground } from "../util/background.ts";
 import type { Core } from "../core.ts";
+import { errorDetail } from "../retry/error_detail.ts";
+import { formatErrorDetail } from "../retry/error_text.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 
@@ -39,6 +41,10 @@ export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Pro
   if (fired.length === 0) return undefined;
   core.liveness.isWriter = true;
   core.announceIfDue();
+  // After a savepoint of the user's, only the database knows which events were committed.
+  if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core, fired)) {
+    return filterCommitted(core, fired).then((committed) => run(core, committed));
+  }
   if (!fired.every(needsOnlyWake)) return run(core, fired);
   reportFired(core, fired);
   wake(core, fired);
@@ -51,8 +57,8 @@ export function dependsOnCommit(core: Core, fired: readonly AfterCommit[]): bool
 }
 
 /** The common case, with nothing to await. */
-function needsOnlyWake({ eagerKeys, onCommit, firedIn }: AfterCommit): boolean {
-  return eagerKeys.length === 0 && onCommit.length === 0 && !firedIn.hadForeignSavepoints;
+function needsOnlyWake({ eagerKeys, onCommit }: AfterCommit): boolean {
+  return eagerKeys.length === 0 && onCommit.length === 0;
 }
 
 function reportFired(core: Core, fired: readonly AfterCommit[]): void {
@@ -63,9 +69,7 @@ function wake(core: Core, fired: readonly AfterCommit[]): void {
   if (fired.some((one) => one.owed)) core.wake();
 }
 
-async function run(core: Core, all: readonly AfterCommit[]): Promise<void> {
-  // After a driver-level savepoint, only the database knows which events were committed.
-  const fired = all.some((one) => one.firedIn.hadForeignSavepoints) ? await filterCommitted(core, all) : all;
+async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   reportFired(core, fired);
   // Claim eager rows before waking the relays, which would otherwise race for them.
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
@@ -91,9 +95,14 @@ async function run(core: Core, all: readonly AfterCommit[]): Promise<void> {
       try {
         await call();
       } catch (error) {
-        log.error("on-commit receiver {receiver} failed with {error}; it will not be retried", {
+        const message = "on-commit receiver {receiver} failed with {error}; it will not be retried";
+        const detail = core.settings.logErrorDetails && formatErrorDetail(errorDetail(error));
+        log.error(detail ? `${message}\n{detail}` : message, {
           receiver: receiverKey,
           error: errorType(error),
+          hint:
+            'The error is not stored; log it with the setting logErrorDetails. For retries, remove mode: "on-commit"',
+          ...detail && { detail },
         });
       }
     }

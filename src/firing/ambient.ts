@@ -118,6 +118,12 @@ export function openTransaction(core: Core, inner?: AmbientTransaction): Ambient
   return current;
 }
 
+/** Whether this transaction or one around it is open, on any database. */
+export function isAnyOpen(transaction: AmbientTransaction | undefined): boolean {
+  while (transaction?.open === false) transaction = transaction.outer;
+  return transaction !== undefined;
+}
+
 /**
  * Rejects a nested transaction on a single-writer database, where it would deadlock.
  *

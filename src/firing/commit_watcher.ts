@@ -9,6 +9,7 @@ import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, findCommitted, inFiringOrder, startAfterCommit } from "./after_commit.ts";
 import { backendOf, LOOKUP_TIMEOUT_MS } from "./open_joins.ts";
 import { captureScope } from "./scope.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 const log = logger(["firing"]);
 
@@ -114,10 +115,11 @@ export class CommitWatcher {
 
   #poll(): Promise<void> {
     this.#cancelTimer();
-    return this.#polling ??= outsideRequests(() => this.#runEnded()).finally(() => {
-      this.#polling = undefined;
-      this.#schedule();
-    });
+    return this.#polling ??= outsideRequests(withOutboxName<Promise<void>>, this.#core.name, () => this.#runEnded())
+      .finally(() => {
+        this.#polling = undefined;
+        this.#schedule();
+      });
   }
 
   async #runEnded(): Promise<void> {
@@ -141,7 +143,7 @@ export class CommitWatcher {
   /** Stops watching the events of ended transactions, and returns those that were committed. */
   async #takeCommitted(): Promise<AfterCommit[]> {
     const all = [...new Set([...this.#pending].map(({ firedIn }) => backendOf(firedIn)))];
-    const ended = await this.#core.storage.operations.endedTransactions?.(all) ?? all.filter((tx) => !tx.isOpen);
+    const ended = await this.#core.storage.operations.endedTransactions(all);
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
     const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(backendOf(firedIn))));

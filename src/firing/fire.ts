@@ -2,6 +2,8 @@ import { type Core, inside, type Outbox } from "../core.ts";
 import type { BatchDelivery } from "../declaration/batch.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { EventInstance } from "../declaration/event.ts";
+import { DatabaseUnreachable, OutcomeUnknown } from "../errors.ts";
+import { failureCauseOf } from "../util/failure_policy.ts";
 import { logger } from "../util/log.ts";
 import { ambient, openTransaction } from "./ambient.ts";
 import { callsBack, fireInto } from "./fire_into.ts";
@@ -12,10 +14,14 @@ import { otherCopyHint } from "../util/copies.ts";
 
 const log = logger(["firing"]);
 const NO_OPTIONS = Object.freeze({});
+const JOIN_INSTEAD =
+  "Inside your own transaction, use fire(joinTransaction(outbox, trx), event): fire(outbox, event) " +
+  "needs a second connection, and hangs when the pool has none left";
 
 /**
- * Where an event is fired: a transaction, a receiver's context, one of a batch's deliveries, or an outbox (which opens a
- * transaction for it).
+ * Where an event is fired: a transaction, a receiver's context, or one of a batch's deliveries. Wrap a transaction of
+ * your driver or ORM with `joinTransaction(outbox, trx)`. An outbox opens a separate transaction, so never pass one
+ * from inside your own.
  */
 export type FireInto = Tx | DeliveryContext | BatchDelivery | Outbox;
 
@@ -23,7 +29,8 @@ export type FireInto = Tx | DeliveryContext | BatchDelivery | Outbox;
  * Writes an event and one delivery per durable receiver in the caller's transaction, in one statement. Inline receivers
  * run before it returns; everything else happens after the commit.
  *
- * @param into the transaction. In a receiver, pass its context so the new event commits with the acknowledgement.
+ * @param into the `tx` of `outbox.transaction`, or `joinTransaction(outbox, trx)` for a transaction of your own. In a
+ * receiver, pass its context so the new event commits with the acknowledgement.
  * @param event an event instance, such as `OrderPlaced({ orderId: 1 })`
  * @returns the event's id (UUID v7); null when it was discarded
  * @throws {PayloadRefused} when the payload is not JSON or does not match the schema; nothing was written
@@ -44,7 +51,20 @@ export type FireInto = Tx | DeliveryContext | BatchDelivery | Outbox;
  * console.log(id);
  * ```
  */
-export function fire(into: FireInto, event: EventInstance, options: FireOptions = NO_OPTIONS): Promise<string | null> {
+export function fire(
+  // No value has the second type. It puts the remedy into the compiler's error.
+  into: FireInto | (Tx & Outbox & { "in your own transaction, pass joinTransaction(outbox, trx)": never }),
+  event: EventInstance,
+  options: FireOptions = NO_OPTIONS,
+): Promise<string | null> {
+  if (typeof event === "function") {
+    return Promise.reject(
+      new TypeError(
+        "Cannot fire: expected what a declared event returns for a payload; call the event, as in " +
+          "fire(tx, OrderPlaced({ ... }))",
+      ),
+    );
+  }
   const { dedupeKey } = options;
   return fireEvents(
     into,
@@ -80,7 +100,7 @@ function first(ids: readonly (string | null)[]): string | null {
  * ```
  */
 export function fireAll(
-  into: FireInto,
+  into: FireInto | (Tx & Outbox & { "in your own transaction, pass joinTransaction(outbox, trx)": never }),
   events: readonly EventInstance[],
   options: FireAllOptions = NO_OPTIONS,
 ): Promise<(string | null)[]> {
@@ -119,7 +139,21 @@ function fireEvents<R>(
   const cause = source.cause ?? ambient()?.cause;
   const work = async (scope: TxScope): Promise<R> => toResult(await fireInto(scope, cause, events, options));
   if (source.outside && openTransaction(source.core) !== undefined) return fireBetween(source.core, events, work);
-  return source.fireIn(work, callsBack(source.core, events));
+  const firing = source.fireIn(work, callsBack(source.core, events));
+  return source.outside ? firing.catch(explainTimeout) : firing;
+}
+
+/** A pool that the callers' own transactions have exhausted looks like a database that does not respond. */
+function explainTimeout(error: unknown): never {
+  if (error instanceof DatabaseUnreachable && !(error instanceof OutcomeUnknown)) {
+    // The second form is the `connectionTimeoutMillis` of pg.
+    const isTimeout = failureCauseOf(error) === "noReply" || /timeout exceeded/.test(Object(error.cause).message);
+    if (isTimeout) {
+      const message = `${error.message}. ${JOIN_INSTEAD}`;
+      Object.assign(error, { message, stack: error.stack?.replace(error.message, () => message) });
+    }
+  }
+  throw error;
 }
 
 /** Allows `fire(outbox, ...)` between the transactions of `joining`. Inside one, the event would survive a rollback. */
@@ -162,5 +196,6 @@ function warnOutside(core: Core, events: readonly EventInstance[]): void {
   core.warnedEvents.add(name);
   log.warn("{event} was fired outside a transaction: it is stored even if the change it describes is not", {
     event: name,
+    hint: `${JOIN_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,
   });
 }

@@ -203,14 +203,16 @@ function requireUsefulDedupeKey(definition: AnyEventDefinition, dedupeKey: strin
   );
 }
 
-function keyOf(definition: AnyEventDefinition, decoded: unknown): string | null {
+/** The key that the declaration derives from a payload, if it declares one. */
+export function keyOf(definition: AnyEventDefinition, decoded: unknown): string | null {
   if (definition.key === undefined) return null;
   const key = definition.key(decoded);
   requireName(key, `fire "${definition.name}"`, "its key");
   return key;
 }
 
-function registerAfterCommit(scope: TxScope, { row, receivers, decoded, isOwed }: Prepared): void {
+/** Schedules the wake-up, eager deliveries and on-commit receivers of a written event. */
+export function registerAfterCommit(scope: TxScope, { row, receivers, decoded, isOwed }: Prepared): void {
   let eagerKeys: string[] | undefined;
   let onCommit: OnCommitCall[] | undefined;
   for (const receiver of receivers) {
@@ -234,7 +236,8 @@ function isInline({ policy }: Receiver): boolean {
   return policy.mode === "inline";
 }
 
-async function runInline(scope: TxScope, { row, receivers, decoded }: Prepared): Promise<void> {
+/** Runs an event's inline receivers. An error vetoes the scope. */
+export async function runInline(scope: TxScope, { row, receivers, decoded }: Prepared): Promise<void> {
   for (const receiver of receivers) {
     if (receiver.policy.mode !== "inline") continue;
     try {

@@ -2,6 +2,7 @@ import { type Logger, logger } from "../util/log.ts";
 import { type Core, inside } from "../core.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { Receiver } from "../declaration/receiver.ts";
+import { NoLongerNeeded } from "../errors.ts";
 import { isolate } from "../util/async_context.ts";
 import { dateOf } from "../util/instant.ts";
 import type { NewEvent } from "../storage/records.ts";
@@ -36,6 +37,10 @@ export class InlineContext implements DeliveryContext {
   /** Never aborts. Created lazily, because an AbortController is expensive relative to a fire. */
   get signal(): AbortSignal {
     return this.#signal ??= new AbortController().signal;
+  }
+
+  get outboxName(): string | undefined {
+    return this.#core.name;
   }
 
   get eventId(): string {
@@ -85,7 +90,17 @@ export class InlineContext implements DeliveryContext {
       scope: ambient()?.scope ?? NO_SCOPE,
       transaction: this.#scope ? ambientTransaction(this.#core, true) : ambient()?.transaction,
     };
-    await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
+    try {
+      await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
+    } catch (error) {
+      if (!(error instanceof NoLongerNeeded)) throw error;
+      if (!this.#scope) return;
+      // Passed on as it is, the veto would cancel the delivery of a durable receiver that fired this event.
+      throw new TypeError(
+        `Cannot cancel inline receiver "${this.receiverKey}": it has no delivery. Return instead of throwing NoLongerNeeded`,
+        { cause: error },
+      );
+    }
   }
 
   transaction(): Promise<Tx> {

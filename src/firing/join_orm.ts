@@ -48,13 +48,17 @@ export function drizzleSession(
   return session && kind && { session, kind };
 }
 
+/** On a stand-in that Drizzle is given for the client of one of the outbox's transactions, the key of that client. */
+export const LENT_CLIENT: unique symbol = Symbol.for("owed.lentClient");
+
 /** Unwraps a Drizzle transaction; undefined for other libraries' values. */
 export function joinDrizzle(value: unknown): OrmAccess | undefined {
   const session = drizzleSession(value)?.session;
   if (session === undefined) return undefined;
   rejectSyncDrizzle(value);
   if (!hasMethods(value, "rollback")) throw notATransaction("Drizzle", "db.transaction()");
-  return { client: session.tx ?? session.client };
+  const client = session.tx ?? session.client;
+  return { client: Object(client)[LENT_CLIENT] ?? client };
 }
 
 /** Throws for Drizzle on a synchronous SQLite driver, whose transaction would end before a fire has run. */

@@ -74,7 +74,7 @@ export async function joinTransactions<R, Client>(
     return result;
   } catch (error) {
     // The caller's own statement may be the first to meet a read-only server.
-    core.storage.failover?.onError(error);
+    core.storage.failover.onError(error);
     for (const scope of scopes) void scope.fail();
     // Prefer the veto to the driver's error about the transaction that it aborted.
     const vetoed = scopes.find((scope) => scope.veto !== undefined);

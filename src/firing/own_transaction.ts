@@ -3,15 +3,20 @@ import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
 import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
-/** Runs work in a transaction that the library opens and commits, then runs post-commit work. */
+/**
+ * Runs work in a transaction that the library opens and commits, then runs post-commit work.
+ *
+ * @param onEnded Called between the two, also after a rollback.
+ */
 export async function ownTransaction<R, Client>(
   core: Core<Client>,
   work: (tx: TxScope<Client>) => Promise<R> | R,
   signal?: AbortSignal,
+  onEnded?: () => void,
 ): Promise<R> {
   signal?.throwIfAborted();
   rejectSelfDeadlock(core as Core, "open a transaction");
-  const { result, fired } = await commit(core, work, signal);
+  const { result, fired } = await commit(core, work, signal, onEnded);
   await runAfterCommit(core as Core, fired);
   return result;
 }
@@ -31,6 +36,7 @@ async function commit<R, Client>(
   core: Core<Client>,
   work: (tx: TxScope<Client>) => Promise<R> | R,
   signal?: AbortSignal,
+  onEnded?: () => void,
 ): Promise<{ result: R; fired: readonly AfterCommit[] }> {
   const current = withTransaction(core as Core);
   try {
@@ -43,5 +49,6 @@ async function commit<R, Client>(
   } finally {
     // Tasks that outlive the transaction still see this object.
     current.transaction.open = false;
+    onEnded?.();
   }
 }

@@ -48,6 +48,7 @@ export async function deliveriesOfStored(
   return Array.from(targets, (target) => deliveryRow(core, event, receiver, target, at));
 }
 
-function countedFrom(firedAt: Instant, due: Due): Due {
+/** Turns a delay into the instant at which it ends. */
+export function countedFrom(firedAt: Instant, due: Due): Due {
   return due.dueInMs === null ? due : { dueAt: firedAt + BigInt(Math.round(due.dueInMs * 1000)), dueInMs: null };
 }

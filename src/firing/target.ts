@@ -3,6 +3,7 @@ import type { Tx } from "../declaration/context.ts";
 import { type FiringSource, TxScope } from "./transaction.ts";
 import type { Outbox } from "../core.ts";
 import { otherCopyHint } from "../util/copies.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 /** Where deliveries are made: an outbox, or a transaction of one that a test rolls back. */
 export interface DeliveryTarget {
@@ -32,7 +33,8 @@ export function deliveryTarget(into: Outbox | Tx, what: string): DeliveryTarget 
 export function inTarget<R>(into: Outbox | Tx, what: string, work: (target: DeliveryTarget) => Promise<R>): Promise<R> {
   try {
     const target = deliveryTarget(into, what);
-    return target.within === undefined ? work(target) : target.within.track(() => work(target));
+    const run = () => withOutboxName(target.core.name, () => work(target));
+    return target.within === undefined ? run() : target.within.track(run);
   } catch (error) {
     return Promise.reject(error);
   }

@@ -6,6 +6,8 @@ import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
 import { drizzleSession, joinAny } from "./join_orm.ts";
 import { Tracker } from "./tracker.ts";
+import { requireOwnDatabase } from "./own_database.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
 
 /** The internal interface behind the first argument of `fire`. */
 export interface FiringSource {
@@ -51,6 +53,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   #savepointIsOpen = false;
   #isAbandoned = false;
   #closed = false;
+  #databaseChecked: Promise<void> | undefined;
 
   constructor(core: Core, storageTx: StorageTransaction<Client>, joined = false) {
     this.core = core;
@@ -78,7 +81,8 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     return this as unknown as FiringSource;
   }
 
-  fireIn<R>(work: (scope: TxScope) => Promise<R>, callsBack = true): Promise<R> {
+  fireIn<R>(given: (scope: TxScope) => Promise<R>, callsBack = true): Promise<R> {
+    const work = this.#joined && this.core.name !== undefined ? this.#inOwnDatabase(given) : given;
     return this.track(async () => {
       this.#requireNoOpenSavepoint("fire in");
       const fire: Fire = { done: undefined };
@@ -94,6 +98,13 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
         this.#fires = this.#fires.length === 1 ? NONE : this.#fires.filter((one) => one !== fire);
       }
     });
+  }
+
+  #inOwnDatabase<R>(work: (scope: TxScope) => Promise<R>): (scope: TxScope) => Promise<R> {
+    return async (scope) => {
+      await (this.#databaseChecked ??= requireOwnDatabase(this.core, this.storageTx));
+      return await withOutboxName(this.core.name, () => work(scope));
+    };
   }
 
   // Savepoints nest per connection. Rolling one back would also undo concurrent work of the outer scope or of a sibling

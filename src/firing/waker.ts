@@ -1,4 +1,8 @@
 import type { Storage } from "../storage/storage.ts";
+import { realTimers } from "../util/clock.ts";
+import { completesWithin } from "../util/timeout.ts";
+
+const FLUSH_TIMEOUT_MS = 1_000;
 
 /**
  * Throttles relay notifications: sends the first immediately, then at most one per interval, and never drops the last.
@@ -9,8 +13,8 @@ export class Waker {
   readonly #intervalMs: number;
   #lastSent = -Infinity;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** Whether a notification is in flight. Prevents a pile-up while the database is unresponsive. */
-  #sending = false;
+  /** The notification in flight. Prevents a pile-up while the database is unresponsive. */
+  #sending: Promise<void> | undefined;
   #again = false;
 
   constructor(storage: Storage, intervalMs: number) {
@@ -33,20 +37,20 @@ export class Waker {
     }, wait);
   }
 
-  /** Sends any pending notification now. */
-  flush(): void {
-    if (this.#timer === undefined && !this.#again) return;
+  /** Sends any pending notification now, and waits briefly for the last, since the caller may end the pool next. */
+  async flush(): Promise<void> {
+    const isPending = this.#timer !== undefined || this.#again;
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#again = false;
-    this.#send();
+    if (isPending) this.#send();
+    if (this.#sending) await completesWithin(this.#sending, FLUSH_TIMEOUT_MS, realTimers);
   }
 
   #send(): void {
     this.#lastSent = performance.now();
-    this.#sending = true;
-    void this.#storage.wake().catch(() => {}).then(() => {
-      this.#sending = false;
+    this.#sending = this.#storage.wake().catch(() => {}).then(() => {
+      this.#sending = undefined;
       if (!this.#again) return;
       this.#again = false;
       this.wake();

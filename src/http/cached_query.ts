@@ -34,6 +34,11 @@ export class CachedQuery<T> {
     this.#options = options;
   }
 
+  /** The result of the query that ended last, however old. Undefined if that query failed. */
+  get latest(): T | undefined {
+    return this.#last?.result;
+  }
+
   /**
    * Returns the cached result if it is fresh, and otherwise queries.
    *
@@ -54,8 +59,10 @@ export class CachedQuery<T> {
   #start(now: number): void {
     const result = (async () => await this.#query())();
     const inFlight = this.#inFlight = { result, since: now };
-    result.then((result) => this.#last = { result, at: performance.now() }, () => {}).finally(() => {
-      if (this.#inFlight === inFlight) this.#inFlight = undefined;
-    });
+    result.then((result) => this.#last = { result, at: performance.now() }, () => this.#last = undefined).finally(
+      () => {
+        if (this.#inFlight === inFlight) this.#inFlight = undefined;
+      },
+    );
   }
 }

@@ -1,10 +1,10 @@
-import type { Context } from "hono";
 import type { Outbox } from "../core.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { durationFromText, millisecondsOf } from "../util/duration.ts";
 import { errorType, logger } from "../util/log.ts";
 import { runOnce } from "../relay/run_once.ts";
 import type { ResolvedCreateHealthAppOptions } from "./options.ts";
+import type { ProbeResult } from "./probes.ts";
 
 const log = logger(["http"]);
 const MAX_DEADLINE_MS = 3_600_000;
@@ -16,42 +16,35 @@ const MAX_DEADLINE_MS = 3_600_000;
  * @param findDatabaseProblem describes why the database is unusable, or returns undefined
  */
 export async function deliver(
-  c: Context,
   outbox: Outbox,
   { signal, concurrency, deadlineMs }: ResolvedCreateHealthAppOptions,
   findDatabaseProblem: () => Promise<string | undefined>,
-): Promise<Response> {
+): Promise<ProbeResult<object>> {
   const startedAt = performance.now();
-  const ms = parseDeadline(c.req.query("deadline")) ?? deadlineMs;
-  if (!(ms >= 1 && ms <= MAX_DEADLINE_MS)) {
-    return c.json(
-      { status: "refused", problem: "deadline must be a duration such as 25s, 2m or 500ms, up to 1h" },
-      400,
-    );
-  }
-  if (signal?.aborted) return c.json({ status: "draining" }, 503);
+  if (signal?.aborted) return { ok: false, body: { status: "draining" } };
   const response = (async () => {
     const problem = await findDatabaseProblem();
-    if (problem !== undefined) return c.json({ status: "unavailable", problem }, 503);
-    const leftMs = ms - (performance.now() - startedAt);
+    if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
+    const leftMs = deadlineMs - (performance.now() - startedAt);
     // The deadline has passed, so do not start work that cannot be reported.
-    if (leftMs <= 0) return late(c, ms);
-    return c.json(await runOnce(outbox, { deadlineMs: leftMs, concurrency, signal }));
+    if (leftMs <= 0) return late(deadlineMs);
+    return { ok: true, body: await runOnce(outbox, { deadlineMs: leftMs, concurrency, signal }) };
   })();
-  if (await completesWithin(response.then(() => {}, () => {}), ms)) return await response;
+  if (await completesWithin(response.then(() => {}, () => {}), deadlineMs)) return await response;
   response.catch((error) => log.warn("work started by POST /deliver failed with {error}", { error: errorType(error) }));
-  return late(c, ms);
+  return late(deadlineMs);
 }
 
-/** Parses `?deadline` to milliseconds: NaN if invalid, undefined if absent. */
-function parseDeadline(wanted: string | undefined): number | undefined {
+/** Parses `?deadline` to milliseconds: null if invalid, undefined if absent. */
+export function parseDeadline(wanted: string | undefined): number | null | undefined {
   if (wanted === undefined) return undefined;
   const duration = durationFromText(wanted);
-  return duration === undefined ? NaN : Math.round(millisecondsOf(duration, "deadline"));
+  const ms = duration === undefined ? NaN : Math.round(millisecondsOf(duration, "deadline"));
+  return ms >= 1 && ms <= MAX_DEADLINE_MS ? ms : null;
 }
 
-function late(c: Context, ms: number): Response {
+function late(ms: number): ProbeResult {
   const problem = `the deadline of ${ms / 1000} s has passed and work is still running: ` +
     `a receiver takes longer than that, or the database does not answer`;
-  return c.json({ status: "late", problem }, 503);
+  return { ok: false, body: { status: "late", problem } };
 }

@@ -1,19 +1,15 @@
 import { type Context, Hono } from "hono";
-import { coreOf, type Outbox } from "../core.ts";
+import { isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
 import { errorType, logger } from "../util/log.ts";
-import { backlogSnapshot, inboxSnapshot, isReadOnly, pendingMigrations } from "../operations/monitoring.ts";
-import { missingRights } from "../operations/privileges.ts";
-import { deliver } from "./deliver.ts";
-import { CachedQuery } from "./cached_query.ts";
-import { metricsOf } from "./metrics.ts";
-import { type CreateHealthAppOptions, resolveCreateHealthAppOptions } from "./options.ts";
-import { checkLiveness, checkReadiness, findDatabaseProblem, type ProbeResult } from "./probes.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
+import { parseDeadline } from "./deliver.ts";
+import type { CreateHealthAppOptions } from "./options.ts";
+import { endpointsOf, type OutboxEndpoints } from "./outbox_endpoints.ts";
+import type { ProbeResult } from "./probes.ts";
+import { exposition } from "./prometheus.ts";
 import { hasBearerToken } from "./token.ts";
-import { deliveryStateOf } from "../delivery/state.ts";
 
 const log = logger(["http"]);
-// Privileges rarely change.
-const PRIVILEGES_MAX_AGE_MS = 5_000;
 const PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8";
 
 /** A Hono application. Written as `InstanceType` so that the API documentation references no external type. */
@@ -33,6 +29,9 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *
  * The app monitors relays started by `runRelay` with the same outbox. It owns no timer or listening socket.
  *
+ * Given several outboxes, such as `{ eu, us }`, it answers for all of them under `outboxes`, or for one with
+ * `?outbox=NAME`. `/readyz` then returns 200 while any is ready, since the process still serves that one.
+ *
  * @throws {TypeError | RangeError} for an unknown option or one out of range, naming it and what is allowed
  *
  * @example Mount it in your application
@@ -51,37 +50,58 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  * console.log(await (await app.request("/outbox/livez")).text()); // {"status":"alive","loops":[]}
  * ```
  */
-export function createHealthApp(outbox: Outbox, options: CreateHealthAppOptions = {}): HealthApp {
-  const core = coreOf(outbox, "make the health app");
-  const resolved = resolveCreateHealthAppOptions(core, options);
-  const { signal, heartbeatTimeoutMs, timeoutMs, maxAgeMs, token } = resolved;
-  const metrics = metricsOf(core);
-  const queries = {
-    schema: new CachedQuery(() => pendingMigrations(core), { timeoutMs, maxAgeMs: 0 }),
-    readOnly: new CachedQuery(() => isReadOnly(core), { timeoutMs, maxAgeMs: 0 }),
-    rights: new CachedQuery(() => missingRights(core), { timeoutMs, maxAgeMs: PRIVILEGES_MAX_AGE_MS }),
+export function createHealthApp(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options?: CreateHealthAppOptions,
+): HealthApp;
+/** The same for one outbox. `Parameters` reads this last signature. */
+export function createHealthApp(outbox: Outbox, options?: CreateHealthAppOptions): HealthApp;
+export function createHealthApp(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options: CreateHealthAppOptions = {},
+): HealthApp {
+  const all = listOutboxes(outbox, "make the health app").map((one) => endpointsOf(one, options));
+  const isRecord = isOutboxRecord(outbox);
+  const { token } = options;
+
+  const requested = (c: Context): OutboxEndpoints[] => {
+    const wanted = isRecord ? c.req.query("outbox") : undefined;
+    return all.filter(({ name }) => wanted === undefined || name === wanted);
   };
-  const health = new CachedQuery(() => backlogSnapshot(core), { timeoutMs, maxAgeMs });
-  const inboxes = new CachedQuery(() => inboxSnapshot(core), { timeoutMs, maxAgeMs });
+  const unknown = (c: Context): Response => {
+    const problem = `outbox must be one of ${all.map(({ name }) => name).join(", ")}`;
+    return c.json({ status: "refused", problem }, 404);
+  };
+  const respond = async (c: Context, summarize: Summarize, ask: (one: OutboxEndpoints) => Answer | Promise<Answer>) => {
+    const asked = requested(c);
+    if (asked.length === 0) return unknown(c);
+    if (!isRecord || c.req.query("outbox") !== undefined) return send(c, await ask(asked[0]!));
+    const answers = await Promise.all(asked.map(async (one) => {
+      try {
+        return await ask(one);
+      } catch (error) {
+        return { ok: false, body: withOutboxName(one.name, () => failure(c, error)) };
+      }
+    }));
+    const { ok, body } = summarize(answers);
+    const outboxes = Object.fromEntries(asked.map(({ name }, index) => [name, answers[index]!.body]));
+    return send(c, { ok, body: { ...body, outboxes } });
+  };
 
   const app = new Hono();
   app.use(async (c, next) => {
     await next();
     c.header("cache-control", "no-store");
   });
-  app.onError((error, c) => {
-    log.error("{path} failed with {error}", { path: c.req.path, error: errorType(error) });
-    return c.json({ status: "failed", problem: errorType(error) }, 500);
+  app.onError((error, c) => c.json(failure(c, error), 500));
+  app.get("/livez", (c) => respond(c, allAlive, (one) => one.live()));
+  for (const path of ["/readyz", "/healthz"]) app.get(path, (c) => respond(c, anyReady, (one) => one.ready()));
+  app.get("/metrics", async (c) => {
+    const registries = await Promise.all(requested(c).map((one) => one.metrics()));
+    return registries.length === 0 ? unknown(c) : c.body(exposition(registries), 200, { "content-type": PROMETHEUS });
   });
-  const ready = async (c: Context) => respond(c, await checkReadiness(core, queries, signal));
-  app.get("/livez", (c) => respond(c, checkLiveness(core, heartbeatTimeoutMs)));
-  app.get("/readyz", ready);
-  app.get("/healthz", ready);
-  app.get("/metrics", async (c) => c.body(await metrics.text(health, inboxes), 200, { "content-type": PROMETHEUS }));
   if (token === undefined) return app;
 
-  // Start tracking now, so the first request can use durations measured by a relay.
-  deliveryStateOf(core).trackDurations();
   app.all("/deliver", async (c) => {
     if (!hasBearerToken(c.req.header("authorization"), token)) {
       c.header("www-authenticate", "Bearer");
@@ -91,11 +111,42 @@ export function createHealthApp(outbox: Outbox, options: CreateHealthAppOptions 
       c.header("allow", "POST");
       return c.json({ status: "refused", problem: "POST is required" }, 405);
     }
-    return await deliver(c, outbox, resolved, () => findDatabaseProblem(queries, true));
+    const deadlineMs = parseDeadline(c.req.query("deadline"));
+    if (deadlineMs !== null) return await respond(c, allDelivered, (one) => one.deliver(deadlineMs));
+    return c.json(
+      { status: "refused", problem: "deadline must be a duration such as 25s, 2m or 500ms, up to 1h" },
+      400,
+    );
   });
   return app;
 }
 
-function respond(c: Context, { ok, body }: ProbeResult): Response {
+type Answer = ProbeResult<object>;
+
+/** Gives one verdict on the answers of several outboxes. */
+type Summarize = (answers: readonly Answer[]) => Answer;
+
+function allAlive(answers: readonly Answer[]): Answer {
+  const ok = answers.every(({ ok }) => ok);
+  return { ok, body: { status: ok ? "alive" : "stalled" } };
+}
+
+function anyReady(answers: readonly Answer[]): Answer {
+  const ready = answers.filter(({ ok }) => ok).length;
+  if (ready > 0) return { ok: true, body: { status: ready === answers.length ? "ready" : "degraded" } };
+  const isDraining = answers.some(({ body }) => "status" in body && body.status === "draining");
+  return { ok: false, body: { status: isDraining ? "draining" : "unavailable" } };
+}
+
+function allDelivered(answers: readonly Answer[]): Answer {
+  return { ok: answers.every(({ ok }) => ok), body: { more: answers.some(({ body }) => "more" in body && body.more) } };
+}
+
+function failure(c: Context, error: unknown): object {
+  log.error("{path} failed with {error}", { path: c.req.path, error: errorType(error) });
+  return { status: "failed", problem: errorType(error) };
+}
+
+function send(c: Context, { ok, body }: Answer): Response {
   return c.json(body, ok ? 200 : 503);
 }

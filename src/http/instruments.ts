@@ -38,6 +38,7 @@ export interface Instruments {
   readonly inboxes: Inboxes;
   readonly consumerSeen: NumberMetric;
   readonly up: NumberMetric;
+  readonly gaugesAge: NumberMetric;
   readonly buildInfo: NumberMetric;
 }
 
@@ -104,7 +105,8 @@ export function createInstruments(registry: MetricFamily[]): Instruments {
       "When the consumer last announced that it reads this version of the topic.",
       ["consumer", "topic", "version"],
     ),
-    up: gauge("owed_up", "1 if the database gauges could be read; otherwise 0, and they are omitted."),
+    up: gauge("owed_up", "1 if the database gauges could be read in time, otherwise 0."),
+    gaugesAge: gauge("owed_gauges_age_seconds", "How long ago the database gauges were read."),
     buildInfo: gauge("owed_build_info", "Always 1; the labels identify the build.", [
       "version",
       "app",

@@ -1,7 +1,7 @@
 import { versions } from "node:process";
 import type { Core } from "../core.ts";
 import type { AttemptOutcome, AttemptReport } from "../util/observers.ts";
-import type { BacklogSnapshot, InboxSnapshot } from "../operations/monitoring.ts";
+import { currentTime, type GaugeSnapshot } from "../operations/monitor/monitoring.ts";
 import { VERSION } from "../version.ts";
 import { createInstruments, type Instruments } from "./instruments.ts";
 import type { HistogramSeries, MetricFamily } from "./prometheus.ts";
@@ -42,21 +42,23 @@ export class Metrics {
     });
   }
 
-  /** Renders a scrape. If the database fails, its gauges are omitted and `owed_up` is 0. */
-  async text(health: CachedQuery<BacklogSnapshot>, inboxes: CachedQuery<InboxSnapshot>): Promise<string> {
-    const { up } = this.#instruments;
+  /**
+   * Updates the metrics for a scrape. If the query is slow, `owed_up` is 0 and the previous result is served with its age, so that a
+   * large backlog cannot silence its own alerts. If the query fails, its gauges are omitted.
+   */
+  async collect(gauges: CachedQuery<GaugeSnapshot>): Promise<readonly MetricFamily[]> {
+    const { up, gaugesAge } = this.#instruments;
+    const current = await gauges.get().catch(() => undefined);
+    const snapshot = current ?? gauges.latest;
     this.#flushCounters();
-    try {
-      const [owed, inbox] = await Promise.all([health.get(), inboxes.get()]);
-      this.#setBacklogGauges(owed);
-      this.#setInboxGauges(inbox);
-      up.set({}, 1);
-    } catch {
-      // Stale values would be mistaken for current ones.
-      this.#resetGauges();
-      up.set({}, 0);
+    this.#resetGauges();
+    up.set({}, current ? 1 : 0);
+    if (snapshot) {
+      this.#setBacklogGauges(snapshot);
+      this.#setInboxGauges(snapshot);
+      gaugesAge.set({}, Math.max(0, Number(currentTime(this.#core) - snapshot.takenAt) / 1e6));
     }
-    return this.registry.map((metric) => metric.text()).join("\n");
+    return this.registry;
   }
 
   // Start each series at zero, so Prometheus sees its first increase.
@@ -104,8 +106,7 @@ export class Metrics {
     lastSuccess.set({}, (liveness.lastSuccess?.getTime() ?? 0) / 1000);
   }
 
-  #setBacklogGauges({ receivers, blockedKeys: blocked, pauses }: BacklogSnapshot): void {
-    this.#resetGauges();
+  #setBacklogGauges({ takenAt, backlog: { receivers }, blockedKeys: blocked, pauses }: GaugeSnapshot): void {
     const { backlog, oldestOwed, blockedKeys, paused } = this.#instruments;
     for (const receiver of this.#core.registry.durableKeys) {
       paused.set(
@@ -116,7 +117,6 @@ export class Metrics {
     for (const receiver of this.#core.registry.orderedKeys) {
       blockedKeys.set({ receiver }, blocked.get(receiver)?.keys ?? 0);
     }
-    const now = this.#core.clock.now() ?? BigInt(Date.now()) * 1000n;
     for (const receiver of this.#core.registry.durableKeys) oldestOwed.set({ receiver }, 0);
     for (const [state, gauge] of Object.entries(backlog)) {
       for (const receiver of this.#core.registry.durableKeys) gauge.set({ receiver }, 0);
@@ -128,11 +128,11 @@ export class Metrics {
     const oldest = receivers.filter((one) => one.oldestOwedSince !== null)
       .sort((one, other) => Number(other.oldestOwedSince! - one.oldestOwedSince!));
     for (const { receiverKey, oldestOwedSince } of oldest) {
-      oldestOwed.set({ receiver: this.#label(receiverKey) }, Math.max(0, Number(now - oldestOwedSince!) / 1e6));
+      oldestOwed.set({ receiver: this.#label(receiverKey) }, Math.max(0, Number(takenAt - oldestOwedSince!) / 1e6));
     }
   }
 
-  #setInboxGauges({ health, seen }: InboxSnapshot): void {
+  #setInboxGauges({ inboxes: health, consumersSeen: seen }: GaugeSnapshot): void {
     const { inboxes, consumerSeen } = this.#instruments;
     for (const { consumer, ...counts } of health) {
       for (const [state, gauge] of Object.entries(inboxes)) {
@@ -145,7 +145,7 @@ export class Metrics {
   }
 
   #resetGauges(): void {
-    const { backlog, oldestOwed, blockedKeys, paused, inboxes, consumerSeen } = this.#instruments;
+    const { backlog, oldestOwed, blockedKeys, paused, inboxes, consumerSeen, gaugesAge } = this.#instruments;
     const gauges = [
       ...Object.values(backlog),
       ...Object.values(inboxes),
@@ -153,6 +153,7 @@ export class Metrics {
       blockedKeys,
       paused,
       consumerSeen,
+      gaugesAge,
     ];
     for (const gauge of gauges) gauge.reset();
   }

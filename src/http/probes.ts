@@ -1,15 +1,14 @@
 import type { Core } from "../core.ts";
-import { MigrationsDiffer } from "../errors.ts";
+import { DatabaseUnreachable, MigrationsDiffer } from "../errors.ts";
 import { errorType } from "../util/log.ts";
 import type { MissingRight } from "../storage/operations.ts";
 import type { Migration } from "../storage/storage.ts";
 import { type CachedQuery, QueryTimeout } from "./cached_query.ts";
-import { deliveryStateOf } from "../delivery/state.ts";
 
 /** A probe's result and JSON response body. */
-export interface ProbeResult {
+export interface ProbeResult<Body = { readonly status: string } & Readonly<Record<string, unknown>>> {
   readonly ok: boolean;
-  readonly body: { readonly status: string } & Readonly<Record<string, unknown>>;
+  readonly body: Body;
 }
 
 /**
@@ -46,20 +45,29 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
+  const problem = findDatabaseOutage(core) ??
+    await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
-  return problem === undefined
-    ? { ok: true, body: { status: "ready" } }
-    : { ok: false, body: { status: "unavailable", problem } };
+  if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
+  // Only a warning: the process can still serve requests and fire, which is the point of an outbox.
+  const warnings = [...core.liveness.brokerOutages.values()]
+    .map(({ name, cause }) => `consumer "${name}" cannot receive from its broker: ${cause}`);
+  return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
+}
+
+/** Comes first, because a worker knows the cause where the probe's own query would only time out, or succeed. */
+function findDatabaseOutage({ liveness: { databaseError } }: Core): string | undefined {
+  if (!(databaseError instanceof DatabaseUnreachable)) return undefined;
+  return `work is waiting for the database (${errorType(databaseError)})`;
 }
 
 function findPermanentError(core: Core): string | undefined {
   const { liveness } = core;
-  const { databaseCheck } = deliveryStateOf(core);
+  const { databaseCheck } = core;
   // Only a relay repeats the check, and so notices the repair.
   if (liveness.relays.length > 0 && databaseCheck.fatal) return databaseCheck.fatal.what;
-  const loop = liveness.relays.flatMap(({ loops }) => loops).find(({ permanentError }) => permanentError);
-  return loop && `the database rejects the relay's statements with ${loop.permanentError}`;
+  const error = liveness.databaseError;
+  return error === undefined ? undefined : `the database rejects the relay's statements with ${errorType(error)}`;
 }
 
 /**
@@ -84,7 +92,7 @@ export async function findDatabaseProblem(
     // A newer schema is fine, because migrations are backward compatible. Failing here would remove every old process
     // from the load balancer before the new release has started.
     if (error instanceof MigrationsDiffer) return error.isNewer ? undefined : "the record of migrations was edited";
-    // A driver's message may hold a password, so only its class is shown.
+    // A driver's message may hold a password, so only its class, cause and code are shown.
     return `the database does not answer (${error instanceof QueryTimeout ? error.message : errorType(error)})`;
   }
 }

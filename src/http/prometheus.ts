@@ -3,6 +3,8 @@
  * @module
  */
 
+import { escapeEachLine } from "../util/escape.ts";
+
 /** Label values by name. */
 export type MetricLabels = Readonly<Record<string, string | number>>;
 
@@ -20,16 +22,33 @@ export abstract class MetricFamily<Value = unknown> {
 
   protected abstract lines(labels: string, value: Value): string[];
 
-  protected format(labels: MetricLabels): string {
-    return this.labelNames
-      .map((name) => `${name}="${String(labels[name]).replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`).join();
+  protected format(labels: MetricLabels, names = this.labelNames): string {
+    return names.map((name) => `${name}="${labelText(String(labels[name]))}"`).join();
   }
 
-  /** Formats all series. */
-  text(): string {
-    const lines = [...this.series].flatMap(([labels, value]) => this.lines(labels, value));
-    return [`# HELP ${this.name} ${this.help}`, `# TYPE ${this.name} ${this.type}`, ...lines, ""].join("\n");
+  /** Formats all series, each with these labels before its own. */
+  samples(common: MetricLabels = {}): string[] {
+    const prefix = this.format(common, Object.keys(common));
+    return [...this.series].flatMap(([own, value]) => this.lines([prefix, own].filter(Boolean).join(), value));
   }
+
+  /** Formats the metric's header and samples. */
+  text(samples: readonly string[] = this.samples()): string {
+    return [`# HELP ${this.name} ${this.help}`, `# TYPE ${this.name} ${this.type}`, ...samples, ""].join("\n");
+  }
+}
+
+/** A registry's metrics, and the labels that tell their series from those of other registries. */
+export interface LabelledMetrics {
+  readonly labels: MetricLabels;
+  readonly all: readonly MetricFamily[];
+}
+
+/** Formats registries that list the same metrics. The format allows a metric only one header and group of samples. */
+export function exposition(registries: readonly LabelledMetrics[]): string {
+  return registries[0]!.all
+    .map((metric, index) => metric.text(registries.flatMap(({ labels, all }) => all[index]!.samples(labels))))
+    .join("\n");
 }
 
 /** A counter or gauge. */
@@ -95,6 +114,11 @@ export class Histogram extends MetricFamily<HistogramSeries> {
       sampleLine(`${this.name}_count`, [labels], total),
     ];
   }
+}
+
+/** The format has an escape for line feeds only, so other control characters become the text of theirs. */
+function labelText(value: string): string {
+  return escapeEachLine(value).replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n");
 }
 
 function sampleLine(name: string, labels: readonly string[], value: number): string {

@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import type { WorkerReport } from "../operations/workers.ts";
+import type { WorkerReport } from "../operations/monitor/workers.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -20,15 +20,19 @@ export class Heartbeat implements AsyncDisposable {
   readonly #source: Pick<Core, "storage" | "clock">;
   readonly #worker: string;
   readonly #report: () => WorkerReport | Promise<WorkerReport>;
+  readonly #findError: () => unknown;
   readonly #stop = new AbortController();
   #writing: Promise<void> | undefined;
   #rejectedAt = -Infinity;
 
+  /** @param findError returns the database error that keeps the worker from working, if any */
   constructor(
     source: Pick<Core, "storage" | "clock">,
     worker: string,
     report: () => WorkerReport | Promise<WorkerReport>,
+    findError: () => unknown = () => undefined,
   ) {
+    this.#findError = findError;
     this.#source = source;
     this.#worker = worker;
     this.#report = report;
@@ -47,11 +51,13 @@ export class Heartbeat implements AsyncDisposable {
   async beat(): Promise<void> {
     const { storage, clock } = this.#source;
     try {
+      const error = this.#findError();
+      const databaseError = error === undefined ? undefined : errorType(error);
       // ASCII can be stored in every database encoding.
-      const report = JSON.stringify(await this.#report())
+      const report = JSON.stringify({ ...await this.#report(), databaseError })
         .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
       if (this.#stop.signal.aborted || clock.monotonic() - this.#rejectedAt < REJECTED_RETRY_MS) return;
-      await (this.#writing = storage.heartbeats?.write(this.#worker, report, KEEP_MS, clock.now()));
+      await (this.#writing = storage.heartbeats.write(this.#worker, report, KEEP_MS, clock.now()));
     } catch (error) {
       // The worker's own loop reports outages.
       if (rejectionScope(error) === undefined) {
@@ -68,7 +74,7 @@ export class Heartbeat implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort();
-    const removing = this.#writing?.finally(() => this.#source.storage.heartbeats?.remove(this.#worker));
+    const removing = this.#writing?.finally(() => this.#source.storage.heartbeats.remove(this.#worker));
     if (removing) await completesWithin(removing.catch(() => {}), REMOVE_TIMEOUT_MS);
   }
 }

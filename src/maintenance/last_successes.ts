@@ -1,48 +1,35 @@
+/** Stores each receiver's last success for `quietReceivers`. */
+import type { Core } from "../core.ts";
 import { trackInBackground } from "../util/background.ts";
-import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
-import type { Storage } from "../storage/storage.ts";
 
 const log = logger(["operations"]);
-const INTERVAL_MS = 300_000;
-/** Minimum interval between `recordSuccess` writes per receiver, and so their maximum staleness. */
+/** Minimum interval between a recorder's writes per receiver, and so their maximum staleness. */
 const SUCCESS_INTERVAL_MS = 60_000;
 
-/** Stores each receiver's last success for `quietReceivers`. */
-export class LastSuccessRecorder {
-  readonly #storage: Storage;
-  readonly #clock: Clock;
-  readonly #notedAt = new Map<string, number>();
-  #attemptedAt = -Infinity;
-
-  constructor(storage: Storage, clock: Clock) {
-    this.#storage = storage;
-    this.#clock = clock;
-  }
-
-  /** Derives last successes from delivery rows. After a failure, the next query just reads more rows. */
-  recordIfDue(background: Set<Promise<void>>): void {
-    const at = this.#clock.monotonic();
-    if (at - this.#attemptedAt < INTERVAL_MS) return;
-    this.#attemptedAt = at;
-    inBackground(background, this.#storage.operations.rememberSuccesses(this.#clock.now()));
-  }
-
-  /** Records a success that leaves no row, at most once a minute: exact for quiet receivers, cheap for busy ones. */
-  recordSuccess(receiverKey: string, background: Set<Promise<void>>): void {
-    const at = this.#clock.monotonic();
-    if (at - (this.#notedAt.get(receiverKey) ?? -Infinity) < SUCCESS_INTERVAL_MS) return;
-    this.#notedAt.set(receiverKey, at);
-    const written = this.#storage.operations.rememberSuccess(receiverKey, this.#clock.now());
-    // The next success tries again.
-    written.catch(() => this.#notedAt.delete(receiverKey));
-    inBackground(background, written);
-  }
+/** Derives last successes from delivery rows. After a failure, the next query just reads more rows. */
+export async function checkpointSuccesses({ storage, clock }: Core): Promise<void> {
+  await storage.operations.rememberSuccesses(clock.now()).catch(logFailure);
 }
 
-function inBackground(background: Set<Promise<void>>, writing: Promise<void>): void {
-  const running = writing.catch((error) => {
-    log.debug("could not record the last successes ({error})", { error: errorType(error) });
-  });
-  trackInBackground(background, running);
+/** Records successes that leave no row, at most once a minute: exact for quiet receivers, cheap for busy ones. */
+export function successRecorder(
+  { storage, clock, background }: Pick<Core, "storage" | "clock" | "background">,
+): (receiverKey: string) => void {
+  const notedAt = new Map<string, number>();
+  return (receiverKey) => {
+    const at = clock.monotonic();
+    if (at - (notedAt.get(receiverKey) ?? -Infinity) < SUCCESS_INTERVAL_MS) return;
+    notedAt.set(receiverKey, at);
+    const writing = storage.operations.rememberSuccess(receiverKey, clock.now()).catch((error) => {
+      // The next success tries again.
+      notedAt.delete(receiverKey);
+      logFailure(error);
+    });
+    trackInBackground(background, writing);
+  };
+}
+
+function logFailure(error: unknown): void {
+  log.debug("could not record the last successes ({error})", { error: errorType(error) });
 }

@@ -33,6 +33,11 @@ export interface SubscriptionRunOptions {
   readonly signal: AbortSignal;
   /** Call this once every queue is bound and consuming has started. */
   readonly onReady: () => void;
+  /**
+   * Call this with a short cause, such as `"credentials rejected"`, while no messages can be received, and with null
+   * once they can again. `/readyz` and `relay check` show the cause, so it must contain no secret.
+   */
+  readonly onOutage?: ((cause: string | null) => void) | undefined;
 }
 
 /** A source of messages. A broker adapter creates it from the application's client. */

@@ -4,6 +4,9 @@ import { type Catalogue, catalogueOf, type ConsumerSeen } from "../catalogue/cat
 import { breakingChanges, requireCatalogue } from "../catalogue/compare.ts";
 import { markdownOf } from "../catalogue/markdown.ts";
 import type { BreakingChange } from "../catalogue/rules.ts";
+import { compareStrings } from "../util/compare.ts";
+import { escapeEachLine } from "../util/escape.ts";
+import { dateOf } from "../util/instant.ts";
 import { rejectUnknownOptions, show } from "../util/validation.ts";
 
 /** Markdown for reading, JSON for comparison, or AsyncAPI 3.0 for tools. */
@@ -65,12 +68,16 @@ export function renderCatalogue(
     case "markdown":
       return markdownOf(catalogue, seen);
     case "json":
-      return `${JSON.stringify(seen === undefined ? catalogue : { ...catalogue, seen }, null, 2)}\n`;
+      return jsonOf(seen === undefined ? catalogue : { ...catalogue, seen });
     case "asyncapi":
-      return `${JSON.stringify(asyncapiOf(catalogue, options, seen), null, 2)}\n`;
+      return jsonOf(asyncapiOf(catalogue, options, seen));
   }
   const got = typeof format === "string" ? `"${format}"` : show(format);
   throw new TypeError(`Cannot render the catalogue: format must be "markdown", "json" or "asyncapi", got ${got}`);
+}
+
+function jsonOf(document: unknown): string {
+  return `${escapeEachLine(JSON.stringify(document, null, 2))}\n`;
 }
 
 /**
@@ -97,4 +104,40 @@ export function renderCatalogue(
  */
 export function compareCatalogues(before: Catalogue, after: Catalogue): BreakingChange[] {
   return breakingChanges(requireCatalogue(before, "first"), requireCatalogue(after, "second"));
+}
+
+/** Options of {@linkcode consumersSeen}. */
+export interface ConsumersSeenOptions {
+  /** If already aborted, the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Lists the topic versions that consumers have announced, at startup and periodically. Each consumer announces the
+ * newest version it reads; its older entries remain, with an ageing `lastSeen`. A version can be retired once it has
+ * gone unseen for longer than any consumer outage. Covers only inboxes in this database.
+ *
+ * @returns the entries, sorted by topic, version and consumer
+ * @throws the database's error if a query fails
+ *
+ * @example Find consumers that still read version 1
+ * ```ts
+ * import { consumersSeen, type Outbox } from "@owed/outbox";
+ *
+ * export async function readersOfVersion1(outbox: Outbox): Promise<string[]> {
+ *   const seen = await consumersSeen(outbox);
+ *   return seen.filter(({ topic, version }) => topic === "order.placed" && version === 1).map(({ consumer }) => consumer);
+ * }
+ * ```
+ */
+export async function consumersSeen(outbox: Outbox, options: ConsumersSeenOptions = {}): Promise<ConsumerSeen[]> {
+  rejectUnknownOptions(options, ["signal"], "list consumers");
+  const { storage } = coreOf(outbox, "list consumers");
+  options.signal?.throwIfAborted();
+  const seen = await storage.inbox.seen();
+  return seen
+    .map(({ consumer, topic, version, lastSeen }) => ({ topic, version, consumer, lastSeen: dateOf(lastSeen) }))
+    .toSorted((a, b) =>
+      compareStrings(a.topic, b.topic) || a.version - b.version || compareStrings(a.consumer, b.consumer)
+    );
 }

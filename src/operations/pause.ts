@@ -2,13 +2,14 @@ import { type Core, coreOf, type Outbox } from "../core.ts";
 import { lanesOf, receiversOf } from "../delivery/lanes.ts";
 import { covers, isActive, periodsAfter } from "../delivery/pauses/periods.ts";
 import { MigrationsMissing } from "../errors.ts";
+import { isSupported } from "../storage/backend.ts";
 import { targetKey } from "../storage/shared/keys.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { PauseRecord, PauseSnapshot } from "../storage/pauses.ts";
 import { type Duration, longDuration } from "../util/duration.ts";
-import { dateOf, type Instant, type InstantLike, instantOf } from "../util/instant.ts";
+import { dateOf, type InstantLike, instantOf } from "../util/instant.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
-import { requireTarget } from "./filters.ts";
+import { requireTarget } from "./shared/filters.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 
 const MAX_REASON_LENGTH = 1_000;
@@ -125,7 +126,7 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
   if (subject.target !== undefined) {
     return {
       ...pauseOf(core, record!),
-      ...await core.storage.targets!.count(subject.name, subject.target, core.clock.now()),
+      ...await core.storage.targets.count(subject.name, subject.target, core.clock.now()),
     };
   }
   const health = await core.storage.health(core.clock.now());
@@ -188,13 +189,7 @@ export async function listPauses(outbox: Outbox, options: ListPausesOptions = {}
 
 /** Reads the pauses in effect, oldest first. */
 export async function activePauses(core: Core): Promise<Pause[]> {
-  return activeIn(core, await readPauses(core, core.clock.now()));
-}
-
-/** Reads all pause records. A storage that cannot store them has none. */
-export async function readPauses({ storage }: Core, now: Instant | undefined): Promise<PauseSnapshot> {
-  return await storage.pauses?.read(now) ??
-    { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
+  return activeIn(core, await core.storage.pauses.read(core.clock.now()));
 }
 
 /** The snapshot's pauses in effect, oldest first. */
@@ -261,8 +256,8 @@ function subjectIn({ scope, name, target }: PauseRecord): Subject {
 
 async function requireTargets(core: Core): Promise<void> {
   const { storage } = core;
-  if (!storage.targets) {
-    throw new TypeError("Cannot pause a target: the storage has no targets member; forward it in your wrapper");
+  if (!isSupported(storage.targets.count)) {
+    throw new TypeError("Cannot pause a target: this storage does not support it");
   }
   rejectSelfDeadlock(core, "pause");
   if (await storage.targets.isIndexed()) return;
@@ -305,7 +300,6 @@ async function update(
   change: (previous: PauseRecord | undefined, nowMs: number) => PauseRecord | undefined,
 ): Promise<PauseRecord | undefined> {
   const { pauses } = core.storage;
-  if (!pauses) throw new TypeError(`Cannot ${what}: the storage has no pauses member; forward it in your wrapper`);
   requireFlag(dryRun, what, "dryRun");
   rejectSelfDeadlock(core, what);
   while (true) {

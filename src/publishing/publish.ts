@@ -7,7 +7,7 @@ import type { DurableContext } from "../delivery/executor/context.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
 import { dateOf } from "../util/instant.ts";
 import type { EventRecord } from "../storage/records.ts";
-import { uuidv5 } from "../util/uuid.ts";
+import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.ts";
 import { allConfirmed, type AlsoAs, otherVersionsOf, validateAlsoAs, type Version } from "./also_as.ts";
 import { TopicBreaker } from "./topic_breaker.ts";
 import type { Broker } from "../messaging/broker.ts";
@@ -117,6 +117,7 @@ const FORMATS: readonly EnvelopeFormat[] = ["envelope", "cloudevents", "cloudeve
  *
  * Payloads are sent as fired, including `private` paths. A broker outage uses no attempts: the publisher is suspended
  * for 1 second, doubling up to 30 seconds, and then probes with one message. A full queue suspends only its topic.
+ * See `docs/guides/retries.md` for failures that could be the message's own.
  *
  * @param broker the destination, created by an adapter such as `rabbitmqBroker`
  * @param events what is published: an event, a list of them, or `anyEvent`
@@ -223,7 +224,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
         for (const version of [own, ...others]) breaker.throwIfSuspended(version.topic);
         return allConfirmed([
           send(own, event.id),
-          ...others.map((other) => send(other, uuidv5(event.id, `version ${other.event.version}`))),
+          ...others.map((other) => send(other, messageIdOfVersion(event.id, other.event.version))),
         ]);
       });
     },
@@ -254,9 +255,8 @@ function withoutContext(event: EventRecord): EventRecord {
   return { ...event, trace: null, correlationId: null, causationId: null };
 }
 
-/** Ids differ by target, because one service may receive for several targets and deduplicate by message id. */
 function messageIdFor(target: string, { id }: EventRecord): string {
-  if (target !== "") return uuidv5(id, `target ${target}`);
+  if (target !== "") return messageIdOfTarget(id, target);
   throw new PermanentFailure(
     `Cannot publish event ${id}: it was fired before its publisher had targets; call replayEvents to send it to them`,
   );

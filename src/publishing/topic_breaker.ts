@@ -69,9 +69,10 @@ export class TopicBreaker {
     const isRepeat = previous !== undefined && previous.recoveredAt === undefined;
     const waitMs = isRepeat ? Math.min(previous.waitMs * 2, MAX_WAIT_MS) : MIN_WAIT_MS;
     this.#suspensions.set(topic, { error, waitMs, until: this.#now() + waitMs, window: 1, inFlight: 0 });
-    log.warn("topic {topic} of publisher {receiver} is unavailable; suspending it for {seconds} s", {
+    log.warn("topic {topic} of publisher {receiver} is unavailable ({error}); suspending it for {seconds} s", {
       topic,
       receiver: this.#receiver,
+      error: error.message,
       seconds: waitMs / 1000,
     });
   }

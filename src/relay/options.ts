@@ -30,7 +30,7 @@ export interface RunRelayOptions {
   readonly signals?: boolean;
   /**
    * Called once the relay has checked the schema and is listening, and awaited before the first claim. An error ends
-   * the relay. Shutdown does not wait for it.
+   * the relay. Shutdown does not wait for it. With several outboxes, it is called for each.
    */
   readonly onReady?: () => void | Promise<void>;
 }

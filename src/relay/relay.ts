@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../core.ts";
+import { type Core, coreOf, isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
@@ -6,11 +6,15 @@ import { runMaintenance } from "../maintenance/maintenance_loop.ts";
 import { inBackground } from "../util/background.ts";
 import type { LoopHeartbeat, RelayLiveness } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
+import { untilAborted } from "../util/timeout.ts";
 import { ClaimLoop } from "./claim_loop.ts";
 import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOptions } from "./options.ts";
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
-import { deliveryStateOf } from "../delivery/state.ts";
+import { warnOfUnservedLanes } from "./unserved_lanes.ts";
+import { slotsOf } from "../delivery/executor/transaction_slots.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
+import { runSeveral } from "./several.ts";
 
 const log = logger(["relay"]);
 
@@ -18,6 +22,9 @@ const log = logger(["relay"]);
  * Delivers until stopped: claims due rows, runs up to `concurrency` at a time and records the outcomes. When idle,
  * sleeps until the next due row, notification or poll. Survives database outages. Handles process signals only with
  * `signals: true`.
+ *
+ * Given several outboxes, such as `{ eu, us }`, it runs a relay with these options for each, and adds up their counts.
+ * One that cannot start logs why and keeps trying, so that it stops no other.
  *
  * @returns attempt counts by resulting status, once the relay has stopped and its claims are settled or released
  * @throws {MigrationsMissing} when the schema is not up to date
@@ -37,8 +44,23 @@ const log = logger(["relay"]);
  * }
  * ```
  */
-export async function runRelay(outbox: Outbox, options: RunRelayOptions = {}): Promise<DeliveryCounts> {
+export function runRelay(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options?: RunRelayOptions,
+): Promise<DeliveryCounts>;
+/** The same for one outbox. `Parameters` reads this last signature. */
+export function runRelay(outbox: Outbox, options?: RunRelayOptions): Promise<DeliveryCounts>;
+export async function runRelay(
+  outbox: Outbox | Readonly<Record<string, Outbox>>,
+  options: RunRelayOptions = {},
+): Promise<DeliveryCounts> {
+  const outboxes = listOutboxes(outbox, "run a relay");
+  if (isOutboxRecord(outbox)) return await runSeveral(outboxes, options, runRelay);
   const core = coreOf(outbox, "run a relay");
+  return await withOutboxName(core.name, () => runOne(core, options));
+}
+
+async function runOne(core: Core, options: RunRelayOptions): Promise<DeliveryCounts> {
   const given = resolveRunRelayOptions(core, options);
   const stopped = new AbortController();
   using _signals = given.signals ? onStop(() => stopped.abort()) : null;
@@ -46,8 +68,9 @@ export async function runRelay(outbox: Outbox, options: RunRelayOptions = {}): P
   // The check is background work too, so that `close()` does not end the pool under it.
   return await inBackground(core.background, async () => {
     const missing = await core.storage.pendingMigrations();
-    await deliveryStateOf(core).databaseCheck.require();
+    await core.databaseCheck.require();
     if (missing.length > 0) throw new MigrationsMissing(core.storage, missing);
+    using _connections = slotsOf(core).addWorker();
     return await runUntilStopped(core, resolved);
   });
 }
@@ -58,7 +81,8 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
   try {
     const loop = new ClaimLoop(core, options, heartbeat);
     using pipeline = loop.pipeline;
-    await using reporter = new Heartbeat(core, options.worker, () => loop.monitor.report());
+    await using reporter = new Heartbeat(core, options.worker, () => loop.monitor.report(), () => loop.databaseError);
+    using _readiness = core.liveness.watch(() => loop.databaseError);
     await shutDown(core, pipeline, runLoops(core, loop, options, liveness, reporter), options);
     return pipeline.completer.counts;
   } catch (error) {
@@ -77,20 +101,27 @@ async function runLoops(
   liveness: RelayLiveness,
   reporter: Heartbeat,
 ): Promise<void> {
+  const { onReady } = options;
   const ended = new AbortController();
   const signal = AbortSignal.any([options.signal, ended.signal]);
   let maintenance: Promise<void> | undefined;
+  let laneCheck: Promise<void> | undefined;
   try {
     if (core.settings.wake === "notify") await core.storage.listen(() => loop.onNotified(), signal);
     const heartbeat = liveness.begin("upkeep");
     maintenance = supervise(heartbeat, runMaintenance(core, loop.pipeline, { ...options, signal }, heartbeat));
-    await notifyReady(options);
+    // Precedes the first claim, so that a failure leaves no leases.
+    await untilAborted((async () => await onReady())(), options.signal);
+    // Eager attempts leave a backlog its share of their limits only once they have seen a relay's heartbeat.
+    if ([...core.registry.receivers.values()].some(({ policy }) => policy.eager && policy.limits)) void reporter.beat();
     void reporter.run();
+    laneCheck = warnOfUnservedLanes(core, options.lane, options.signal, signal);
     await loop.run();
   } finally {
     ended.abort();
     await maintenance;
-    await loop.pipeline.scheduler.idle();
+    await untilAborted(laneCheck ?? Promise.resolve(), options.signal);
+    await loop.pipeline.idle();
   }
 }
 
@@ -105,19 +136,5 @@ async function supervise(heartbeat: LoopHeartbeat, loop: Promise<void>): Promise
       loop: heartbeat.name,
       error: errorType(error),
     });
-  }
-}
-
-/** Awaits `onReady`, unless the relay is stopped first. It precedes the first claim, so a failure leaves no leases. */
-async function notifyReady({ onReady, signal }: ResolvedRunRelayOptions): Promise<void> {
-  const ready = (async () => await onReady())();
-  const stopped = Promise.withResolvers<void>();
-  const stop = (): void => stopped.resolve();
-  signal.addEventListener("abort", stop);
-  if (signal.aborted) stop();
-  try {
-    await Promise.race([ready, stopped.promise]);
-  } finally {
-    signal.removeEventListener("abort", stop);
   }
 }

@@ -4,8 +4,8 @@ import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverPending } from "../delivery/deliver_pending.ts";
-import { endStalled } from "../maintenance/stalled_sessions.ts";
-import { prune } from "../operations/prune.ts";
+import { sweep, sweeperOf } from "../maintenance/sweep.ts";
+import { tasksOf } from "../maintenance/tasks.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 
 /** The result of one delivery and maintenance pass. */
@@ -44,6 +44,11 @@ export function runOnce(outbox: Outbox, options: RunOnceOptions): Promise<RunOnc
   return running;
 }
 
+/** Cleans up after erased and deleted events, as a pass does, for callers that deliver by other means. */
+export async function sweepOnce(outbox: Outbox, signal: AbortSignal): Promise<void> {
+  await sweep(coreOf(outbox, "finish erasures"), "all", signal);
+}
+
 async function runPass(
   outbox: Outbox,
   core: Core,
@@ -59,9 +64,12 @@ async function runPass(
       deadline: { milliseconds: Math.max(1, startsForMs) },
       ...(signal ? { signal } : {}),
     });
-    await endStalled(core);
     // `deliverPending` has already announced the receivers and handled orphans.
-    const pruned = await pruneUntil(core, signal ? AbortSignal.any([signal, ends.signal]) : ends.signal);
+    const stop = signal ? AbortSignal.any([signal, ends.signal]) : ends.signal;
+    let pruned = 0;
+    for (const task of tasksOf(core, "pass", (events) => pruned = events)) await task.run(stop);
+    // Comes last: it grows with the erased events, and only pruning reduces those.
+    if (sweeperOf(core).hasUnchecked) await sweep(core, "all", stop);
     const dueMs = await nextDue(core);
     const durations = deliveryStateOf(core).trackDurations();
     return {
@@ -80,24 +88,5 @@ async function runPass(
 /** Milliseconds until another pass would find work, given the pauses and limits of receivers and their targets. */
 async function nextDue(core: Core): Promise<number | null> {
   using pipeline = new DeliveryPipeline(core, { worker: workerName(undefined), concurrency: 1, thorough: true });
-  return await pipeline.fetcher.nextDue({ receivers: core.registry.durableKeys, limit: 1, separate: [] });
-}
-
-/** Prunes, if enabled, until done or aborted. Returns the number of events deleted. */
-async function pruneUntil(core: Core, signal: AbortSignal): Promise<number> {
-  const { settings } = core;
-  if (!settings.prune) return 0;
-  let pruned = 0;
-  try {
-    await prune(core, {
-      retentionMs: settings.retentionMs,
-      batchRows: settings.pruneBatchRows,
-      limit: Infinity,
-      signal,
-      onProgress: ({ done }) => pruned = done,
-    });
-  } catch (error) {
-    if (error !== signal.reason) throw error;
-  }
-  return pruned;
+  return await pipeline.fetcher.nextDue(core.registry.durableKeys);
 }

@@ -1,8 +1,10 @@
 import type { Core } from "../core.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
+import { timersOf } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { shareErrorClasses } from "../util/copies.ts";
+import { completesWithin, untilAborted } from "../util/timeout.ts";
 
 const log = logger(["relay"]);
 // A shutdown without a grace period logs what it is waiting for after this time.
@@ -31,12 +33,9 @@ export async function shutDown(
   work: Promise<void>,
   { signal, graceMs }: { readonly signal: AbortSignal; readonly graceMs: number | undefined },
 ): Promise<void> {
-  const stopped = new Promise<void>((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener("abort", () => resolve(), { once: true });
-  });
-  await Promise.race([work, stopped]);
-  if (await finishesWithin(core, work, graceMs ?? SLOW_SHUTDOWN_WARNING_MS)) return;
+  await untilAborted(work, signal);
+  const timers = timersOf(core.clock);
+  if (await completesWithin(work, graceMs ?? SLOW_SHUTDOWN_WARNING_MS, timers)) return;
   if (graceMs === undefined) {
     log.warn("shutdown is waiting for unfinished deliveries: {receivers}; set grace to limit the wait", {
       receivers: summarizeByReceiver(scheduler.unfinished),
@@ -48,21 +47,9 @@ export async function shutDown(
   });
   const reason = new RelayStopped();
   for (const attempt of scheduler.running) attempt.interrupt({ kind: "released", reason });
-  if (await finishesWithin(core, work, LAST_WAIT_MS)) return;
+  if (await completesWithin(work, LAST_WAIT_MS, timers)) return;
   completer.stopRetrying();
   log.warn("some outcomes could not be recorded; their leases will lapse");
-}
-
-/** Whether the work finishes within `ms` on the outbox's clock. */
-async function finishesWithin(core: Core, work: Promise<void>, ms: number): Promise<boolean> {
-  const timer = new AbortController();
-  const done = work.then(() => true);
-  const late = core.clock.sleep(ms, timer.signal).then(() => false);
-  try {
-    return await Promise.race([done, late]);
-  } finally {
-    timer.abort();
-  }
 }
 
 shareErrorClasses({ RelayStopped });

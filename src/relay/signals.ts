@@ -1,5 +1,6 @@
 import { constants } from "node:os";
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { logger } from "../util/log.ts";
 
 const log = logger(["relay"]);
@@ -13,9 +14,16 @@ interface StopListener {
   readonly beforeExit: (signal: string) => void;
 }
 
+interface Handlers {
+  readonly signal: Signal;
+  readonly own: () => void;
+  /** The application's handlers. */
+  readonly suspended: NodeJS.SignalsListener[];
+}
+
 /** Module-level, because a signal applies to every relay in the process. */
 const stopListeners = new Set<StopListener>();
-let handlers: readonly { signal: Signal; before: NodeJS.SignalsListener[]; own: () => void }[] = [];
+let handlers: Handlers[] = [];
 /** The signal that stops the process, and when it came. */
 let stopping: { readonly signal: Signal; readonly at: number } | undefined;
 
@@ -24,6 +32,8 @@ let stopping: { readonly signal: Signal; readonly at: number } | undefined;
  * task` then forward the signal too.
  */
 const DUPLICATE_WINDOW_MS = 250;
+/** How long the application's handlers may run after the drain. Half of the time that `docker stop` allows. */
+const DEFERRED_HANDLER_MS = 5_000;
 
 /**
  * Calls `stop` on the first termination signal. On the second, calls `beforeExit` and exits with 128 plus the signal's
@@ -38,21 +48,66 @@ export function onStop(stop: () => void, beforeExit: (signal: string) => void = 
     [Symbol.dispose]() {
       if (!stopListeners.delete(entry) || stopListeners.size > 0) return;
       stopping = undefined;
-      for (const { signal, before, own } of handlers) {
-        for (const listener of before) process.on(signal, listener);
-        process.off(signal, own);
+      for (const taken of handlers.splice(0)) {
+        restoreOthers(taken);
+        process.off(taken.signal, taken.own);
       }
     },
   };
 }
 
-function takeOver(signal: Signal): { signal: Signal; before: NodeJS.SignalsListener[]; own: () => void } {
-  const before = process.rawListeners(signal) as NodeJS.SignalsListener[];
-  const own = () => handle(signal);
+/**
+ * Runs a command's work, which loads the application. Handlers that the application adds meanwhile are suspended too.
+ * If a signal stopped the work, they are called afterwards, for example to flush telemetry. Requires {@link onStop}.
+ */
+export async function deferHandlers(work: () => Promise<void>): Promise<void> {
+  // The event precedes the addition of the listener.
+  const suspendNew = () => queueMicrotask(() => handlers.forEach(suspendOthers));
+  process.on("newListener", suspendNew);
+  const { off, removeListener } = process;
+  Object.assign(process, { off: removingSuspended(off), removeListener: removingSuspended(removeListener) });
+  await work().finally(() => Object.assign(process, { off, removeListener }).off("newListener", suspendNew));
+  const received = handlers.find(({ signal }) => signal === stopping?.signal);
+  if (received === undefined || received.suspended.length === 0) return;
+  // Added again first, since some libraries kill the process if they count no listener but their own.
+  for (const listener of restoreOthers(received)) listener.call(process, received.signal);
+  // Handlers seldom return their promise, so wait until they exit or leave nothing to do.
+  await new Promise<void>((resolve) => {
+    process.once("beforeExit", () => resolve());
+    sleep(DEFERRED_HANDLER_MS, undefined, { ref: false }).then(resolve);
+  });
+}
+
+/** Lets `process.off` remove a suspended handler too. No event reports the attempt, since it is not registered. */
+function removingSuspended(remove: typeof process.off): (event: Signal, listener: NodeJS.SignalsListener) => unknown {
+  return (event, listener) => {
+    const suspended = handlers.find(({ signal }) => signal === event)?.suspended ?? [];
+    // `once` wraps its listener.
+    const index = suspended.findLastIndex((one) => one === listener || Reflect.get(one, "listener") === listener);
+    if (index >= 0 && !process.listeners(event).includes(listener)) suspended.splice(index, 1);
+    return remove.call(process, event, listener);
+  };
+}
+
+function takeOver(signal: Signal): Handlers {
+  const taken: Handlers = { signal, own: () => handle(signal), suspended: [] };
   // Add before removing: with no handler, a signal would terminate the process.
-  process.on(signal, own);
-  for (const listener of before) process.off(signal, listener);
-  return { signal, before, own };
+  process.on(signal, taken.own);
+  suspendOthers(taken);
+  return taken;
+}
+
+function suspendOthers({ signal, own, suspended }: Handlers): void {
+  for (const listener of process.rawListeners(signal) as NodeJS.SignalsListener[]) {
+    if (listener === own) continue;
+    process.off(signal, listener);
+    suspended.push(listener);
+  }
+}
+
+function restoreOthers({ signal, suspended }: Handlers): NodeJS.SignalsListener[] {
+  for (const listener of suspended) process.on(signal, listener);
+  return suspended.splice(0);
 }
 
 function handle(signal: Signal): void {

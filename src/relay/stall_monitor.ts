@@ -1,9 +1,11 @@
 import type { Core } from "../core.ts";
+import { refusalOf } from "../delivery/admission/policy.ts";
 import { timeoutOf } from "../delivery/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import type { ReceiverWait, RelayReport } from "../operations/workers.ts";
+import type { ReceiverWait, RelayReport } from "../operations/monitor/workers.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger } from "../util/log.ts";
+import { Rest } from "../util/rest.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
@@ -52,14 +54,15 @@ export class StallMonitor {
   readonly #lastStarts = new Map<string, number>();
   #watches = new Map<string, Watch>();
   #waits: readonly ReceiverWait[] = [];
-  #sampling: Promise<void> | undefined;
+  readonly #rest: Rest;
+  #sampling = Promise.resolve();
   #sampledAt = -Infinity;
-  #restsUntil = -Infinity;
 
   constructor(core: Core, pipeline: DeliveryPipeline, options: StallMonitorOptions) {
     this.#core = core;
     this.#pipeline = pipeline;
     this.#options = options;
+    this.#rest = new Rest(core.clock, { ratio: REST_RATIO, maxMs: MAX_REST_MS });
   }
 
   /** Takes a sample if one is due, and describes the relay. */
@@ -67,10 +70,8 @@ export class StallMonitor {
     const { identity, registry, clock } = this.#core;
     const { scheduler, admission } = this.#pipeline;
     const { receivers, signal } = this.#options;
-    if (clock.monotonic() >= this.#restsUntil) {
-      this.#sampling ??= this.#sample().finally(() => this.#sampling = undefined);
-      await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
-    }
+    if (this.#rest.isOver) this.#sampling = this.#sample();
+    await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
     const isMonitoring = !signal.aborted && clock.monotonic() - this.#sampledAt < MAX_SAMPLE_AGE_MS;
     let isPartial = false;
     const bounded = <T>(items: Iterable<T>): T[] => {
@@ -86,27 +87,28 @@ export class StallMonitor {
       version: VERSION,
       slots: admission.slots.size,
       busySlots: sharedSlotsOf(scheduler.running),
+      publishing: scheduler.running.filter(({ receiver }) => receiver?.policy.publishes).length,
       lanes: bounded(receivers.map((key) => registry.receivers.get(key)!.policy.lane)),
       receivers: bounded(receivers),
       running: bounded(scheduler.running.map(({ delivery }) => delivery.receiverKey)),
       isMonitoring,
       waits: bounded(isMonitoring ? this.#waits : []),
-      suspended: bounded(receivers.filter((key) => admission.refusalOf(admission.stateOf(key), "") === "suspended")),
-      heldTargets: bounded(scheduler.heldTargets()),
+      suspended: bounded(receivers.filter((key) => refusalOf(admission, admission.stateOf(key), "") === "suspended")),
+      suspensions: bounded(this.#pipeline.suspensions.receivers()),
+      outages: bounded(this.#pipeline.suspensions.outages()),
+      heldTargets: bounded(this.#pipeline.heldTargets()),
       isPartial,
     };
   }
 
   async #sample(): Promise<void> {
-    const { clock } = this.#core;
-    const began = clock.monotonic();
     try {
-      this.#publish(await this.#findWaits());
-      this.#sampledAt = clock.monotonic();
-      this.#restsUntil = this.#sampledAt + Math.min((this.#sampledAt - began) * REST_RATIO, MAX_REST_MS);
+      this.#publish(await this.#rest.after(() => this.#findWaits()));
+      this.#sampledAt = this.#core.clock.monotonic();
     } catch (error) {
       // The claim loop reports outages, and their duration does not count towards a stall.
       this.#watches.clear();
+      this.#rest.end();
       this.#sampledAt = -Infinity;
       log.debug("could not check for stalls ({error})", { error: errorType(error) });
     }
@@ -178,7 +180,7 @@ export class StallMonitor {
   async #isServedElsewhere({ receiverKey: key, isQueued }: OldestDelivery, watch: Watch): Promise<boolean> {
     const { storage, clock, registry } = this.#core;
     if (isQueued || !registry.orderedKeys.includes(key)) return false;
-    if ((await storage.backlog?.claimed([key], clock.now()))?.get(key)) return true;
+    if ((await storage.backlog.claimed([key], clock.now())).get(key)) return true;
     const previous = watch.lastSuccess;
     watch.lastSuccess = (await storage.operations.lastSuccesses([key], clock.now())).successes[0]?.succeededAt;
     return watch.lastSuccess !== previous;

@@ -1,11 +1,11 @@
 import type { Core } from "../core.ts";
-import type { Hold } from "../delivery/admission/hold.ts";
+import { type Hold, holdOf, refusalOf } from "../delivery/admission/policy.ts";
 import type { Attempt } from "../delivery/attempt.ts";
 import { orderedOf } from "../delivery/fetcher/ordered_claims.ts";
 import { reachedLimits } from "../delivery/limits/reached_limits.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import { dueTargets, limitedTargets } from "../operations/due_targets.ts";
-import type { WaitReason } from "../operations/workers.ts";
+import { dueTargets, limitedTargets } from "../operations/inspect/due_targets.ts";
+import type { WaitReason } from "../operations/monitor/workers.ts";
 import type { Instant } from "../util/instant.ts";
 
 /** A due delivery, and the rule that holds it. */
@@ -43,20 +43,20 @@ export async function diagnose(
   if (row === undefined) return undefined;
   const { target, availableAt } = row;
 
-  await pipeline.fetcher.pauses.refreshForStart();
-  const holdOf = holdsOf(pipeline, key);
+  await pipeline.pauses.refreshForStart();
+  const holdFor = holdsOf(pipeline, key);
   const reached = (await reachedLimits(core, [key], clock.now())).get(key);
-  const commonHold = holdOf("");
+  const commonHold = holdFor("");
   const common = commonHold === "paused" || commonHold === "suspended" ? commonHold : reached?.limit ?? commonHold;
   const oldest = { target, availableAt, reason: common, mayBeLocked: !isQueued && row.leasedUntil !== null };
   if (common || !target) return oldest;
 
   const isLimited = (await limitedTargets(core, key, [target], clock.now())).size > 0;
-  let found: Diagnosis = { ...oldest, reason: holdOf(target, isLimited) };
-  if ((!found.reason && ordered.length === 0) || !await storage.targets?.isIndexed()) return found;
+  let found: Diagnosis = { ...oldest, reason: holdFor(target, isLimited) };
+  if ((!found.reason && ordered.length === 0) || !await storage.targets.isIndexed()) return found;
   // A held target must not hide a starved one.
   for await (const due of dueTargets(core, key, clock.now())) {
-    const other = { ...due, reason: holdOf(due.target, due.isLimited), mayBeLocked: true };
+    const other = { ...due, reason: holdFor(due.target, due.isLimited), mayBeLocked: true };
     if (ordered.length > 0) {
       // It is unknown whose key is due, so any held target explains the wait.
       if (found.reason || other.reason) return found.reason ? found : other;
@@ -69,14 +69,15 @@ export async function diagnose(
 
 /** Returns a function from a target to its hold. A lack of slots counts only if running attempts account for it. */
 function holdsOf(
-  { admission, scheduler }: DeliveryPipeline,
+  pipeline: DeliveryPipeline,
   key: string,
 ): (target: string, isLimited?: boolean) => Hold | undefined {
+  const { admission, scheduler } = pipeline;
   const state = admission.stateOf(key);
   const { running } = scheduler;
   const { size, reserved } = admission.slots;
   const held = new Map<string, Hold>();
-  for (const { receiverKey, target, hold } of scheduler.heldTargets()) if (receiverKey === key) held.set(target, hold);
+  for (const { receiverKey, target, hold } of pipeline.heldTargets()) if (receiverKey === key) held.set(target, hold);
   const own = running.find(({ delivery }) => delivery.receiverKey === key);
   const areSlotsTaken = size - sharedSlotsOf(running) <= reserved;
   const isAccountedFor = (hold: Hold): boolean => {
@@ -86,9 +87,9 @@ function holdsOf(
     return areSlotsTaken || (own !== undefined && (hold !== "slots" || state.pool !== admission.slots));
   };
   return (target, isLimited) => {
-    const rule = admission.refusalOf(state, target) ?? held.get(target) ?? (isLimited ? "targetLimit" : undefined);
+    const rule = refusalOf(admission, state, target) ?? held.get(target) ?? (isLimited ? "targetLimit" : undefined);
     if (rule) return rule;
-    const hold = admission.holdOf(state, target);
+    const hold = holdOf(admission, state, target);
     return hold && isAccountedFor(hold) ? hold : undefined;
   };
 }

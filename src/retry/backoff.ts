@@ -20,3 +20,13 @@ export function ceilingMs(curve: Curve, attempt: number): number {
 export function backoffMs(curve: Curve, attempt: number, random: number): number {
   return ceilingMs(curve, attempt) * random;
 }
+
+const MAX_OUTAGE_WAIT_MS = 45_000;
+
+/**
+ * The delay after the database has failed an attempt that does not count. It grows with the work's age, because each
+ * retry runs the handler again, but stays short enough to resume within a minute.
+ */
+export function outageWaitMs({ baseMs, capMs }: Curve, ageMs: number, random: number): number {
+  return random * Math.min(Math.max(baseMs, ageMs), capMs, MAX_OUTAGE_WAIT_MS);
+}

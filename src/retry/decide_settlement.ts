@@ -1,7 +1,8 @@
-import { ReceiverTimeout, TopicUnavailable } from "../errors.ts";
+import { NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
+import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import type { Settlement } from "../storage/settlement.ts";
-import { backoffMs, type Curve } from "./backoff.ts";
+import { backoffMs, ceilingMs, type Curve, outageWaitMs } from "./backoff.ts";
 import { errorText, storable } from "./error_text.ts";
 import { VERSION_SKEW_RETRY_MS } from "./version_skew.ts";
 import type { Outcome } from "./outcome.ts";
@@ -20,6 +21,8 @@ export interface RetryContext {
   readonly attempt: number;
   readonly maxAttempts: number;
   readonly lapses: number;
+  /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
+  readonly ambiguousFailures?: number | undefined;
   readonly curve: Curve;
   /** When the row became owed. */
   readonly owedSince: Instant;
@@ -46,6 +49,8 @@ export function successSettlement({ keepSettled }: Pick<RetryContext, "keepSettl
 const CONFLICT_WAIT_MS = { from: 50, to: 500 };
 const CONFLICTS_IN_A_ROW = 3;
 const MAX_TOPIC_WAIT_MS = 150_000;
+/** Jitter may double it, and work must resume within a minute of an outage's end. */
+const MAX_AMBIGUOUS_WAIT_MS = 25_000;
 
 /**
  * Applies the retry policy to an outcome. A pure function; null means that nothing is recorded.
@@ -87,8 +92,8 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
         error: `Claimed ${context.lapses} times without an outcome: whoever runs receiver "${context.receiverKey}" ` +
           `dies or outlives its lease each time`,
       };
-    case "notOpened":
-      return { kind: "postponed", delayMs: backoffMs(context.curve, context.attempt, random) };
+    case "databaseOutage":
+      return { kind: "postponed", delayMs: outageWaitMs(context.curve, context.owedForMs, random) };
     case "released":
       return { kind: "released" };
     case "notHandedOver":
@@ -104,8 +109,12 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
 function failed(error: unknown, context: RetryContext, random: number): Settlement {
   if (isThrown(error, NotYet)) return { kind: "notYetUntil", until: error.until };
   const text = errorText(error, context.who);
+  if (isThrown(error, NoLongerNeeded)) return { kind: "cancelled", error: text, counted: true };
   if (isThrown(error, PermanentFailure)) return { kind: "dead", error: text, counted: true };
-  if (isOutage(error, context)) return deferForOutage(text, context, context.curve.baseMs, random);
+  const blame = blameOf(error, context);
+  if (blame === "outage") return deferForOutage(text, context, context.curve.baseMs, random);
+  if (blame === "either") return deferForOutage(text, context, ambiguousWaitMs(context), random);
+  if (isThrown(error, NotAccepted) && isOverdue(context)) return givenUp(text, context);
   if (isThrown(error, TopicUnavailable)) return deferForOutage(text, context, topicWaitMs(context), random);
   const requested = isThrown(error, RetryAfter) ? error : undefined;
   if (requested && isDeferral(requested, context)) return deferred(requested, text, context, random);
@@ -129,20 +138,66 @@ export function suspensionMs(outcome: Outcome, context: RetryContext): number | 
     : undefined;
 }
 
-/** Whether the attempt failed because its destination was unavailable. Such attempts are not counted. */
+/** Whether the attempt failed because its destination was, or may be, unavailable. Such attempts are not counted. */
 export function isDestinationUnavailable(outcome: Outcome, context: RetryContext): boolean {
-  return outcome.kind === "failed" && isOutage(outcome.error, context);
+  return outcome.kind === "failed" && blameOf(outcome.error, context) !== "delivery";
 }
 
-// A broker that never confirms a message counts as unavailable.
-function isOutage(error: unknown, { publishes }: RetryContext): boolean {
-  return isBrokerOutage(error) || (publishes && isThrown(error, ReceiverTimeout));
+/** Why a destination did not take a message. Undefined for other errors, and if a user's broker gave no cause. */
+export function unavailabilityOf(error: unknown, { publishes }: RetryContext): FailureCause | undefined {
+  if (isBrokerOutage(error)) return failureCauseOf(error);
+  return publishes && isThrown(error, ReceiverTimeout) ? "noReply" : undefined;
+}
+
+/** Who the error of a handler counts against. */
+export function blameOf(error: unknown, context: RetryContext): Blame {
+  const cause = unavailabilityOf(error, context);
+  return cause ? blameFor(cause) : isBrokerOutage(error) ? "outage" : "delivery";
+}
+
+/** An ambiguous failure that proved to be the delivery's own. Hooks take `BrokerUnavailable` to mean an outage. */
+class NotAccepted extends Error {
+  override readonly name = "NotAccepted";
+}
+
+/** What is known about a delivery whose failure could be its own or an outage. */
+export interface Evidence {
+  /** How many such failures it has had in this process, including this one. */
+  readonly failures: number;
+  /** Whether the destination has accepted another delivery since this one last failed, and not seemed down since. */
+  readonly hasAcceptedOthers: boolean;
+  /** Whether it has meanwhile accepted one that it had failed, as an overloaded or flapping destination does. */
+  readonly isIntermittent: boolean;
+}
+
+/** Returns the error to record for a failure that could be the delivery's own or an outage. */
+export function resolveAmbiguity(error: unknown, context: RetryContext, evidence: Evidence): unknown {
+  // The evidence also fits one failed node of a cluster, which must lose no events by default. And the success of an
+  // ordinary receiver may have sent nothing.
+  if (context.giveUpAfterMs === undefined || !context.publishes) return error;
+  const { hasAcceptedOthers, isIntermittent } = evidence;
+  // An earlier counted attempt shows that the destination was not down throughout `giveUpAfter`.
+  const isOwn = isOverdue(context) ? hasAcceptedOthers || context.attempt > 1 : hasAcceptedOthers && !isIntermittent;
+  if (!isOwn) return error;
+  const cause = describeCause(unavailabilityOf(error, context)!);
+  return new NotAccepted(`The destination has answered other requests, but failed this one (${cause})`, {
+    cause: error,
+  });
 }
 
 // Defers indefinitely unless `giveUpAfter` is set, so that a broker outage loses no events.
 function deferForOutage(text: string, context: RetryContext, delayMs: number, random: number): Settlement {
-  if (context.giveUpAfterMs !== undefined && context.owedForMs >= context.giveUpAfterMs) return givenUp(text, context);
+  if (isOverdue(context)) return givenUp(text, context);
   return { kind: "deferredUntil", delayMs: delayMs * (1 + random), error: text };
+}
+
+function isOverdue({ owedForMs, giveUpAfterMs = Infinity }: RetryContext): boolean {
+  return owedForMs >= giveUpAfterMs;
+}
+
+// Only attempts that have counted lengthen the wait beyond the limit.
+function ambiguousWaitMs({ curve, attempt, ambiguousFailures = 1 }: RetryContext): number {
+  return Math.max(ceilingMs(curve, attempt), Math.min(ceilingMs(curve, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS));
 }
 
 // Claims cannot skip a topic, so older rows wait longer. Otherwise a large backlog would be rewritten continuously.
@@ -161,7 +216,7 @@ function requestedMs(error: RetryAfter, context: RetryContext): number {
 
 // Jitter only lengthens the delay, so retries spread out but never come earlier than requested.
 function deferred(error: RetryAfter, text: string, context: RetryContext, random: number): Settlement {
-  if (context.owedForMs >= context.giveUpAfterMs!) return givenUp(text, context);
+  if (isOverdue(context)) return givenUp(text, context);
   const delayMs = Math.min(requestedMs(error, context) * (1 + random), context.maxRetryAfterMs);
   return { kind: "deferredUntil", delayMs, error: text };
 }

@@ -6,7 +6,7 @@
  * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `metForMs`.
  * - `removedEvent`: the event was erased, or deleted by hand.
  * - `handedOver`: the row was enqueued, and the task worker records the outcome.
- * - `notOpened`: the receiver's transaction could not be opened because the database was unreachable.
+ * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
  */
 export type Outcome =
   | { readonly kind: "succeeded" }
@@ -19,7 +19,7 @@ export type Outcome =
   | { readonly kind: "lapsedTooOften" }
   | { readonly kind: "handedOver" }
   | { readonly kind: "notHandedOver" }
-  | { readonly kind: "notOpened" }
+  | { readonly kind: "databaseOutage"; readonly error: unknown }
   | { readonly kind: "released" }
   | { readonly kind: "lost" }
   | { readonly kind: "unrecorded"; readonly error: unknown };

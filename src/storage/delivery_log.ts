@@ -89,6 +89,28 @@ export interface TargetRecord extends TargetCounts {
   readonly failureId: string | null;
 }
 
+/** How many deliveries in one status match a search. */
+export interface StatusCount {
+  readonly count: number;
+  /** Whether there may be more, among rows that were not read. */
+  readonly isPartial: boolean;
+}
+
+/** The searches that are not part of the public `Storage`. */
+export interface BackendDeliveryLog extends StorageDeliveryLog {
+  /** Counts what `list` would find in each status. Its cost is bounded: no query reads more than `maxRows` rows. */
+  count(
+    match: Omit<DeliverySearch, "statuses">,
+    maxRows: number,
+    now?: Instant,
+  ): Promise<Record<ListedStatus, StatusCount>>;
+  /** Like `list`, but reads only what names a delivery, and in any order. */
+  identify(
+    match: Omit<DeliverySearch, "statuses">,
+    limit: number,
+  ): Promise<[id: string, eventId: string, receiverKey: string, target: string][]>;
+}
+
 /** Searches deliveries in any status. */
 export interface StorageDeliveryLog {
   /** Returns the matches with the highest ids, in descending order, from one snapshot. */

@@ -42,8 +42,22 @@ export interface StrandedPrune {
 export interface StorageErasure {
   /** Returns the ids of all events with this key or actor. Scans the table. */
   findEvents(by: "key" | "actor", value: string): Promise<string[]>;
-  /** Returns a page of ids of erased events, in order: the unfinished or the finished ones. */
-  erasedEvents(state: "unfinished" | "finished", after: string | null, limit: number, now?: Instant): Promise<string[]>;
+  /**
+   * Returns a page of ids of the erased events in a state, oldest first. `after` is the previous page's last id; if that
+   * event has been pruned, the search starts again. An event's negative retention records its state:
+   *
+   * - `unfinished`: leased or locked rows were skipped, or its caused events are yet to be returned. It keeps its key and
+   *   actor.
+   * - `cascading`: the same, but its caused events are to be erased. They get this state before it is finished.
+   * - `unlisted`: maintenance replaced its key and actor with digests, by which a repeated erasure finds its caused events.
+   * - `finished`: nothing is left to do. For an event that caused others, this is an erasure's last write.
+   */
+  erasedEvents(
+    state: "unfinished" | "unlisted" | "cascading" | "finished",
+    after: string | null,
+    limit: number,
+    now?: Instant,
+  ): Promise<string[]>;
   /** Returns the ids of the events that these events caused and that are not erased. */
   effects(eventIds: readonly string[]): Promise<string[]>;
   /** Counts what remains of these events. */
@@ -52,11 +66,19 @@ export interface StorageErasure {
    * Marks the events as erased and clears them, except for the key and actor by which a second run finds them. Clears
    * their deliveries, and cancels those that did not succeed. Skips rows that are leased or locked.
    *
+   * @param state `cascading` records that the events they cause are to be erased too. Default: `unfinished`.
    * @returns how many deliveries were cancelled
    */
-  eraseEvents(eventIds: readonly string[], now?: Instant): Promise<number>;
-  /** Clears the key and actor of those marked events whose deliveries are all erased. */
-  finishEvents(eventIds: readonly string[]): Promise<void>;
+  eraseEvents(eventIds: readonly string[], now?: Instant, state?: "unfinished" | "cascading"): Promise<number>;
+  /**
+   * Clears the key and actor of those marked events whose deliveries are all erased, in one transaction.
+   *
+   * @param digests stored instead of the key and actor, in the state `unlisted`
+   */
+  finishEvents(
+    eventIds: readonly string[],
+    digests?: { readonly key: string | null; readonly actor: string | null },
+  ): Promise<void>;
   /** Returns the messages with these ids, or with this key, that remain to be erased. A key scans the inbox. */
   findMessages(by: { readonly ids: readonly string[] } | { readonly key: string }): Promise<MessageReference[]>;
   /**

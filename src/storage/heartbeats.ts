@@ -10,7 +10,7 @@ export interface HeartbeatRecord {
   readonly report: string;
 }
 
-/** One row per running worker. Delivery never depends on these rows. */
+/** One row per running worker. Delivery works without these rows; they only tell eager delivery that a relay runs. */
 export interface StorageHeartbeats {
   /** Replaces the worker's heartbeat, and deletes others that are older than `keepMs`. */
   write(worker: string, report: string, keepMs: number, now?: Instant): Promise<void>;

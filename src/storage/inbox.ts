@@ -277,7 +277,10 @@ export interface StorageInbox {
    */
   bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean>;
 
-  /** Returns a `DatabaseUnreachable` if an outage ended the transaction. The handler's failure then uses no attempt. */
+  /**
+   * Returns a `DatabaseUnreachable` if the database failed the transaction, also after it has ended. The handler's failure
+   * then uses no attempt, unless the transaction itself timed out.
+   */
   outageOf?(tx: StorageTransaction): Error | undefined;
   /**
    * Whether the transaction's session has ended. The handler's failure then uses no attempt. The handler may be the

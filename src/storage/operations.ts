@@ -236,6 +236,8 @@ export interface Inspection {
   readonly invalidIndexes: readonly string[];
   /** Postgres only: tables without a replica identity, and whether a publication covers their updates or deletes. */
   readonly withoutReplicaIdentity?: readonly { readonly table: string; readonly isPublished: boolean }[];
+  /** MySQL only: whether a binary log records the application's work as XA transactions. */
+  readonly logsXa?: boolean;
   /** Open snapshots and transactions visible to this role. */
   readonly heldSnapshots: readonly HeldSnapshot[] | null;
   /** The tables that have dead rows. */
@@ -285,11 +287,11 @@ export interface DatabaseFault {
 export interface StorageOperations {
   /** Keeps the joined transactions that have ended; later reads see what they committed. Never uses their handles. */
   endedTransactions?(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]>;
-  /** Required to list and backfill events. */
+  /** Lists and backfills events. */
   readonly eventLog?: StorageEventLog;
-  /** Required to list deliveries and targets. */
+  /** Lists deliveries and targets. */
   readonly deliveryLog?: StorageDeliveryLog;
-  /** Required to erase events. */
+  /** Erases events. */
   readonly erasure?: StorageErasure;
   /** Returns a page of rows that ended without success, using only the index of ended rows. */
   ended(filter: EndedFilter): Promise<EndedRecord[]>;
@@ -302,7 +304,7 @@ export interface StorageOperations {
    * @returns how many are owed again
    */
   requeue(deliveryIds: readonly string[], now?: Instant): Promise<number>;
-  /** Returns a page of the rows that `retry` would accept. Required to retry deliveries early. */
+  /** Returns a page of the rows that `retry` would accept. */
   retryable?(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]>;
   /**
    * Makes waiting rows due now, and lowers a later `due_at` to now. Skips rows that are leased, locked, settled or due,
@@ -337,7 +339,7 @@ export interface StorageOperations {
    * batch deletes nothing, so a pass always terminates.
    */
   prune(request: PruneRequest, now?: Instant): Promise<PruneBatch>;
-  /** Returns the events that a `prune` batch would scan. Required to keep a confirmed prune to its preview. */
+  /** Returns the events that a `prune` batch would scan. */
   pruneCandidates?(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]>;
   /** Counts what all four retention rules would delete, up to `limit` events (null for no limit). */
   countPrunable(
@@ -365,7 +367,7 @@ export interface StorageOperations {
   blocked(receiverKeys: readonly string[], named: number): Promise<BlockedKeys[]>;
   /** Counts the dead rows that block this key, across all targets. */
   countBlocking(receiverKey: string, key: string): Promise<number>;
-  /** Lists the rows that `countBlocking` counts. Required to keep a confirmed unblock to its preview. */
+  /** Lists the rows that `countBlocking` counts. */
   blocking?(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]>;
   /**
    * Stops dead rows from blocking this key. They stay dead, and regain their position if they become owed again.

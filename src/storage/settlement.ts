@@ -43,8 +43,8 @@ export type Settlement =
   /** Not run, and not claimable until the delay has passed. Status, attempts and error are unchanged. */
   | { readonly kind: "postponed"; readonly delayMs: number; readonly from?: Instant }
   | { readonly kind: "orphaned"; readonly error: string }
-  /** Not run, because its event was erased or deleted. */
-  | { readonly kind: "cancelled"; readonly error: string }
+  /** Cancelled by its receiver, which is `counted`; or not run, because its event was erased or deleted. */
+  | { readonly kind: "cancelled"; readonly error: string; readonly counted?: boolean }
   /** Released unchanged: claimable immediately, at its original queue position. */
   | { readonly kind: "released" };
 

@@ -35,6 +35,7 @@ export const MOVES: readonly Move[] = [
   { from: "claimed", action: "deferral", to: "failed" },
   { from: "claimed", action: "deferral after the bound", to: "dead" },
   { from: "claimed", action: "not due yet", to: "pending" },
+  { from: "claimed", action: "no longer needed", to: "cancelled" },
   { from: "claimed", action: "undecodable payload", to: "dead" },
   { from: "claimed", action: "too many lapses", to: "dead" },
   { from: "claimed", action: "receiver unknown", to: "orphaned" },

@@ -4,6 +4,8 @@
  *
  * `now` defaults to the database's clock, so clock skew between relays is harmless; tests pass their own. `within` runs
  * a method inside an open transaction.
+ *
+ * These types are public and gain no members. Add new methods to `Backend`.
  */
 import type { Instant } from "../util/instant.ts";
 import type { StorageSamples } from "./samples.ts";
@@ -205,8 +207,9 @@ export interface Migration {
  * The database of an outbox, created by `postgresStorage`, `mysqlStorage` or `libsqlStorage`. `Client` is the driver's
  * transaction type.
  *
- * You may call or wrap a storage. Third-party implementations are unsupported: the delivery guarantees depend on
- * locking behaviour that these types cannot express.
+ * You may call or wrap a storage. Optional members that a wrapper omits are taken from the storage whose `migrations` it
+ * forwards. Third-party implementations are unsupported: the delivery guarantees depend on locking behaviour that these
+ * types cannot express.
  */
 export interface Storage<Client = unknown> {
   /** The backend's name, for messages and logs only. */
@@ -362,17 +365,17 @@ export interface Storage<Client = unknown> {
   readonly operations: StorageOperations;
   /** Consumer methods. */
   readonly inbox: StorageInbox;
-  /** Required by the dashboard. */
+  /** The dashboard's queries. */
   readonly samples?: StorageSamples;
-  /** Required by receivers with `globalConcurrency` or `rateLimit`. */
+  /** The state of `globalConcurrency` and `rateLimit`. */
   readonly limits?: StorageLimits;
-  /** Required to see running relays from other processes. */
+  /** The heartbeats of running relays and consumers. */
   readonly heartbeats?: StorageHeartbeats;
-  /** Required to set and obey pauses. */
+  /** Pauses of receivers, targets and lanes. A wrapper without it neither sets nor obeys them. */
   readonly pauses?: StoragePauses;
-  /** Required to isolate fan-out targets from each other. */
+  /** Isolates fan-out targets from each other. A wrapper without it gets ordinary claims. */
   readonly targets?: StorageTargets;
-  /** Required to report failing deliveries, and those behind their ordering key. */
+  /** Reports failing deliveries, and those behind their ordering key. */
   readonly backlog?: StorageBacklog;
   /** Present if the database can have read-only standbys. */
   readonly failover?: StorageFailover;

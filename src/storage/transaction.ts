@@ -5,7 +5,7 @@ export interface StorageTransaction<Client = unknown> {
   /** Runs work under a savepoint, which is rolled back when it throws. */
   savepoint<R>(work: (tx: StorageTransaction<Client>) => Promise<R>): Promise<R>;
   /**
-   * Whether user code set savepoints through the driver, in which case writes may have been rolled back unnoticed.
+   * Whether user code set savepoints, in SQL or through the driver, so that writes may have been rolled back unnoticed.
    * Absent if such savepoints are impossible or undetectable.
    */
   readonly hadForeignSavepoints?: boolean;

@@ -54,7 +54,8 @@ export function bullmqTasks(queue: BullmqQueue, options: BullmqTasksOptions = {}
   return {
     async enqueue(message) {
       await queue.add(jobName, message, {
-        jobId: `${message.deliveryId}-${message.claimedAt}`,
+        // Delivery ids repeat among outboxes that share the queue.
+        jobId: [message.deliveryId, message.claimedAt, message.outbox].filter(Boolean).join("-"),
         attempts: 1,
         removeOnComplete: true,
         removeOnFail: true,

@@ -16,6 +16,7 @@ export const MESSAGING = {
 
 /** Attributes specific to owed. */
 export const OWED = {
+  outboxName: "owed.outbox.name",
   deliveryId: "owed.delivery.id",
   attempt: "owed.delivery.attempt",
   target: "owed.delivery.target",

@@ -30,6 +30,7 @@ import {
 } from "@opentelemetry/api";
 import type { AroundDelivery } from "../declaration/around.ts";
 import type { DeliveryContext } from "../declaration/context.ts";
+import { NoLongerNeeded } from "../errors.ts";
 import { isThrown, NotYet } from "../retry/control_errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { MESSAGING, OWED } from "./attributes.ts";
@@ -97,7 +98,7 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): OpenTelemetry
       try {
         await context.with(trace.setSpan(context.active(), span), next);
       } catch (error) {
-        if (isThrown(error, NotYet)) throw error; // a deferral, not a failure
+        if (isThrown(error, NotYet) || isThrown(error, NoLongerNeeded)) throw error; // not a failure
         // Record only the class: the message may contain payload data.
         const type = errorType(error);
         span.setAttribute(MESSAGING.errorType, type);
@@ -142,6 +143,7 @@ function attributesOf(ctx: DeliveryContext): Record<string, string | number> {
     [MESSAGING.consumerGroup]: ctx.receiverKey,
     [MESSAGING.messageId]: ctx.eventId,
     ...(ctx.correlationId === undefined ? {} : { [MESSAGING.conversationId]: ctx.correlationId }),
+    ...(ctx.outboxName === undefined ? {} : { [OWED.outboxName]: ctx.outboxName }),
     [OWED.deliveryId]: ctx.deliveryId,
     [OWED.attempt]: ctx.attempt,
     ...(ctx.target === "" ? {} : { [OWED.target]: ctx.target }),

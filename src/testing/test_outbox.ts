@@ -1,4 +1,5 @@
 import { type Clock, systemClock } from "../util/clock.ts";
+import { muteInTests } from "../util/console_log.ts";
 import type { Outbox } from "../core.ts";
 import { buildOutbox, type CreateOutboxOptions } from "../outbox.ts";
 import { type LibsqlClient, libsqlStorage, type LibsqlTransaction } from "../storage/sqlite/mod.ts";
@@ -26,7 +27,7 @@ export interface TestOutboxWithStorage<Client> extends CreateOutboxOptions<Clien
  */
 export function testOutbox<Client>(options: TestOutboxWithStorage<Client>): Outbox<Client>;
 /**
- * Creates an in-memory outbox for a test.
+ * Creates an in-memory outbox for a test. From then on, the process prints no warnings unless `OWED_LOG` is set.
  *
  * @throws as `createOutbox` does
  *
@@ -56,6 +57,7 @@ export function testOutbox(
       "Cannot build the test outbox: pass a storage, such as postgresStorage(sql), or a libSQL client",
     );
   }
+  muteInTests();
   return buildOutbox({ ...rest, storage }, clock);
 }
 

@@ -20,13 +20,30 @@ export const systemClock: Clock = {
   sleep: (ms, signal) => sleepBy(globalThis, ms, signal),
 };
 
-type Timers = Pick<typeof globalThis, "setTimeout" | "clearTimeout">;
+/** A source of timeouts. */
+export interface Timers {
+  setTimeout(onTimeout: () => void, ms: number): unknown;
+  clearTimeout(timer: unknown): void;
+}
 
-const real: Timers = { setTimeout: globalThis.setTimeout, clearTimeout: globalThis.clearTimeout };
+/** Captured before a test can install fake timers, because database connections run in real time. */
+export const realTimers: Timers = { setTimeout: globalThis.setTimeout, clearTimeout: globalThis.clearTimeout };
 
 /** Sleeps in real time even under fake timers, for example between database polls. */
 export function realSleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return sleepBy(real, ms, signal);
+  return sleepBy(realTimers, ms, signal);
+}
+
+/** Timers that follow a clock. */
+export function timersOf(clock: Clock): Timers {
+  return {
+    setTimeout(onTimeout, ms) {
+      const timer = new AbortController();
+      void clock.sleep(ms, timer.signal).then(() => timer.signal.aborted || onTimeout());
+      return timer;
+    },
+    clearTimeout: (timer: AbortController) => timer.abort(),
+  };
 }
 
 function sleepBy({ setTimeout, clearTimeout }: Timers, ms: number, signal?: AbortSignal): Promise<void> {

@@ -11,6 +11,11 @@ export function readVariable(variable: string): string | undefined {
   return isGranted({ name: "env", variable }) ? process.env[variable] : undefined;
 }
 
+/** Trims a variable's value. Secret files end in a newline, and `docker --env-file` keeps quotes. */
+export function unquoted(value: string): string {
+  return value.trim().replace(/^(["'])(.*)\1$/, "$2");
+}
+
 /** Whether Deno's permissions allow setting a variable without a prompt. Always true in other runtimes. */
 export function maySet(variable: string): boolean {
   return isGranted({ name: "env", variable });

@@ -3,8 +3,6 @@ import type { Clock } from "./clock.ts";
 /** Tracks whether one loop is making progress. */
 export class LoopHeartbeat {
   readonly name: string;
-  /** The class and code of a database error that stops the loop until an operator repairs it. */
-  permanentError: string | undefined;
   /** The receivers whose due deliveries the loop fails to start. */
   readonly stalled: Set<string> = new Set();
   readonly #liveness: Liveness;
@@ -26,6 +24,11 @@ export class LoopHeartbeat {
     this.#tickedAt = this.#liveness.clock.monotonic();
     this.#nextWithinMs = nextWithinMs;
     this.#liveness.count(this.name);
+  }
+
+  /** Records progress within a pass. */
+  extend(): void {
+    this.#tickedAt = this.#liveness.clock.monotonic();
   }
 
   /** Records a requested stop. No more heartbeats are expected. */
@@ -87,7 +90,10 @@ export class Liveness {
   readonly clock: Clock;
   /** Whether this process has fired events or run a consumer. Otherwise it may be on a replica by design. */
   isWriter = false;
+  /** The running consumers that cannot receive from their brokers, by worker. */
+  readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
   readonly #relays = new Set<RelayLiveness>();
+  readonly #workers = new Set<() => unknown>();
   readonly #ticks = new Map<string, number>();
   #lastSuccess: Date | undefined;
 
@@ -115,6 +121,17 @@ export class Liveness {
   /** Whether there are relays, and all of them are stopping. */
   get isDraining(): boolean {
     return this.#relays.size > 0 && this.relays.every((relay) => relay.isStopping);
+  }
+
+  /** Registers a relay or consumer until disposed. `findError` returns the database error that keeps it from working. */
+  watch(findError: () => unknown): Disposable {
+    this.#workers.add(findError);
+    return { [Symbol.dispose]: () => void this.#workers.delete(findError) };
+  }
+
+  /** The database error that keeps one of this process's relays or consumers from working, if any. */
+  get databaseError(): unknown {
+    return [...this.#workers].map((findError) => findError()).find((error) => error !== undefined);
   }
 
   /** Counts a heartbeat. */

@@ -1,17 +1,44 @@
 import { getConfig, getLogger, type Logger } from "@logtape/logtape";
+import { printRecord, type Properties } from "./console_log.ts";
+import { describeCause, failureCauseOf } from "./failure_policy.ts";
+import { currentOutboxName } from "./outbox_name.ts";
 import { isError } from "./realm.ts";
 
 export type { Logger } from "@logtape/logtape";
 
 /**
- * Returns the LogTape logger for `["owed", ...category]`. The library never configures LogTape, so nothing is printed
- * until the application adds a sink.
+ * Returns a LogTape logger for `["owed", ...category]`. The library never configures LogTape. Until the application
+ * does so for this category, warnings and errors are printed to stderr. Records name the current outbox.
  */
 export function logger(category: readonly string[]): Logger {
-  return getLogger(["owed", ...category]);
+  return wrap(getLogger(["owed", ...category]), {});
 }
 
-/** Whether the application has configured logging. Earlier records are dropped. */
+/** `with` returns a new object, so LogTape's own loggers, which other copies share, are not changed. */
+function wrap(base: Logger, bound: Properties): Logger {
+  const log = base.with(bound);
+  for (const level of ["debug", "info", "warn", "error"] as const) {
+    const send = log[level] as (...args: unknown[]) => unknown;
+    log[level] = (...args: unknown[]): never => {
+      const outbox = currentOutboxName();
+      // Also in the message, because text formatters omit properties.
+      if (outbox !== undefined && typeof args[0] === "string") args[0] = `[${outbox}] ${args[0]}`;
+      if ((level === "warn" || level === "error") && !isCovered(base)) {
+        printRecord(level, String(args[0]), { ...bound, ...args[1] as Properties });
+      }
+      return send.apply(outbox === undefined ? log : base.with({ ...bound, outbox }), args) as never;
+    };
+  }
+  return Object.assign(log, { with: (more: Properties) => wrap(base, { ...bound, ...more }) });
+}
+
+/** Whether the application has decided where this logger's records go, even if that is nowhere. */
+function isCovered(log: Logger): boolean {
+  return log.isEnabledFor("fatal") ||
+    (getConfig()?.loggers ?? []).some(({ category }) => [category].flat().every((part, i) => part === log.category[i]));
+}
+
+/** Whether the application has configured LogTape, for any category. */
 export function isLoggingSetUp(): boolean {
   // A CommonJS or bundled application loads another copy of LogTape, which shares its loggers but not `getConfig()`.
   return getConfig() !== null || [["owed"], ["logtape", "meta"]].some((name) => getLogger(name).isEnabledFor("fatal"));
@@ -20,7 +47,7 @@ export function isLoggingSetUp(): boolean {
 /** Caps error names and codes, which user code controls. */
 const MAX_LENGTH = 200;
 
-/** Describes an error for logs by class and code. Omits the message, which may contain a payload or password. */
+/** Describes an error for logs by class, cause and code. Omits the message, which may contain a payload or password. */
 export function errorType(error: unknown): string {
   try {
     if (!isError(error)) return error === null ? "null" : `a thrown ${typeof error}`;
@@ -28,7 +55,9 @@ export function errorType(error: unknown): string {
     const name = String(error.name || error.constructor.name).slice(0, MAX_LENGTH);
     // Bun.sql uses one `code` for many server errors and puts the SQLSTATE in `errno`.
     const detail = typeof errno === "string" && /^[0-9A-Z]{5}$/.test(errno) ? errno : code;
-    return typeof detail === "string" ? `${name} (${detail.slice(0, MAX_LENGTH)})` : name;
+    const cause = failureCauseOf(error);
+    const details = [cause && describeCause(cause), typeof detail === "string" && detail.slice(0, MAX_LENGTH)];
+    return details.some(Boolean) ? `${name} (${details.filter(Boolean).join(": ")})` : name;
   } catch {
     // Whatever a receiver throws, logging it must not throw.
     return "an unreadable error";

@@ -1,4 +1,5 @@
 import { clearTimeout as stop, setTimeout as start } from "node:timers";
+import type { Timers } from "./clock.ts";
 import { Roster } from "./roster.ts";
 
 /** A pending timeout on the shared timer. */
@@ -39,6 +40,12 @@ export function cancelTimer(entry: SharedTimer): void {
   if (entry.native !== undefined) stop(entry.native);
   else if (pending.delete(entry.index, entry)) entry.onTimeout = undefined;
 }
+
+/** The shared timer, for `withTimeout` and `completesWithin`. */
+export const sharedTimers: Timers = {
+  setTimeout: (onTimeout, ms) => startTimer(ms, onTimeout),
+  clearTimeout: cancelTimer,
+};
 
 function fireAt(time: number): void {
   if (timer !== undefined) stop(timer);

@@ -1,18 +1,43 @@
+import type { Timers } from "./clock.ts";
+
 /**
- * Waits up to `timeoutMs` (null for no limit) for `work`, without cancelling it. Rejects if `work` rejects in time.
- * Uses the global timers, so fake timers can drive it.
- *
- * @returns false on timeout
+ * Settles like `work` or, after `ms`, like `onTimeout`. Does not cancel the work. The default timers are the global
+ * ones, so fake timers can drive it.
  */
-export async function completesWithin(work: Promise<void>, timeoutMs: number | null): Promise<boolean> {
-  if (timeoutMs === null) return await work.then(() => true);
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), timeoutMs);
+export function withTimeout<R, Late>(
+  work: Promise<R>,
+  ms: number,
+  onTimeout: () => Late | Promise<Late>,
+  { setTimeout, clearTimeout }: Timers = globalThis,
+): Promise<R | Late> {
+  // Runs for every statement, so it avoids the extra promises of `Promise.race` and `finally`.
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => resolve((async () => await onTimeout())()), ms);
+    work.then((result) => {
+      clearTimeout(timer);
+      resolve(result);
+    }, (error) => {
+      clearTimeout(timer);
+      reject(error);
+    });
   });
+}
+
+/** Whether `work` resolves within `ms` (null for no limit). Rejects if it rejects in time. */
+export function completesWithin(work: Promise<unknown>, ms: number | null, timers?: Timers): Promise<boolean> {
+  const completing = work.then(() => true);
+  return ms === null ? completing : withTimeout(completing, ms, () => false, timers);
+}
+
+/** Settles like `work`, or resolves to undefined when the signal aborts. */
+export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  const aborted = Promise.withResolvers<undefined>();
+  const resolve = (): void => aborted.resolve(undefined);
+  signal.addEventListener("abort", resolve);
+  if (signal.aborted) resolve();
   try {
-    return await Promise.race([work.then(() => true), late]);
+    return await Promise.race([work, aborted.promise]);
   } finally {
-    clearTimeout(timer);
+    signal.removeEventListener("abort", resolve);
   }
 }

@@ -8,12 +8,16 @@ const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toS
 const random = new Uint8Array(4096);
 let used = random.length;
 
+/** A larger step back is taken as a correction of the clock. */
+const MAX_STEP_BACK_MS = 10_000;
+
 let lastMilliseconds = 0;
 let counter = 0;
 
 /**
  * Generates a UUID v7 (RFC 9562). A counter after the timestamp keeps a process's ids strictly increasing, even within
- * a millisecond or when the clock steps back. Time ordering also keeps index inserts local.
+ * a millisecond or when the clock steps back a little. After a correction, ids follow the clock again, because searches
+ * and pruning read an event's time from its id. Time ordering also keeps index inserts local.
  */
 export function uuidv7(): string {
   if (used === random.length) {
@@ -22,7 +26,7 @@ export function uuidv7(): string {
   }
   const bytes = random.subarray(used, used += 16);
   const now = Date.now();
-  if (now > lastMilliseconds) {
+  if (now > lastMilliseconds || now < lastMilliseconds - MAX_STEP_BACK_MS) {
     lastMilliseconds = now;
     // Start at a random value in the lower half of the range, leaving the rest for increments.
     counter = ((bytes[6]! & 0x07) << 8) | bytes[7]!;

@@ -39,7 +39,7 @@ export function ormContract(name: OrmName): void {
     const isSqlite = name === "Drizzle on libSQL";
     const isPglite = name === "Drizzle on PGlite";
     const resources = new AsyncDisposableStack();
-    let url: string, owed: string, orm: Fixture, outbox: Outbox, withoutAdapter: Outbox;
+    let url: string, owed: string, orm: Fixture, outbox: Outbox, other: Outbox, withoutAdapter: Outbox;
     let query: OrmDatabase["query"], clear: OrmDatabase["clear"];
     let handler: (ctx: DeliveryContext) => Promise<unknown>;
     let notified: number[];
@@ -52,6 +52,7 @@ export function ormContract(name: OrmName): void {
         receiver(Checked, "inline", async (_, ctx) => void await handler(ctx), { mode: "inline" }),
       ];
       outbox = resources.use(createOutbox({ storage: withOrm(orm.storage, orm.adapter), receivers }));
+      other = resources.use(createOutbox({ storage: outbox.storage, receivers }));
       withoutAdapter = resources.use(createOutbox({ storage: orm.storage, receivers }));
     });
     after(() => resources.disposeAsync());
@@ -347,6 +348,22 @@ export function ormContract(name: OrmName): void {
       await waitFor(() => notified.includes(3), { what: "the on-commit receiver" });
       notified.sort(); // a nested transaction's receivers may run in the background, beside the outer one's
       await assertStored([1, 3]);
+    });
+
+    it("joins the client of the outbox's own transaction with joining, or from another outbox", async () => {
+      const forms = isSqlite || isPglite ? [] : Object.values(FROM_INSIDE);
+      await outbox.transaction(async ({ client }) => {
+        for (const [id, fireIn] of forms.entries()) {
+          await orm.insert(client, id);
+          await fireIn(outbox, client, id);
+          await assert.rejects(orm.nested(client, (inner) => fireIn(outbox, inner, 9).then(fail)), failure);
+        }
+        await orm.insert(client, forms.length);
+        await fire(joinTransaction(other, client), Placed({ id: forms.length }));
+      });
+      await waitFor(() => notified.length > forms.length, { what: "the on-commit receivers" });
+      notified.sort();
+      await assertStored([...forms.keys(), forms.length]);
     });
 
     it("runs the on-commit receiver of a transaction nested in a savepoint that ends long before the commit", async () => {

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../src/adapters/mod.ts";
 import type { Storage } from "../../src/storage/storage.ts";
 import { installTools } from "../../tools/install.ts";
+import { guidePrograms } from "./guide_programs.ts";
 
 export const BUILT_IN = [
   "Drizzle on pg",
@@ -45,14 +46,13 @@ export interface Fixture<Trx = unknown, Client = unknown> {
 
 export const ormsFolder: string = fileURLToPath(new URL("./orms/", import.meta.url));
 
-/** Installs the ORMs, and writes the guide's code to `orms/generated`. */
+/** Installs the ORMs, and writes the code of the README and the guide to `orms/generated`. */
 export function installOrms(): void {
   installTools("../tests/adapters/orms");
   mkdirSync(`${ormsFolder}generated`, { recursive: true });
-  const guide = readFileSync(new URL("../../docs/guides/orms.md", import.meta.url), "utf8");
-  for (const [, name, code] of guide.matchAll(/^```ts file=(\S+)\n([^]*?)^```$/gm)) {
-    writeFileSync(`${ormsFolder}generated/${name}`, code!);
-  }
+  const pages = ["README.md", "docs/guides/orms.md"]
+    .map((path) => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8"));
+  for (const [name, code] of guidePrograms(pages.join("\n"))) writeFileSync(`${ormsFolder}generated/${name}`, code);
 }
 
 /** Installs the ORMs, and generates Prisma's client. Needs Bun. */

@@ -14,8 +14,8 @@ const FOUNDATION = ["declaration", "storage", "storage/sql", "core.ts"];
 const packages: Record<string, { where: string | string[]; onlyDynamic?: true }> = {
   // The library asks for loggers in one place; only the command, which owns its process, configures them.
   "@logtape/logtape": { where: ["src/util/log.ts", "src/cli/logging.ts"] },
-  "postgres": { where: "src/cli/", onlyDynamic: true },
-  "postgres4": { where: "src/cli/", onlyDynamic: true },
+  "postgres": { where: "src/storage/postgres/", onlyDynamic: true },
+  "postgres4": { where: "src/storage/postgres/", onlyDynamic: true },
   "pg": { where: "src/cli/", onlyDynamic: true },
   "mysql2": { where: "src/cli/", onlyDynamic: true },
   "@libsql/client": { where: "src/cli/", onlyDynamic: true },
@@ -55,9 +55,10 @@ function violation(path: string, { specifier, target, isDynamic }: Import): stri
 }
 
 describe("imports", () => {
-  const files = sourceFiles("src");
+  // `src/api` only lists the exports of mod.ts, so it is no layer, and no layer may import it.
+  const files = sourceFiles("src").filter(({ path }) => !path.startsWith("src/api/"));
   const graph = new Map(
-    [...files, ...sourceFiles("mod.ts")].map((
+    [...files, ...sourceFiles("mod.ts", "src/api")].map((
       file,
     ) => [file.path, importsOf(file).flatMap(({ target }) => target ?? [])]),
   );
@@ -108,7 +109,7 @@ describe("imports", () => {
     assert.equal(mayImport("src/util/clock.ts", "src/core.ts"), false);
     assert.equal(mayImport("src/delivery/pipeline.ts", "src/firing/scope.ts"), true);
     assert.match(
-      violation("src/cli/main.ts", { specifier: "postgres", target: undefined, isDynamic: false })!,
+      violation("src/cli/main.ts", { specifier: "pg", target: undefined, isDynamic: false })!,
       /await/,
     );
   });

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
 import { contestantsOf, peersOptionsOf } from "../../bench/peers/options.ts";
-import { markdownOf, mediansOf, ratiosOf, withLegacyNames } from "../../bench/peers/report.ts";
+import { withSections } from "../../bench/peers/publish.ts";
+import { detailsOf, type Measurement, ratiosOf, summaryOf } from "../../bench/peers/report.ts";
 import { workloads } from "../../bench/peers/workloads.ts";
+import type { Template } from "../../bench/harness/resources.ts";
 import { runBenchmark } from "../../bench/harness/rounds.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { thisRuntime } from "../support/processes.ts";
@@ -10,9 +13,27 @@ import { thisRuntime } from "../support/processes.ts";
 // These contestants need no extra packages.
 const NAMES = ["raw", "owed"] as const;
 
+const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
+
 const resources = {
-  postgres: async () => Object.assign(await freshDatabase(), { settle: () => Promise.resolve() }),
+  async postgres(template?: Template) {
+    const db = Object.assign(await freshDatabase(), { settle: () => Promise.resolve() });
+    await template?.prepare(db.url);
+    return db;
+  },
 };
+
+/** The rounds of a workload's figure under Deno, by contestant. */
+function measured(benchmark: string, figure: string, rounds: Record<string, number[]>): Measurement[] {
+  return Object.entries(rounds).map(([contestant, values]) => ({
+    runtime: "deno",
+    benchmark,
+    n: 1000,
+    figure,
+    contestant,
+    values,
+  }));
+}
 
 describe("the peer benchmark", () => {
   it("drains in a child process and reports throughput and memory per contestant", async () => {
@@ -20,11 +41,15 @@ describe("the peer benchmark", () => {
     const run = (name: typeof NAMES[number]) => (n: number) =>
       workload.run({ resources, runtime: thisRuntime }, name, n);
     const benchmark = { ...workload, contestants: NAMES.map((name) => ({ name, run: run(name) })) };
-    const medians = mediansOf(await runBenchmark(benchmark, 1, 100, () => {}));
-    assert.deepEqual(Object.keys(medians), ["drain", "memory"]);
-    for (const name of NAMES) {
-      assert.ok(medians.drain![name]! > 0, `${name} drains ${medians.drain![name]} a second`);
-      assert.ok(medians.memory![name]! > 10, `${name} has grown to ${medians.memory![name]} MB`);
+    const results = await runBenchmark(benchmark, 1, 100, () => {});
+    assert.deepEqual(results.map(({ contestant, figure }) => `${contestant} ${figure}`), [
+      "raw drain",
+      "raw memory",
+      "owed drain",
+      "owed memory",
+    ]);
+    for (const { contestant, figure, median } of results) {
+      assert.ok(median > (figure === "memory" ? 10 : 0), `${figure} of ${contestant} is ${median}`);
     }
   });
 
@@ -32,8 +57,8 @@ describe("the peer benchmark", () => {
     const rates = { raw: [100, 10, 100], owed: [50, 20, 200] };
     const contestants = NAMES.map((name) => ({ name, run: () => Promise.resolve({ drain: rates[name].shift()! }) }));
     const results = await runBenchmark({ name: "drain", description: "", n: 1, contestants }, 3, 1, () => {});
-    assert.deepEqual(mediansOf(results), { drain: { raw: 100, owed: 50 } });
-    assert.deepEqual(ratiosOf(results), ["drain: owed is 2.00x raw"]);
+    assert.deepEqual(results.map(({ median }) => median), [100, 50]);
+    assert.deepEqual(ratiosOf(results), ["drain: owed is 2.00x raw (0.50–2.00)"]);
   });
 
   it("counts handler calls under a connection limit", async () => {
@@ -41,24 +66,51 @@ describe("the peer benchmark", () => {
     assert.deepEqual(await workload.run({ resources, runtime: thisRuntime }, "owed", 4), { "connection-limit": 1 });
   });
 
-  it("prints a Markdown table with ratios, blocked peers and absent peers", async () => {
-    const measure = (name: string, figures: Record<string, number>) => {
-      const contestants = Object.entries(figures).map(([peer, value]) => ({
-        name: peer,
-        run: () => Promise.resolve({ [name]: value }),
-      }));
-      return runBenchmark({ name, description: "", n: 1, contestants }, 1, 1, () => {});
-    };
-    const results = [
-      ...await measure("drain", { owed: 3000, pgboss: 2000 }),
-      ...await measure("hung", { owed: 4, graphile: Infinity }),
-    ];
-    assert.deepEqual(markdownOf(workloads, results).split("\n"), [
-      "| Workload | Figure | owed | pg-boss | graphile-worker |",
-      "| --- | --- | ---: | ---: | ---: |",
-      "| `drain` | Jobs/s, no-op handler | 3,000 | 2,000 (1.50x) | n/a |",
-      "| `hung` | Longest wait beside a hung receiver, ms | 4.00 | n/a | blocked |",
+  it("summarises ratios within rounds, so that above 1 is always in owed's favour", () => {
+    const [table, legend] = summaryOf([
+      ...measured("drain", "drain", { owed: [50, 20, 200], "owed-pg": [1, 1, 1], pgboss: [100, 10, 50] }),
+      ...measured("latency", "latency", { owed: [4, 4, 4], pgboss: [1, 2, 3] }),
+      ...measured("latency", "latency-p99", { owed: [9, 9, 9], pgboss: [9, 9, 9] }),
+    ]).split("\n\n");
+    assert.deepEqual(table!.split("\n"), [
+      "| Figure | Deno: pg-boss |",
+      "| --- | ---: |",
+      "| No-op handler, jobs/s | 2.00x (0.50–4.00) |",
+      "| Commit to handler start, median ms (lower is better) | 0.50x (0.25–0.75) |",
     ]);
+    assert.match(legend!, /median of the ratios within 3 interleaved rounds, with their range/);
+  });
+
+  it("details both drivers, blocked peers and absent peers", () => {
+    const [heading, medians, ratios] = detailsOf([
+      ...measured("drain", "drain", { owed: [3000], "owed-pg": [1000], graphile: [2000] }),
+      ...measured("hung", "hung", { owed: [4], graphile: [Infinity] }),
+    ]).split("\n\n");
+    const hung = "Longest wait beside a hung receiver, ms (lower is better)";
+    assert.equal(heading, "### Deno");
+    assert.deepEqual(medians!.split("\n").toSpliced(1, 1), [
+      "| Figure | Workload | Jobs | owed | owed on `pg` | graphile-worker |",
+      "| No-op handler, jobs/s | `drain` | 1,000 | 3,000 | 1,000 | 2,000 |",
+      `| ${hung} | \`hung\` | 1,000 | 4.00 | n/a | blocked |`,
+    ]);
+    assert.deepEqual(ratios!.split("\n").toSpliced(1, 1), [
+      "| Figure | owed to graphile-worker | owed on `pg` to graphile-worker |",
+      "| No-op handler, jobs/s | 1.50x (1.50–1.50) | 0.50x (0.50–0.50) |",
+      `| ${hung} | n/a | n/a |`,
+    ]);
+  });
+
+  it("replaces only the marked sections of a page", () => {
+    const page = (a: string, b: string) =>
+      `# Title\n<!-- results:a -->${a}<!-- /results -->\nKept.\n<!-- results:b -->${b}<!-- /results -->\n`;
+    assert.equal(withSections(page("\nold\n", ""), { a: "$&", b: "new" }), page("\n\n$&\n\n", "\n\nnew\n\n"));
+    assert.throws(() => withSections(page("", ""), { a: "" }), /Unknown section of results "b"/);
+  });
+
+  it("publishes five rounds under both runtimes", () => {
+    const { rounds, runtimes, workloads } = peersOptionsOf(["--publish"]);
+    assert.deepEqual([rounds, runtimes], [5, ["deno", "bun"]]);
+    assert.ok(workloads.some(({ name }) => name === "latency"));
   });
 
   it("leaves out contestants that cannot do a workload's work", () => {
@@ -68,12 +120,13 @@ describe("the peer benchmark", () => {
     };
     assert.deepEqual(selected("io", "--contestants=raw,owed"), ["owed"]);
     assert.deepEqual(selected("drain", "--contestants=raw,owed-batch"), ["raw", "owed-batch"]);
-    assert.deepEqual(selected("drain-batches", "--report"), ["owed", "pgboss"]);
+    assert.deepEqual(selected("drain-batches", "--report"), ["owed", "owed-pg", "pgboss"]);
+    assert.deepEqual(selected("io", `--baseline=${CHECKOUT}`), ["owed", "baseline"]);
   });
 
-  it("finds workloads by name, second figure or prefix", () => {
+  it("finds workloads by name or prefix", () => {
     const found = (...args: string[]) => peersOptionsOf(args).workloads.map(({ name }) => name);
-    assert.deepEqual(found("drain-writes", "memory"), ["drain-writes", "drain"]);
+    assert.deepEqual(found("drain-writes", "drain"), ["drain-writes", "drain"]);
     assert.deepEqual(found("backlog"), [
       "backlog-10k",
       "backlog-100k",
@@ -84,26 +137,11 @@ describe("the peer benchmark", () => {
     assert.equal(found().length, workloads.length);
   });
 
-  it("accepts the numbered aliases and keeps them in the JSON summary", () => {
-    assert.deepEqual(
-      peersOptionsOf(["w1", "w2", "w3", "w4", "w5", "w6", "w8"]),
-      peersOptionsOf(["fire", "drain", "drain-parallel", "drain-writes", "latency", "backlog", "fan-out"]),
-    );
-    assert.deepEqual(peersOptionsOf(["w7", "w6-held"]).workloads.map(({ name }) => name), [
-      "drain",
-      "backlog-snapshot",
-    ]);
-    assert.deepEqual(withLegacyNames({ drain: 5, "latency-p99": 2 }), {
-      drain: 5,
-      w2: 5,
-      "latency-p99": 2,
-      "w5-p99": 2,
-    });
-  });
-
   it("rejects unknown workloads, runtimes and contestants", () => {
-    assert.throws(() => peersOptionsOf(["w9"]), /Unknown workload "w9"; choose from fire, drain/);
+    assert.throws(() => peersOptionsOf(["nap"]), /Unknown workload "nap"; choose from fire, drain/);
     assert.throws(() => peersOptionsOf(["--runtime=node"]), /--runtime must be one of deno, bun, got "node"/);
     assert.throws(() => peersOptionsOf(["--contestants=raw,redis"]), /--contestants must be one of raw, .*got "redis"/);
+    assert.throws(() => peersOptionsOf([`--baseline=${CHECKOUT}/docs`]), /must be the folder of a checkout of owed/);
+    assert.throws(() => peersOptionsOf(["--contestants=baseline"]), /Pass --baseline=<folder>/);
   });
 });

@@ -78,6 +78,12 @@ export class Fixture implements AsyncDisposable {
     return (await this.rows(outbox)).map((row) => row.attempts);
   }
 
+  /** Expires every lease, as the time after a crash would. */
+  async lapse(outbox: Outbox): Promise<void> {
+    const update = "update owed_deliveries set leased_until = 1 where leased_until is not null";
+    await outbox.transaction((tx) => (tx.client as Client).execute(update));
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const each of this.#open) await each.close();
     await this.#file[Symbol.asyncDispose]();

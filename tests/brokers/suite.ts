@@ -199,7 +199,7 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       await using one = await worker(place, "search");
       const all = Array.from({ length: 100 }, (_, n) => n);
       await send(place.broker, ...all.map((n) => message(n, { key: "order-1" })));
-      await waitFor(() => one.taken.length === all.length, { what: "all messages" });
+      await waitFor(() => one.taken.length === all.length, { what: "all messages", timeoutMs: 60_000 });
       assert.deepEqual(one.bodies, all);
     });
 

@@ -19,7 +19,6 @@ const outbox = createOutbox({
         console.log(`runs ${orderId}`);
         return how === "hang" ? new Promise(() => {}) : undefined;
       },
-      options: { lease: { seconds: 2 } },
     }),
   ],
   tasks: { enqueue: () => Promise.reject(new Error("a worker hands nothing over")) },

@@ -89,8 +89,11 @@ describe('the table "Which event changes are safe"', () => {
   it("a clean comparison notes that changes of meaning are undetectable", () => {
     const broken = compareCatalogues(published(orders(fields)), published(orders({ ...fields, total: z.string() })));
     assert.deepEqual(broken, []);
-    assert.match(textOf(broken), /^No breaking changes found\. Changes to a field's meaning cannot be detected/);
-    assert.equal(textOf(broken).split("\n").length, 1);
+    assert.match(
+      textOf(broken).join("\n"),
+      /^No breaking changes found\. Changes to a field's meaning cannot be detected/,
+    );
+    assert.equal(textOf(broken).length, 1);
   });
 });
 

@@ -1,3 +1,4 @@
+import { escapeControls } from "../../src/util/escape.ts";
 import { type StartedProcess, startProcess } from "../support/processes.ts";
 
 export interface Ended {
@@ -42,7 +43,8 @@ export function commandHost(env: Record<string, string>): CommandHost {
     host ??= startProcess(new URL("host.ts", import.meta.url), { env: { OWED_LOG: "off", ...env } });
     const [stdout, stderr] = [host.stdout.length, host.stderr.length];
     count += 1;
-    await host.write(`${JSON.stringify(args)}\n`);
+    // Some runtimes end a line at U+2028.
+    await host.write(`${escapeControls(JSON.stringify(args))}\n`);
     await host.line(`end ${count} of the output`, { timeoutMs: 60_000 });
     const end = await host.line(`end ${count} of the talk`);
     return {

@@ -51,7 +51,7 @@ it("migrates, fills, inspects and drains a database", async () => {
   const early = await command("run", "--once");
   assert.match(
     early.stderr,
-    /migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing; run the relay's command "migrate"/,
+    /migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing; run "owed migrate"/,
   );
   assert.equal(early.code, 1);
   assert.match(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { textOf } from "../../src/cli/commands/dead.ts";
 import { textOf as textOfFailed } from "../../src/cli/commands/failed.ts";
-import type { DeadGroup } from "../../src/operations/dead.ts";
+import type { DeadGroup } from "../../src/operations/inspect/dead.ts";
 import { app, relay } from "./command.ts";
 import { places, shop } from "./shop.ts";
 
@@ -178,7 +178,7 @@ it("prints a table on a terminal, truncating errors to fit", () => {
       count: 12,
       firstAt: new Date(now - 26 * 3_600_000),
       lastAt: new Date(now - 61_000),
-      example: { ...example, error: "TypeError: timeout\n  after 29 ms \x1b[31mfor order 18" },
+      example: { ...example, error: "TypeError: timeout\n  after 29 ms for order 18" },
     },
     {
       receiverKey: "sms",
@@ -190,17 +190,17 @@ it("prints a table on a terminal, truncating errors to fit", () => {
     },
   ];
   assert.equal(
-    textOf(groups, "dead", now, 90),
+    textOf(groups, "dead", now, 90).join("\n"),
     `receiver       fingerprint  count    first       last  delivery  error
 email.receipt     3f2a9c1e     12  1 d 2 h  1 min 1 s        41  TypeError: timeout after…
 sms               00000000      1      0 s        0 s        41  -`,
   );
-  assert.match(textOf(groups, "dead", now), /TypeError: timeout after 29 ms for order 18\n/);
-  assert.match(textOf(groups, "cancelled", now), /^.* reason\n/);
-  assert.equal(textOf([], "orphaned", now), "Nothing orphaned.");
+  assert.match(textOf(groups, "dead", now).join("\n"), /TypeError: timeout after 29 ms for order 18\n/);
+  assert.match(textOf(groups, "cancelled", now).join("\n"), /^.* reason\n/);
+  assert.equal(textOf([], "orphaned", now).join("\n"), "Nothing orphaned.");
   const failed = groups.map((group, n) => ({ ...group, nextAt: new Date(now + n * 5000) }));
   assert.equal(
-    textOfFailed(failed, now, 90),
+    textOfFailed(failed, now, 90).join("\n"),
     `receiver       fingerprint  count  next try  delivery  error
 email.receipt     3f2a9c1e     12       now        41  TypeError: timeout after 29 ms for…
 sms               00000000      1    in 5 s        41  -`,

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { describe, it } from "node:test";
-import { extractEnvFiles } from "../../src/cli/arguments.ts";
+import { extractCommonOptions } from "../../src/cli/arguments.ts";
 import { loadEnvFiles } from "../../src/cli/env_files.ts";
 import { temporaryFile } from "../support/databases.ts";
 import { app, relay } from "./command.ts";
@@ -24,12 +24,13 @@ async function valueOf(...contents: (string | Uint8Array)[]): Promise<string | u
 
 describe("--env-file", () => {
   it("is accepted anywhere before --, and needs a path", () => {
-    assert.deepEqual(extractEnvFiles(["--env-file", "a", "status", "--ENV-FILE=B", "--", "--env-file=c"]), {
+    assert.deepEqual(extractCommonOptions(["--env-file", "a", "status", "--ENV-FILE=B", "--", "--env-file=c"]), {
+      outboxes: [],
       envFiles: ["a", "B"],
       line: ["status", "--", "--env-file=c"],
     });
     for (const args of [["--env-file"], ["--env-file="], ["--env-file", "--once"]]) {
-      assert.throws(() => extractEnvFiles(args), /needs a path/);
+      assert.throws(() => extractCommonOptions(args), /needs a path/);
     }
   });
 

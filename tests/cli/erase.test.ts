@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fire } from "../../mod.ts";
+import { fileURLToPath } from "node:url";
+import { causedBy, fire } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { temporaryFile } from "../support/databases.ts";
 import { startOnTerminal } from "../support/terminal.ts";
@@ -44,5 +45,16 @@ describe("relay erase", () => {
     assert.equal((await host.relay([...args, "--yes"])).code, 0);
     const again = await host.relay([...args, "--yes"]);
     assert.deepEqual([again.code, /nothing matches/.test(again.stderr)], [0, true]);
+
+    const cause = (await step(3))!;
+    await causedBy(cause, () => outbox.transaction((tx) => fire(tx, Stepped({ key: "other", n: 1 }))));
+    const all = JSON.parse((await host.relay([...args, "--include-caused", "--yes"])).stdout);
+    assert.deepEqual([all.events, all.causedEventIds], [2, []]);
+
+    const interrupted = (await step(4))!;
+    await storage.operations.erasure!.eraseEvents([interrupted]);
+    const once = await host.relay([fileURLToPath(new URL("./apps/ordered.ts", import.meta.url)), "--once"]);
+    assert.equal(once.code, 0, once.stderr);
+    assert.equal((await storage.findEvents({ ids: [interrupted] }))[0]!.key, null);
   });
 });

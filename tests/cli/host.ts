@@ -6,8 +6,6 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { relay } from "../../relay.ts";
 
-// Each command adds a listener for a closed pipe.
-process.stdout.setMaxListeners(0);
 let count = 0;
 for await (const line of createInterface({ input: process.stdin })) {
   const code = await relay(JSON.parse(line));

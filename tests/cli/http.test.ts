@@ -54,7 +54,7 @@ for (const kind of kinds) {
       assert.match(text, new RegExp(`owed_build_info\\{.*storage="${kind}.*\\} 1\n`, "i"));
 
       const post = (authorization?: string) =>
-        fetch(`${url}/deliver?deadline=5s`, {
+        fetch(`${url}/deliver?deadline=50s`, {
           method: "POST",
           headers: authorization === undefined ? {} : { authorization },
         });

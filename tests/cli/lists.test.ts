@@ -84,20 +84,20 @@ describe("tables", () => {
       completedAt: earlier,
       lastError: "Error: one\ntwo",
     };
-    assert.deepEqual(deliveriesText([row], now).split("\n"), [
+    assert.deepEqual(deliveriesText([row], now), [
       "id  status  receiver  target  key  tries         ago  error",
       "7   dead    hooks     acme    -      8/8  1 min 30 s  Error: one two",
     ]);
     const long = "x".repeat(100);
     const wide = { ...row, id: "1234567", receiverKey: long, target: long, key: long, lastError: long };
-    for (const line of deliveriesText([wide], now, 80).split("\n")) assert.ok(line.length <= 80, line);
+    for (const line of deliveriesText([wide], now, 80)) assert.ok(line.length <= 80, line);
   });
 
   it("says what a list of targets omits", () => {
     const counts = { owed: 3, failing: 2, scheduled: 0, dead: 1, orphaned: 0, cancelled: 4 };
     const state = { condition: "failing", oldestOwedSince: earlier, lastError: "Error: 500", pause: null } as const;
     const target: TargetSummary = { receiverKey: "hooks", target: "acme", ...counts, ...state };
-    assert.deepEqual(targetsText({ targets: [target], total: 500, areSuspensionsPartial: true }, now).split("\n"), [
+    assert.deepEqual(targetsText({ targets: [target], total: 500, areSuspensionsPartial: true }, now), [
       "target  receiver  condition  owed  failing  dead      oldest  detail",
       "acme    hooks     failing       3        2     1  1 min 30 s  4 cancelled; Error: 500",
       "Showing 1 of 500 targets; raise --limit for more.",

@@ -138,11 +138,11 @@ for (const [name, open] of Object.entries(places)) {
 it("prints messages as tables", () => {
   const at = new Date("2026-11-30T12:00:00Z");
   const now = at.getTime() + 65_000;
-  assert.equal(deadText([], now), "No message is dead.");
+  assert.equal(deadText([], now).join("\n"), "No message is dead.");
   const example = { messageId: "1", version: 1, key: null, attempts: 5, error: "Error: no\nluck" };
   const group = { consumer: "billing", topic: "order.placed", reason: "exhausted" as const, count: 2 };
   assert.equal(
-    deadText([{ ...group, firstAt: at, lastAt: at, example }], now),
+    deadText([{ ...group, firstAt: at, lastAt: at, example }], now).join("\n"),
     [
       "consumer  topic            reason  count      first       last  error",
       "billing   order.placed  exhausted      2  1 min 5 s  1 min 5 s  Error: no luck",
@@ -150,7 +150,7 @@ it("prints messages as tables", () => {
   );
   const gap = { consumer: "mail", messageId: "1", topic: "order.placed", key: null, claimedBy: "x", claimedAt: at };
   assert.equal(
-    gapText([gap], now),
+    gapText([gap], now).join("\n"),
     ["consumer  message  topic         key        claimed", "mail            1  order.placed  -    1 min 5 s ago"].join(
       "\n",
     ),

@@ -142,12 +142,12 @@ it("on a terminal the events are a table", () => {
     textOf([
       { ...event, name: "orders.placed", key: "order-1", occurredAt: new Date(now - 61_000) },
       { ...event, name: "offers.made", key: null, occurredAt: new Date(now - 3_600_000) },
-    ], now),
+    ], now).join("\n"),
     [
       "event                                 name           key            ago",
       "01890a5d-ac96-774b-bcce-b302099a8057  orders.placed  order-1  1 min 1 s",
       "01890a5d-ac96-774b-bcce-b302099a8057  offers.made    -              1 h",
     ].join("\n"),
   );
-  assert.equal(textOf([], now), "No events found.");
+  assert.equal(textOf([], now).join("\n"), "No events found.");
 });

@@ -70,12 +70,12 @@ it("prints quiet receivers as a table on a terminal", () => {
     textOf([
       { receiverKey: "stock.reserve", eventNames: ["orders.placed"], lastSucceededAt: at },
       { receiverKey: "audit", eventNames: [], lastSucceededAt: null },
-    ]),
+    ]).join("\n"),
     [
       "receiver       event                      last success",
       "stock.reserve  orders.placed  2026-01-02T03:04:05.000Z",
       "audit          every event                       never",
     ].join("\n"),
   );
-  assert.equal(textOf([]), "No receiver is quiet.");
+  assert.equal(textOf([]).join("\n"), "No receiver is quiet.");
 });

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { consumer, deliverPending, fire, handle, receiveMessage } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { formatMessageTimeline, formatTimeline } from "../../src/cli/timeline.ts";
-import type { showEvent } from "../../src/operations/show.ts";
+import type { showEvent } from "../../src/operations/inspect/show.ts";
 import { uuidv7 } from "../../src/util/uuid.ts";
 import { temporaryFile } from "../support/databases.ts";
 import bind, { Noted } from "./apps/function.ts";
@@ -89,7 +89,7 @@ it("prints a timeline on a terminal, from the cause to upcoming attempts", () =>
     payload: { withheld: "nobody knows it" },
   };
   assert.equal(
-    formatTimeline(event, { now: at(5) }),
+    formatTimeline(event, { now: at(5) }).join("\n"),
     `event        e
 name         orders.placed, version 2
 key          order-1
@@ -147,7 +147,7 @@ it("prints a repeated error once and counts dropped attempts", () => {
     error,
   }));
   const message = { consumer: "billing", messageId: "m-1", topic: "notes", attempts: 5, lastError: "Error: no" };
-  assert.deepEqual(formatMessageTimeline({ ...message, status: "processed", failures }).split("\n"), [
+  assert.deepEqual(formatMessageTimeline({ ...message, status: "processed", failures }), [
     "billing: message m-1 of notes is processed (5 attempts)",
     "1970-01-01 00:00:00.001Z  billing attempt 1 failed after 12 ms on w",
     "                          Error: no",

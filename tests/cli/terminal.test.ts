@@ -163,6 +163,13 @@ it("plain output has no colour codes", async () => {
   assert.match(terminal.shown, /^relay: /);
 });
 
+it("a stack trace in the debug log keeps its lines", async () => {
+  await using file = temporaryFile();
+  await using terminal = onTerminal(file, ["status"], { env: { OWED_LOG: "debug" } });
+  await terminal.exited;
+  assert.match(terminal.shown, /\[DBG\] owed\.cli: .*\r\n +at /);
+});
+
 describe("progress", () => {
   it("redraws one line on a terminal and clears it at the end", async () => {
     await using given = await shop(temporaryFile());

@@ -21,6 +21,7 @@ export const OrderPlaced = event("order.placed", { schema, key: () => "customer-
 const OrderShipped = event("order.shipped", { schema });
 
 export const NOTE = `Zoë's "gift" \\ 東京 🎁\nsecond line`;
+export const PAUSED_TARGET = `Zoë's "東京"`;
 export const SCHEDULED_FOR = new Date("2100-01-01T00:00:00Z");
 export const OCCURRED_AT = new Date("2020-02-03T04:05:06.789Z");
 const backoff = { base: { milliseconds: 1 }, cap: { milliseconds: 1 } };
@@ -52,6 +53,21 @@ export function controlled(storage: Storage): Outbox {
     }),
   ];
   return createOutbox({ storage, receivers, app: "refunds", settings: { prune: false } });
+}
+
+export const InvoiceSent = event("invoice.sent", { schema });
+export const UserRegistered = event("user.registered", { schema, key: ({ id }) => `user-${id}` });
+
+/** A third application, with the target limits and erased events of 0.3.0. */
+export function tenants(storage: Storage, welcome: () => void = () => {}): Outbox {
+  const receivers = [
+    receiver(InvoiceSent, "controlled.hooks", () => {}, {
+      targets: () => ["acme", "globex", PAUSED_TARGET],
+      perTarget: { globalConcurrency: 1, rateLimit: { max: 1, per: { hours: 1 } } },
+    }),
+    receiver(UserRegistered, "controlled.welcome", welcome),
+  ];
+  return createOutbox({ storage, receivers, app: "tenants", settings: { prune: false } });
 }
 
 /** A consumer that ranks messages by order id. */

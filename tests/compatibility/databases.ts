@@ -1,15 +1,18 @@
 import { createClient } from "@libsql/client";
+import { createConnection, createPool } from "mysql2/promise";
 import postgres from "postgres";
 import type { Storage } from "@owed/outbox";
 import { libsqlStorage } from "@owed/outbox/libsql";
+import { mysqlStorage } from "@owed/outbox/mysql";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
+import { freshMysqlDatabase } from "../support/mysql.ts";
 import { readRecording, type Release } from "./releases.ts";
 
-export const backends = ["postgres", "libsql"] as const;
-export type Backend = typeof backends[number];
+export type Backend = "postgres" | "libsql" | "mysql";
 
 export function openStorage(backend: Backend, url: string): Storage {
+  if (backend === "mysql") return mysqlStorage((options) => createPool({ uri: url, ...options }));
   return backend === "postgres"
     ? postgresStorage((options) => postgres(url, options))
     : libsqlStorage(() => createClient({ url }));
@@ -20,7 +23,7 @@ export async function releasedDatabase(
   release: Release,
   backend: Backend,
 ): Promise<AsyncDisposable & { readonly url: string }> {
-  const database = backend === "postgres" ? await freshDatabase() : temporaryFile();
+  const database = await { postgres: freshDatabase, libsql: temporaryFile, mysql: freshMysqlDatabase }[backend]();
   await execute(backend, database.url, readRecording(release, `${backend}.sql`));
   return database;
 }
@@ -29,6 +32,9 @@ export async function execute(backend: Backend, url: string, script: string): Pr
   if (backend === "postgres") {
     const sql = postgres(url, { max: 1 });
     await sql.unsafe(script).finally(() => sql.end());
+  } else if (backend === "mysql") {
+    const connection = await createConnection({ uri: url, multipleStatements: true });
+    await connection.query(script).finally(() => connection.end());
   } else {
     const client = createClient({ url });
     await client.executeMultiple(script).finally(() => client.close());

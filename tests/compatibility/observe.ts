@@ -19,6 +19,10 @@ const MESSAGES = "APP --consumer billing --since 30000d --until 1ms --json";
 const CHANGE = "--dry-run --yes --json";
 const REASONS = ["unparseable", "unidentified", "mismatched", "permanent", "exhausted", "givenUp", "lapsed", "unknown"]
   .map((reason) => `--reason ${reason}`).join(" ");
+const STATUSES = ["scheduled", "pending", "claimed", "failed", "succeeded", "dead", "orphaned", "cancelled"]
+  .map((status) => `--status ${status}`).join(" ");
+const CONDITIONS = ["paused", "suspended", "failing", "behind", "undelivered", "healthy"]
+  .map((condition) => `--condition ${condition}`).join(" ");
 
 /** Every command and flag of 0.1.0. Those that change the database come last. */
 const COMMANDS = [
@@ -80,6 +84,33 @@ const ADDED_IN_0_2 = [
   `backfill APP --receiver pending --after CURSOR --max-backlog 10 --rate 100 ${CHANGE}`,
   `backfill APP --receiver pending --no-wait --include-suppressed --allow-repeats ${CHANGE}`,
 ];
+/** Those that 0.3.0 added. They run first, and change only the deliveries of other applications. */
+const ADDED_IN_0_3 = [
+  "workers APP --env-file ENV_FILE --json",
+  "deliveries APP --limit 1 --json",
+  `deliveries APP ${STATUSES} --receiver scheduled --target eu --key customer-7 --after 1000 --json`,
+  "deliveries APP --event-id EVENT --delivery-id DELIVERY --error declined --fingerprint FINGERPRINT --json",
+  "deliveries APP --since 2020-01-01 --until 2200-01-01 --ids",
+  "deliveries APP --delivery-id 1000 --json",
+  "targets APP --json",
+  `targets APP --receiver scheduled --target eu ${CONDITIONS} --limit 1 --json`,
+  "failed APP --target eu --json",
+  "dead APP --target eu --json",
+  "show APP ERASED --json",
+  "show APP --message-id dead --payload --json",
+  "pause APP --receiver scheduled --target eu --json",
+  "resume APP --receiver scheduled --target eu --json",
+  "retry APP --receiver failed --delivery-id DELIVERY --fingerprint FINGERPRINT --limit 1 --rate 100 --dry-run --json",
+  "retry APP --target eu --include-scheduled --dry-run --yes --json",
+  "requeue APP --target eu --dry-run --json",
+  "cancel APP --reason test --target eu --dry-run --json",
+  "replay APP EVENT --target eu --dry-run --json",
+  "replay APP --status cancelled --receiver cancelled --dry-run --json",
+  "replay APP --delivery-id DELIVERY --dry-run --json",
+  "erase APP --event-id EVENT --dry-run --json",
+  "erase APP --actor user:7 --dry-run --json",
+  "erase APP --key user-2 --yes --json",
+];
 const DASHBOARD_COMMANDS = ["--dashboard", "--read-only-dashboard"].map((flag) =>
   `run APP --passes 1 --port 0 ${flag} --json`
 );
@@ -92,17 +123,31 @@ const DASHBOARD_PAGES = [
   "requeue&receiver=dead",
   "cancel&receiver=pending",
   "pause&receiver=pending",
+  "deliveries&status=dead&receiver=dead",
+  "delivery&id=1",
+  "targets",
+  "workers",
+  "erase",
+  "erase&key=customer-7",
+  "retry&receiver=failed",
+  "restore&receiver=cancelled",
+  "replayDeliveries&delivery=1",
+  "pauseTarget&receiver=scheduled&target=eu",
+  "resumeTarget&receiver=scheduled&target=eu",
 ];
 const TOKEN = "compatibility-test-token-0123456789";
 
 export async function observeCli(release: Release): Promise<Observations> {
-  const commands = isSince(release, "0.2.0") ? [...ADDED_IN_0_2, ...COMMANDS, ...DASHBOARD_COMMANDS] : COMMANDS;
+  const commands = isSince(release, "0.2.0") ? [...ADDED_IN_0_2, ...COMMANDS, ...DASHBOARD_COMMANDS] : [...COMMANDS];
+  if (isSince(release, "0.3.0")) commands.unshift(...ADDED_IN_0_3);
   await using database = await releasedDatabase(release, "libsql");
   await using outbox = app.outbox(openStorage("libsql", database.url));
   await outbox.storage.migrate();
   await using file = temporaryFile("catalogue.json");
   // A renamed event gives `--against` a breaking change to report.
   writeFileSync(file.path, JSON.stringify(catalogue(outbox)).replaceAll("order.shipped", "order.sent"));
+  await using envFile = temporaryFile(".env");
+  writeFileSync(envFile.path, "OWED_LOG=off\n");
   const rows = await outbox.storage.findDeliveries({});
   const rowOf = (key: string) => rows.find(({ receiverKey }) => receiverKey === key)!;
   const placeholders: Record<string, string> = {
@@ -110,6 +155,8 @@ export async function observeCli(release: Release): Promise<Observations> {
     POSTGRES_APP: fileURLToPath(new URL("postgres_app.ts", import.meta.url)),
     UNMIGRATED_APP: fileURLToPath(new URL("unmigrated_app.ts", import.meta.url)),
     FILE: file.path,
+    ENV_FILE: envFile.path,
+    ERASED: rowOf("controlled.welcome")?.eventId,
     CURSOR: (await listEvents(outbox, { limit: 1 })).next!,
     EVENT: rowOf("dead").eventId,
     DELIVERY: rowOf("dead").id,

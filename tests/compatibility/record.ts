@@ -1,19 +1,28 @@
 /** Records the newest of `releases` from the checkout that it runs in. See README.md. */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { createConnection, escape, type SqlValue } from "mysql2/promise";
 import {
   attributed,
   cancelDeliveries,
   deliverOne,
   deliverPending,
   discardMessages,
+  erase,
   fire,
   pause,
   PermanentFailure,
   receiveMessage,
+  runConsumer,
+  runRelay,
   type Storage,
 } from "@owed/outbox";
+import { inProcessBroker } from "@owed/outbox/testing";
+import { instantOf } from "../../src/util/instant.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
+import { freshMysqlDatabase, type MysqlDatabase } from "../support/mysql.ts";
+import { waitFor } from "../support/wait_for.ts";
 import * as app from "./app.ts";
 import { openStorage } from "./databases.ts";
 import { entryPoints } from "./entry_points.ts";
@@ -72,7 +81,78 @@ async function populate(storage: Storage): Promise<void> {
   await pause(controlled, { receiver: "controlled.paused" }, { reason: app.NOTE, actor: "user:7" });
   await pause(controlled, { lane: "bulk" }, { until: new Date("2100-01-02T00:00:00Z") });
   await deliverPending(controlled, { now: app.SCHEDULED_FOR, workerId: "old-relay" });
+
+  await using tenants = app.tenants(storage, () => failAs("dead"));
+  for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
+  await pause(tenants, { receiver: "controlled.hooks", target: app.PAUSED_TARGET }, { reason: app.NOTE });
+  await deliverPending(tenants, { now: app.SCHEDULED_FOR, workerId: "old-relay" });
+
+  const register = (id: number) =>
+    attributed(
+      { actor: `user:${id}` },
+      () =>
+        tenants.transaction((tx) => fire(tx, app.UserRegistered({ id, note: app.NOTE }), { dedupeKey: `user-${id}` })),
+    );
+  await register(1);
+  await deliverPending(tenants, { workerId: "old-relay" });
+  const [dead] = await storage.findDeliveries({ receiverKey: "controlled.welcome" });
+  await receiveMessage(app.billing(outbox, () => failAs("dead")), app.message(dead!.eventId));
+  await erase(tenants, { key: "user-1" });
+  await register(2);
+  await storage.claim({
+    worker: "old-relay",
+    receivers: [{ key: "controlled.welcome", leaseMs: 3_000 }],
+    limit: 1,
+  });
+  assert.equal((await erase(tenants, { key: "user-2" })).running, 1);
+
+  // The relay's heartbeat is dated in the future, so that it stays live. The consumer's is lost.
+  for (const { worker, report } of heartbeats) {
+    const seenAt = JSON.parse(report).kind === "relay" ? app.SCHEDULED_FOR : new Date(Date.now() - 60_000);
+    await storage.heartbeats!.write(worker, report, 100 * 365 * 86_400_000, instantOf(seenAt, "the time"));
+  }
 }
+
+/** Runs a relay and a consumer on another database until each has written a heartbeat, which it removes on exit. */
+async function captureHeartbeats(): Promise<{ worker: string; report: string }[]> {
+  await using file = temporaryFile();
+  await using outbox = app.tenants(openStorage("libsql", file.url));
+  await outbox.storage.migrate();
+  const stop = new AbortController();
+  const running = Promise.all([
+    runRelay(outbox, { signal: stop.signal, workerId: "old-relay" }),
+    runConsumer(app.billing(outbox), inProcessBroker(), { signal: stop.signal, workerId: "old-consumer" }),
+  ]);
+  const read = async () => (await outbox.storage.heartbeats!.read())!;
+  await waitFor(async () => (await read()).length === 2, { what: "two heartbeats", timeoutMs: 60_000 });
+  const records = await read();
+  stop.abort();
+  await running;
+  return records;
+}
+
+/** conda-forge's server package has no `mysqldump`. */
+async function dumpMysql({ url, query }: MysqlDatabase): Promise<string> {
+  const statements = ["SET foreign_key_checks = 0"];
+  const connection = await createConnection({
+    uri: url,
+    rowsAsArray: true,
+    dateStrings: true,
+    jsonStrings: true,
+    supportBigNumbers: true,
+  });
+  for (const table of (await query("show tables")).flatMap(Object.values)) {
+    statements.push(`${(await query(`show create table ${table}`))[0]!["Create Table"]}`);
+    const columns = (await query(`show columns from ${table} where extra not like '% GENERATED%'`))
+      .map(({ Field }) => `\`${Field}\``).join(", ");
+    const [rows] = await connection.query(`select ${columns} from ${table}`);
+    for (const row of rows as SqlValue[]) statements.push(`INSERT INTO ${table} (${columns}) VALUES (${escape(row)})`);
+  }
+  await connection.end();
+  return statements.map((statement) => `${statement};\n`).join("");
+}
+
+const heartbeats = await captureHeartbeats();
 
 await using file = temporaryFile();
 await populate(openStorage("libsql", file.url));
@@ -82,6 +162,10 @@ await using database = await freshDatabase();
 await populate(openStorage("postgres", database.url));
 const dump = execFileSync("pg_dump", ["--inserts", "--no-owner", "--no-acl", database.url], { encoding: "utf8" });
 write("postgres.sql", dump.replaceAll(/^(--.*|\\(un)?restrict .*)?\n/gm, ""));
+
+await using mysql = await freshMysqlDatabase();
+await populate(openStorage("mysql", mysql.url));
+write("mysql.sql", await dumpMysql(mysql));
 
 const values: Record<string, unknown> = {};
 for (const [name, url] of Object.entries(entryPoints)) {

@@ -3,6 +3,6 @@ import { topics } from "../suite/consuming/topics.ts";
 import { openLibsqlMemory } from "../suite/outbox/open_libsql.ts";
 import { outboxSuite } from "../suite/outbox/suite.ts";
 
-const harness = { name: "libSQL in memory", open: openLibsqlMemory };
+const harness = { name: "libSQL in memory", isSecondary: true, open: openLibsqlMemory };
 
 describe(`consumers on ${harness.name}`, () => outboxSuite(harness, topics));

@@ -5,6 +5,6 @@ import { outboxSuite } from "../suite/outbox/suite.ts";
 import { postgresUrlsOfOtherDrivers } from "../support/databases.ts";
 
 for (const { version, url } of postgresUrlsOfOtherDrivers()) {
-  const harness = { name: `Postgres ${version} with pg`, open: () => openPostgres(url, pg) };
+  const harness = { name: `Postgres ${version} with pg`, isSecondary: true, open: () => openPostgres(url, pg) };
   describe(`consumers on ${harness.name}`, () => outboxSuite(harness, topics));
 }

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { type Client, createClient } from "@libsql/client";
+import { type Client, createClient, type InArgs } from "@libsql/client";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { type Statements, statementsOf } from "../../src/storage/postgres/statements/statements.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { namesOf } from "../../src/storage/sqlite/identifiers.ts";
 import { statementsFor } from "../../src/storage/sqlite/statements/statements.ts";
 import { type FreshSchema, freshSchema, postgresUrls, temporaryFile } from "../support/databases.ts";
+import { sentToLibsql } from "../support/sent_statements.ts";
 
 type Values = (string | number | null)[];
 
@@ -90,8 +91,9 @@ describe("an inbox on libSQL", () => {
     const sql = statementsFor(namesOf("owed_"));
     const fence = [1n, "w", 1n];
     const fences = '[[1, 1, "w"]]';
-    const [settle] = sql.settleMessage("1", "w", 1n, "processed", 1, null, null, null, null, null, null);
-    const targets: Record<string, [text: string, args: (string | bigint | null)[], index: RegExp]> = {
+    const [settle] = sql.settleMessage("1", "w", 1n, "processed");
+    const [gaps] = await sentToLibsql(client, ({ inbox }) => inbox.gaps({ limit: 10 }));
+    const targets: Record<string, [text: string, args: InArgs, index: RegExp]> = {
       due: [sql.dueMessages, ["billing", null, 10n, "[]"], /INDEX owed_inbox_owed/],
       claim: [sql.claimMessages, ["billing", null, 10n, "w", 1n, 0n, "[]"], /INDEX owed_inbox_owed/],
       open: [sql.openMessage, fence, /PRIMARY KEY/],
@@ -105,7 +107,7 @@ describe("an inbox on libSQL", () => {
         /INDEX owed_inbox_completed \(consumer=\? AND completed_at/,
       ],
       outrank: [sql.outrankMessage, ["billing", "1", null], /INDEX sqlite_autoindex_owed_inbox/],
-      gaps: [sql.gapsOfMessages, [null, null, null, null, null, 10n, null], /INDEX owed_inbox_owed/],
+      gaps: [gaps!.text, gaps!.values, /INDEX owed_inbox_owed/],
     };
     for (const statistics of ["without", "with"]) {
       if (statistics === "with") await client.execute("analyze");
@@ -113,7 +115,7 @@ describe("an inbox on libSQL", () => {
         const plan = await client.execute({ sql: `explain query plan ${text}`, args });
         const steps = plan.rows.map((row) => String(row.detail));
         assert.ok(steps.some((step) => index.test(step)), `${name}, ${statistics} statistics:\n${steps.join("\n")}`);
-        assert.ok(!steps.some((step) => /^SCAN owed_inbox$/.test(step)), `${name}:\n${steps.join("\n")}`);
+        assert.ok(!steps.some((step) => /^SCAN (owed_inbox|d)$/.test(step)), `${name}:\n${steps.join("\n")}`);
       }
     }
     await storage.close();

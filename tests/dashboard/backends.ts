@@ -9,10 +9,8 @@ import { freshMysqlDatabase } from "../support/mysql.ts";
 
 export type Backend = "postgres" | "libsql" | "mysql";
 
-/** The backends of this test run. The first is a server. */
-export const BACKENDS: readonly [Backend, ...Backend[]] = env.OWED_TEST_BACKEND === "mysql"
-  ? ["mysql"]
-  : ["postgres", "libsql"];
+/** The backends of this test run. */
+export const BACKENDS: readonly [Backend] = [env.OWED_TEST_BACKEND as Backend | undefined ?? "libsql"];
 
 /** A storage, and direct access to its database. */
 interface Database {

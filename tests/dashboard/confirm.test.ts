@@ -15,8 +15,8 @@ import {
   replayEvents,
   requeueDead,
 } from "../../mod.ts";
-import { fingerprintOf } from "../../src/operations/fingerprint.ts";
-import { Preview, scopeOf } from "../../src/operations/preview.ts";
+import { fingerprintOf } from "../../src/operations/shared/fingerprint.ts";
+import { Preview, scopeOf } from "../../src/operations/shared/preview.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
 import { BACKENDS } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
@@ -105,7 +105,9 @@ for (const backend of BACKENDS) {
   });
 }
 
-it("a confirmed cancel spares a lower id that commits after the preview", async () => {
+it("a confirmed cancel spares a lower id that commits after the preview", {
+  skip: BACKENDS[0] === "libsql" && "SQLite has one writer, so ids commit in order",
+}, async () => {
   await using shop = await openShop(BACKENDS[0], [mail]);
   const [fired, commit] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()];
   const late = shop.outbox.transaction(async (tx) => {

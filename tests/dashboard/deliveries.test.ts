@@ -1,7 +1,25 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { attributed, deliverPending, fire, fireAll, type Outbox, PermanentFailure, receiver } from "../../mod.ts";
+import {
+  attributed,
+  causedBy,
+  deliverPending,
+  fire,
+  fireAll,
+  type Outbox,
+  type OutgoingMessage,
+  PermanentFailure,
+  publish,
+  receiver,
+  RetryAfter,
+  runRelay,
+} from "../../mod.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { createHealthApp } from "../../src/http/mod.ts";
+import { findWebhook } from "../../src/operations/inspect/find_webhook.ts";
+import { countDeliveries } from "../../src/operations/inspect/list_deliveries.ts";
+import { waitFor } from "../support/wait_for.ts";
+import { assertEscaped, ERROR, NAME, TEXT } from "../support/control_characters.ts";
 import { BACKENDS } from "./backends.ts";
 import { DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 
@@ -44,6 +62,83 @@ for (const backend of BACKENDS) {
       };
       for (const [query, ids] of Object.entries(cases)) {
         assert.deepEqual(idsIn(await shop.read(`deliveries&${query}`)), ids, query);
+      }
+    });
+
+    it("counts each status under the other filters, and marks a partial count", async () => {
+      const remind = receiver(Placed, "remind", () => {}, { due: { days: 1 } });
+      await using shop = await openShop(backend, [hooks("up", "down", "gone"), remind]);
+      const [first] = await fireAll(shop.outbox, orders("a", "b"));
+      await deliverPending(shop.outbox);
+      await fireAll(shop.outbox, orders("c"));
+      const counts = async (query: string) =>
+        / All (Scheduled .* Cancelled \S+)/.exec(await shop.read(`deliveries&${query}`))?.[1];
+      const all = "Scheduled 3 Waiting 3 Running 0 Retrying 2 Succeeded 2 Dead 2 Orphaned 0 Cancelled 0";
+      assert.equal(await counts(""), all);
+      assert.equal(await counts("status=dead&after=4"), all);
+      const cases = {
+        "receiver=remind": "3 0 0 0 0 0 0 0",
+        "target=down": "0 1 0 2 0 0 0 0",
+        "error=http+4": "0 0 0 0 0 2 0 0",
+        [`event=${first}`]: "1 0 0 1 1 1 0 0",
+        "error=é": undefined,
+      };
+      for (const [query, expected] of Object.entries(cases)) {
+        assert.equal((await counts(query))?.match(/\d+/g)?.join(" "), expected, query);
+      }
+      const { succeeded, dead } = (await countDeliveries(shop.outbox, {}, 4))!;
+      assert.deepEqual([succeeded, dead], [{ count: 0, isPartial: true }, { count: 2, isPartial: false }]);
+    });
+
+    it("finds a delivery by the webhook-id that a customer quotes", async () => {
+      const sent: OutgoingMessage[] = [];
+      const broker = { name: "hooks", send: (message: OutgoingMessage) => Promise.resolve(void sent.push(message)) };
+      await using shop = await openShop(backend, [
+        publish({ ...broker, sendsToTargets: true }, Placed, {
+          receiverKey: "customers",
+          targets: () => ["acme", "globex"],
+        }),
+        publish(broker, Placed, { receiverKey: "partner" }),
+      ]);
+      const [event] = await fireAll(shop.outbox, orders("a", "b", "c"));
+      await deliverPending(shop.outbox);
+      const { id } = sent.find(({ target, key }) => target === "globex" && key === "a")!;
+      const search = async (text: string) => {
+        const response = await shop.get(`search&q=${encodeURIComponent(text)}`);
+        return idsIn(await shop.read(response.headers.get("location")!.replace("?page=", "")));
+      };
+      const pasted = [
+        ` ${id.toUpperCase()}.`,
+        `Webhook-Id: ${id}`,
+        `${id} is the webhook id`,
+        `{"x-request-id": "${event}", "webhook-id": "${id}"}`,
+        `HTTP_WEBHOOK_ID=${id.replaceAll("-", "")}`,
+      ];
+      for (const text of pasted) assert.deepEqual(await search(text), [2], text);
+      for (const text of [`webhook-id: ${event}`, `"${event}",`]) assert.deepEqual(await search(text), [3, 2, 1], text);
+      assert.match(await shop.read(`deliveries&webhook=${id}&target=acme`), /No deliveries found/);
+      assert.match(await shop.read("deliveries&webhook=msg_1", 400), /not a webhook id/);
+      assert.deepEqual(await findWebhook(shop.outbox, id, {}, 5), { deliveries: [], next: "5" });
+      assert.equal((await findWebhook(shop.outbox, id, { after: "5" }, 5)).deliveries[0]!.id, "2");
+    });
+
+    it("says until when a relay suspends a target", async () => {
+      const throttled = receiver(Placed, "hooks", () => {
+        throw new RetryAfter({ hours: 2 }, { counts: false, pauses: "target" });
+      }, { targets: () => ["acme"], giveUpAfter: { days: 1 } });
+      const clock = new ManualClock();
+      await using shop = await openShop(backend, [throttled], clock);
+      await fireAll(shop.outbox, orders("a"));
+      const stop = new AbortController();
+      const relay = runRelay(shop.outbox, { signal: stop.signal });
+      try {
+        await waitFor(async () => {
+          clock.advance({ seconds: 1 });
+          return /Suspended until \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC \( in [12]h/.test(await shop.read("targets"));
+        }, { what: "the relay's heartbeat" });
+      } finally {
+        stop.abort();
+        await relay;
       }
     });
 
@@ -131,6 +226,21 @@ for (const backend of BACKENDS) {
       }
     });
 
+    it("lists the events that an erased one caused, or erases them too", async () => {
+      await using shop = await openShop(backend, []);
+      const [a, b] = await fireAll(shop.outbox, orders("a", "b"));
+      const [ofA] = await causedBy(a!, () => fireAll(shop.outbox, orders("c")));
+      const [ofB] = await causedBy(b!, () => fireAll(shop.outbox, orders("d")));
+      assert.match(await shop.read("erase&key=a"), new RegExp(`left out. Include them .*1 caused event .*${ofA}`));
+      const submit = await openForm(shop.outbox, "erase&key=a");
+      const [late] = await causedBy(a!, () => fireAll(shop.outbox, orders("e")));
+      assert.match(await submit(), new RegExp(`Erased 1 record .*2 caused events not erased .*${ofA} ${late}`));
+
+      assert.match(await shop.read("erase&key=b&caused=1"), /Events 2 .*are included.* Leave them out/);
+      assert.match(await (await openForm(shop.outbox, "erase&key=b&caused=1"))(), /Erased 2 records/);
+      assert.match(await shop.read(`event&id=${ofB}`), /This event was erased/);
+    });
+
     it("previews an erasure, and marks the erased event", async () => {
       await using shop = await openShop(backend, [hooks("up", "down")]);
       const [id, kept] = await fireAll(shop.outbox, orders("a", "b"));
@@ -138,7 +248,7 @@ for (const backend of BACKENDS) {
       await deliverPending(shop.outbox);
       assert.match(await shop.read("erase"), /Fill in one field/);
       assert.match(await shop.read("erase&key=a&actor=user:7", 400), /Fill in exactly one field/);
-      assert.match(await shop.read("erase&actor=+user:7"), /Events 2 .* to be cancelled 2 Not erased .*backups/);
+      assert.match(await shop.read("erase&actor=+user:7"), /Events 2 .* to be cancelled 2 .* Not erased .*backups/);
       assert.equal((await shop.post("erase&actor=user:7", "count=1")).status, 400);
       const result = await (await openForm(shop.outbox, `erase&event=${id}`))();
       assert.match(result, /This event was erased.* Withheld/);
@@ -206,19 +316,22 @@ describe("the dashboard's forms", () => {
   });
 });
 
-it("dashboard pages show bidirectional controls as escapes, and submit them unchanged", async () => {
-  const text = "gone\u202e\u2069\u200f";
+it("the dashboard and the metrics escape control characters, and forms submit them unchanged", async () => {
   await using shop = await openShop("libsql", [
-    receiver(Placed, "hooks", () => Promise.reject(new PermanentFailure(text)), { targets: () => [text] }),
+    receiver(Placed, NAME, () => Promise.reject(new PermanentFailure(ERROR)), { targets: () => [TEXT] }),
   ]);
-  const id = await fire(shop.outbox, Placed({ id: text }));
+  const id = await fire(shop.outbox, Placed({ id: NAME }));
   await deliverPending(shop.outbox);
-  const requeue = `requeue&receiver=hooks&target=${text}`;
-  for (const query of ["failures", "events", "deliveries", "delivery&id=1", "targets", `event&id=${id}`, requeue]) {
-    const page = await shop.read(query);
-    assert.ok(page.includes("gone\\u202e\\u2069\\u200f"), query);
-    assert.doesNotMatch(page, /\p{Bidi_Control}/u, query);
+  const [key, text] = [NAME, TEXT].map(encodeURIComponent);
+  const requeue = `requeue&receiver=${key}&target=${text}`;
+  const lists = ["overview", "failures", "events", "deliveries", "targets"];
+  for (const query of [...lists, `receiver&key=${key}`, "delivery&id=1", `event&id=${id}`, requeue]) {
+    assertEscaped((await (await shop.get(query)).text()).replaceAll(/ value="[^"]*"/g, ""), query);
   }
-  assert.ok((await (await shop.get(`deliveries&key=${text}`)).text()).includes(`value="${text}"`));
+  assertEscaped(
+    await (await createHealthApp(shop.outbox).fetch(new Request("http://localhost/metrics"))).text(),
+    "metrics",
+  );
+  assert.ok((await (await shop.get(`deliveries&target=${text}`)).text()).includes(`value="${TEXT}"`));
   assert.match(await (await openForm(shop.outbox, requeue))(), /Requeued 1 delivery/);
 });

@@ -31,11 +31,15 @@ export function clientOf(outbox: Outbox, options: CreateDashboardOptions) {
     /** A page's text without its tags. */
     async read(query: string, status = 200) {
       const response = await get(query);
-      const text = (await response.text()).replaceAll(/(<[^>]*>|\s)+/g, " ");
+      const text = await textOf(response);
       assert.equal(response.status, status, `${query}: ${text}`);
       return text;
     },
   };
+}
+
+async function textOf(response: Response): Promise<string> {
+  return (await response.text()).replaceAll(/(<[^>]*>|\s)+/g, " ");
 }
 
 /** Opens an action's form. The returned function submits it to another dashboard, and reads the resulting page. */
@@ -46,6 +50,7 @@ export async function openForm(outbox: Outbox, query: string): Promise<() => Pro
   for (const [, name, value] of markup.matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)) form.set(name!, value!);
   return async () => {
     const response = await replica().post(query, String(form));
+    if (response.status === 200) return await textOf(response);
     return await replica().read(response.headers.get("location")!.replace("?page=", ""));
   };
 }

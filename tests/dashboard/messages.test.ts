@@ -4,18 +4,21 @@ import {
   type AnyEventDefinition,
   consumer,
   deadMessages,
+  deliverPending,
   event,
+  fire,
   handle,
   type Outbox,
   PermanentFailure,
   publish,
   receiveMessage,
   receiver,
+  showEvent,
   showMessage,
 } from "../../mod.ts";
-import { formatMessageTimeline } from "../../src/cli/timeline.ts";
-import { fingerprintOf } from "../../src/operations/fingerprint.ts";
-import { foldStack } from "../../src/operations/stack_frames.ts";
+import { formatMessageTimeline, formatTimeline } from "../../src/cli/timeline.ts";
+import { fingerprintOf } from "../../src/operations/shared/fingerprint.ts";
+import { foldStack } from "../../src/operations/inspect/stack_frames.ts";
 import { inProcessBroker } from "../../src/testing/mod.ts";
 import { BACKENDS } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
@@ -90,10 +93,24 @@ for (const backend of BACKENDS) {
 }
 
 describe("stack frames", () => {
+  it("keep their layout if a service reports them with tabs and CRLF", async () => {
+    await using shop = await openShop("libsql", [
+      receiver(Placed, "mail", () => Promise.reject(new PermanentFailure("502\r\nBoom\r\n\tat B.java:1\r\n\ta\tb\r."))),
+    ]);
+    const id = await fire(shop.outbox, Placed({ id: "a" }));
+    await deliverPending(shop.outbox);
+    const outputs = [formatTimeline((await showEvent(shop.outbox, id!))!).join("\n")];
+    for (const query of ["delivery&id=1", "failures", "deliveries"]) {
+      outputs.push((await (await shop.get(query)).text()).replaceAll(/<[^>]*>/g, ""));
+    }
+    for (const output of outputs) assert.doesNotMatch(output, /502\\r|\\tat/);
+    for (const output of outputs.slice(0, -1)) assert.match(output, /502\n *Boom\n +at B\.java:1\n +a\\tb\\r\./);
+  });
+
   it("are folded on pages and in timelines, except the application's", async () => {
     await using shop = await openShop("libsql", []);
     await receive(shop.outbox, Placed, "orders", "m1", { payload: { id: "a" } });
-    const timeline = formatMessageTimeline((await showMessage(shop.outbox, "m1"))[0]!);
+    const timeline = formatMessageTimeline((await showMessage(shop.outbox, "m1"))[0]!).join("\n");
     assert.match(timeline, /at .*messages\.test\.ts.*\n +… \d+ frames? in owed/);
     assert.doesNotMatch(timeline, /src\/consuming/);
     const markup = await (await shop.get("message&id=m1")).text();

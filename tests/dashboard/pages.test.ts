@@ -12,11 +12,12 @@ import {
   outboxHealth,
   pause,
   PermanentFailure,
+  publish,
   receiveMessage,
   receiver,
   RetryAfter,
 } from "../../mod.ts";
-import { fingerprintOf } from "../../src/operations/fingerprint.ts";
+import { fingerprintOf } from "../../src/operations/shared/fingerprint.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
 import { BACKENDS } from "./backends.ts";
 import { clientOf, openShop, Placed } from "./fixture.ts";
@@ -32,6 +33,26 @@ function failById({ id }: { id: string }): void {
 
 for (const backend of BACKENDS) {
   describe(`dashboard pages on ${backend}`, () => {
+    it("show every limit of a receiver", async () => {
+      const limits = (n: number) => ({
+        concurrency: n,
+        globalConcurrency: n + 1,
+        rateLimit: { max: n + 2, per: { seconds: 1 } },
+      });
+      const options = { ...limits(20), targets: () => ["a"], perTarget: limits(10), due: { minutes: 5 } };
+      const broker = { name: "bus", defaults: { batch: 64 }, send: () => Promise.resolve() };
+      await using shop = await openShop(backend, [
+        receiver(Placed, "hooks", () => {}, options),
+        receiver(Placed, "index", () => {}, { batch: { max: 50, linger: { seconds: 2 } } }),
+        publish(broker, Placed, { receiverKey: "out" }),
+      ]);
+      const hooks = await shop.read("receiver&key=hooks");
+      assert.match(hooks, /Due after 5m .* Concurrency 20 Global concurrency 21 Rate limit 22 per 1s/);
+      assert.match(hooks, /Concurrency per target 10 Global concurrency per target 11 Rate limit per target 12 per 1s/);
+      assert.match(await shop.read("receiver&key=index"), /Batch size up to 50 Linger 2s/);
+      assert.match(await shop.read("receiver&key=out"), /Broker bus Messages in flight up to 64/);
+    });
+
     it("describe an empty outbox and reject bad input", async () => {
       await using shop = await openShop(backend, [mail]);
       assert.match(await shop.read(""), /Oldest waiting delivery None .* mail Healthy/);
@@ -78,7 +99,10 @@ for (const backend of BACKENDS) {
       assert.ok((await (await shop.get("")).text()).includes(`delivery&amp;id=${delivery!.id}">See why`));
       assert.match(await shop.read(`event&id=${oldest}`), /no relay is serving .* scheduled for/);
       await deliverPending(shop.outbox);
-      assert.match(await shop.read("receiver&key=mail"), /Owed 0 .* 2 deliveries now .* mean 45s, peak 1m 30s/);
+      assert.match(
+        await shop.read("receiver&key=mail"),
+        /Owed 0 .* 2 1 0 .* 2 deliveries, 1 min per bar now .* 1m 30s 0 .* mean 45s, peak 1m 30s/,
+      );
       clock.advance({ hours: 2 });
       assert.match(await shop.read("receiver&key=mail"), /last success 2h ago .* No stored successes in the last hour/);
       assert.match(await shop.read("receiver&key=mail&period=day"), /2 succeeded .* 1 day ago 2 deliveries/);

@@ -1,37 +1,44 @@
+import { completeStorage } from "../../src/storage/backend.ts";
+import { DatabaseCheck } from "../../src/storage/database_check.ts";
 import { systemClock } from "../../src/util/clock.ts";
-import type { Core } from "../../src/core.ts";
+import { type Core, needsOf } from "../../src/core.ts";
 import { event } from "../../src/declaration/event.ts";
 import { receiver } from "../../src/declaration/receiver.ts";
 import type { ReceiverOptions } from "../../src/declaration/receiver_options.ts";
 import { buildRegistry } from "../../src/declaration/registry.ts";
 import { resolveSettings, type Settings } from "../../src/declaration/settings.ts";
 import { Attempt, type Interruption } from "../../src/delivery/attempt.ts";
+import { AttemptTimeouts } from "../../src/delivery/executor/attempt_timeouts.ts";
+import { DurableContext } from "../../src/delivery/executor/context.ts";
 import type { ClaimedDelivery } from "../../src/storage/records.ts";
 import { Observers } from "../../src/util/observers.ts";
 import type { Storage } from "../../src/storage/storage.ts";
 import { Liveness } from "../../src/util/liveness.ts";
+import { WriteOutage } from "../../src/util/write_outage.ts";
 
 /** A core for unit tests, with only the given storage methods. */
 export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
   const reserve = receiver(event("orders.placed"), "stock.reserve", () => {}, options);
   const source = {
-    storage: { name: "fake", ...storage } as Storage,
+    storage: completeStorage({ name: "fake", ...storage } as Storage),
     registry: buildRegistry([reserve], []),
     settings: resolveSettings(settings),
     clock: systemClock,
   };
   return {
+    name: undefined,
     ...source,
     fairLanes: new Set(),
     identity: { app: "app", release: "" },
     observers: new Observers(),
+    databaseCheck: new DatabaseCheck(source.storage, needsOf(source)),
     liveness: new Liveness(systemClock),
     wake: () => {},
     eager: () => Promise.resolve(() => Promise.resolve()),
     announce: () => Promise.resolve(),
     announcingForMs: () => 0,
     announceIfDue: () => {},
-    recordLastSuccessesIfDue: () => {},
+    startUpkeep: () => {},
     rememberSuccess: () => {},
     traceContext: () => null,
     aroundDelivery: undefined,
@@ -83,6 +90,17 @@ export function attemptOf(
 ): { attempt: Attempt; interruptions: Interruption[] } {
   const attempt = new Attempt(core, claimed(id, changes));
   const interruptions: Interruption[] = [];
-  attempt.onInterrupt = (interruption) => interruptions.push(interruption);
+  void attempt.ended.then(() => attempt.interruption && interruptions.push(attempt.interruption));
   return { attempt, interruptions };
+}
+
+/** Gives the attempt its context. */
+export function contextOf(core: Core, attempt: Attempt): DurableContext {
+  const options = {
+    within: undefined,
+    openings: new WriteOutage(),
+    timeouts: new AttemptTimeouts(),
+    longTransactions: new Set<string>(),
+  };
+  return attempt.context = new DurableContext(core, attempt, options);
 }

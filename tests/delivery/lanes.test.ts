@@ -32,7 +32,7 @@ function given(...receivers: Parameters<typeof buildRegistry>[0][number][]) {
       receivers: receiversOf(core, lane),
       breaker: breaker,
     });
-    const { rows } = await pipeline.fetcher.fetch(pipeline.admission.capacity(100));
+    const { rows } = await pipeline.claim(100);
     return [asked.splice(0), rows.map(({ receiverKey }) => receiverKey)];
   };
   return { core, clock, breaker, due };
@@ -87,7 +87,7 @@ describe("lanes", () => {
     breaker.suspend("mail", 10);
     clock.now = 10;
     assert.deepEqual(await due("mail"), [[[["mail"], 1]], ["mail"]]);
-    assert.deepEqual(await due(null), [[[["stock"], 100], [["mail"], 1]], ["stock", "mail"]]);
+    assert.deepEqual(await due(null), [[[["stock"], 50], [["mail"], 1]], ["stock", "mail"]]);
     breaker.startProbe("mail");
     assert.deepEqual(await due(null), [[[["stock"], 100]], ["stock"]]);
   });

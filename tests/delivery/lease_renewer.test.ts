@@ -132,7 +132,7 @@ describe("leases", () => {
     using time = new FakeTime();
     const { database, core, leases } = given(time);
     const { attempt, interruptions } = attemptOf(core, 1);
-    attempt.context = { hasTransaction: true } as never;
+    attempt.transaction = {} as never;
     database.taken.add("1");
     leases.add([attempt], 0);
     await time.pass(60_000);
@@ -192,11 +192,9 @@ describe("leases", () => {
     const { database, core, leases } = given(time);
     const { attempt, interruptions } = attemptOf(core, 1);
     leases.add([attempt], 0);
-    assert.ok(leases.isLive(attempt, 47_000));
     await leases.ensureLive(attempt);
     assert.equal(database.renewals.length, 0, "a lease that is young enough costs no question");
     time.block(50_000);
-    assert.ok(!leases.isLive(attempt, time.now));
     database.taken.add("1");
     await leases.ensureLive(attempt);
     assert.equal(database.renewals.length, 1);

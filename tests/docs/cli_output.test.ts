@@ -55,7 +55,16 @@ describe("documented JSON output", () => {
     const delivery = { receiverKey: "note", target: "acme", maxAttempts: 1, orderKey: null, dueAt: null };
     const later = { ...delivery, eventId: third!, dueInMs: 3_600_000 };
     await storage.reopen([{ eventId: third!, deliveries: [later] }]);
-    const report = { kind: "relay", host: "h", app: "", release: "", version: "1", slots: 1, busySlots: 0 };
+    const report = {
+      kind: "relay",
+      host: "h",
+      app: "",
+      release: "",
+      version: "1",
+      slots: 1,
+      busySlots: 0,
+      publishing: 0,
+    };
     const lists = { lanes: ["default"], receivers: [], running: [], waits: [], suspended: [], heldTargets: [] };
     await storage.heartbeats!.write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
     const before = given.url.replace(/^file:/, "").replace(/\.db$/, "") + ".json";

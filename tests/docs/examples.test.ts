@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { readText } from "../architecture/source_files.ts";
+import { sourceFiles } from "../architecture/source_files.ts";
 import { runtimePath, startProcess } from "../support/processes.ts";
 import { commentOf, examples } from "./examples.ts";
 
@@ -65,7 +65,8 @@ describe("documentation examples", () => {
   });
 
   it("show every function of mod.ts, each under a title", () => {
-    const exported = [...readText("mod.ts").matchAll(/^export \{([^}]+)\}/gm)].flatMap(([, names]) =>
+    const lists = sourceFiles("mod.ts", "src/api").map(({ text }) => text).join("");
+    const exported = [...lists.matchAll(/^export \{([^}]+)\}/gm)].flatMap(([, names]) =>
       names!.split(",").map((name) => name.trim()).filter((name) => /^[a-z]/.test(name))
     );
     assert.ok(exported.includes("fire"));

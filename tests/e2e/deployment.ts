@@ -1,7 +1,13 @@
 import { fireAll, type Outbox } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
-import { type Exit, type StartedProcess, type StartOptions, startProcess } from "../support/processes.ts";
+import {
+  type Exit,
+  PROCESS_TIMEOUT_MS,
+  type StartedProcess,
+  type StartOptions,
+  startProcess,
+} from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { execute, outbox as bind, Poison, Work } from "./app.ts";
 
@@ -17,6 +23,8 @@ export interface Deployment extends AsyncDisposable {
   /** Fires work for `reserve` and `mail`. */
   work(count: number): Promise<void>;
   poison(): Promise<void>;
+  /** Expires every lease, as the time after a crash would. */
+  lapse(): Promise<void>;
   query(sql: string): Promise<Record<string, unknown>[]>;
   /** The deliveries of a receiver. */
   rows(receiverKey: string): ReturnType<Outbox["storage"]["findDeliveries"]>;
@@ -50,7 +58,13 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
     work: (count) =>
       outbox.transaction((tx) => fireAll(tx, Array.from({ length: count }, (_, n) => Work({ n })))).then(() => {}),
     poison: () => outbox.transaction((tx) => fireAll(tx, [Poison({ n: 0 })])).then(() => {}),
-    all: async (receiverKey, status, timeoutMs = 20_000) => {
+    lapse: async () => {
+      const [table, past] = kind === "Postgres"
+        ? ["owed.deliveries", "now() - interval '1 hour'"]
+        : ["owed_deliveries", 1];
+      await query(`update ${table} set leased_until = ${past} where leased_until is not null`);
+    },
+    all: async (receiverKey, status, timeoutMs = PROCESS_TIMEOUT_MS) => {
       let seen: string[] = [];
       const done = async () => {
         seen = (await rows(receiverKey)).map((row) => row.status);
@@ -73,7 +87,7 @@ export function runs(...relays: readonly StartedProcess[]): string[] {
 }
 
 /** Waits for a relay to exit. On timeout, throws with its stderr. */
-export async function exitOf(relay: StartedProcess, timeoutMs = 20_000): Promise<Exit> {
+export async function exitOf(relay: StartedProcess, timeoutMs = PROCESS_TIMEOUT_MS): Promise<Exit> {
   let exit: Exit | undefined;
   relay.exited.then((ended) => exit = ended);
   try {

@@ -9,7 +9,7 @@ for (const kind of kinds) {
   describe(`a fleet on ${kind}`, () => {
     it("no delivery is lost, duplicated or invented when relays are stopped and killed", async () => {
       await using here = await openDeployment(kind);
-      const env = { JOURNEY_TAKES_MS: "3", JOURNEY_LEASE_MS: "4000", JOURNEY_MAX_LAPSES: "10" };
+      const env = { JOURNEY_TAKES_MS: "3", JOURNEY_MAX_LAPSES: "10" };
       const options = { args: ["--batch-size", "10"], env };
       await using stopped = here.relay(options);
       await using killed = here.relay(options);
@@ -30,7 +30,9 @@ for (const kind of kinds) {
         await process.line("fired 150", { timeoutMs: 30_000 });
         assert.deepEqual(await exitOf(process), { code: 0, signal: null }, "it ends by itself");
       }
-      for (const receiver of ["reserve", "mail"]) await here.all(receiver, "succeeded", 40_000);
+      await killed.exited;
+      await here.lapse();
+      for (const receiver of ["reserve", "mail"]) await here.all(receiver, "succeeded");
       heir.kill("SIGTERM");
       assert.deepEqual(await exitOf(heir), { code: 0, signal: null });
       await requireInvariants(here, Array.from({ length: 300 }, (_, n) => n));

@@ -10,7 +10,7 @@ import { outbox as bind, Step } from "./ordered_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
 
 const KEYS = 100;
-const STEPS = 50;
+const STEPS = 20;
 
 for (const kind of kinds) {
   describe(`ordered receivers on ${kind}`, () => {

@@ -8,7 +8,7 @@ export const Step = event<{ key: string; n: number }>("journey.step", { key: ({ 
 
 /** Appends each step in the delivery's transaction. One first attempt in seven fails, half of them after the insert. */
 const walk = receiver(Step, "walk", async ({ key, n }, ctx) => {
-  console.log(`began ${key} ${n} ${Date.now()}`);
+  console.log(`began ${key} ${n}`);
   const { client } = await ctx.transaction();
   const kind = (n * 31 + key.length + Number(key.slice(1))) % 14;
   if (ctx.attempt === 1 && kind === 0) throw new Error("no luck");

@@ -41,8 +41,7 @@ for (const kind of kinds) {
     it("a second signal exits with 128 + signal, and the row is reclaimed after its lease", async () => {
       await using here = await openDeployment(kind);
       await here.work(1);
-      const env = { JOURNEY_HOLDS: "1", JOURNEY_LEASE_MS: "2000" };
-      await using relay = here.relay({ env });
+      await using relay = here.relay({ env: { JOURNEY_HOLDS: "1" } });
       await relay.line("holding reserve");
       relay.kill("SIGINT");
       await relay.line("stopping at");
@@ -53,7 +52,8 @@ for (const kind of kinds) {
       assert.equal(row?.attempts, 0);
       assert.deepEqual(await here.query("select * from effects"), [], "The receiver's work was rolled back");
 
-      await using next = here.relay({ env: { JOURNEY_LEASE_MS: "2000" } });
+      await here.lapse();
+      await using next = here.relay();
       await here.all("reserve", "succeeded");
       assert.equal((await here.rows("reserve"))[0]?.lapses, 1);
       assert.equal((await here.query("select * from effects")).length, 1);

@@ -1,35 +1,32 @@
 /**
- * Fires events `from` to `to` and runs a relay while measuring event loop stalls, until stdin closes. Started by
- * storming.test.ts.
+ * Runs a relay, and fires a range of events for each line `FROM TO` of its input. Started by storming.test.ts.
  */
-import process, { argv } from "node:process";
+import process from "node:process";
+import { createInterface } from "node:readline";
 import { fire, runRelay } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
+import { takeTime } from "../support/wait_for.ts";
 import { outbox as bind, Work } from "./app.ts";
 
-const [from, to] = [Number(argv[2]), Number(argv[3])];
-const TICK_MS = 5;
 const { storage } = await openStorage();
 const outbox = bind(storage);
 const stop = new AbortController();
-const relay = runRelay(outbox, { signal: stop.signal });
-// Warm up, so that loading and compiling are not mistaken for lock waits.
-await outbox.transaction((tx) => fire(tx, Work({ n: from })));
-const asked = new Promise((resolve) => process.stdin.on("end", resolve).resume());
-console.log("ready");
+const relay = runRelay(outbox, { signal: stop.signal, onReady: () => console.log("ready") });
 
-let longest = 0;
-let last = performance.now();
-const ticker = setInterval(() => {
-  const now = performance.now();
-  longest = Math.max(longest, now - last - TICK_MS);
-  last = now;
-}, TICK_MS);
-for (let n = from + 1; n < to; n++) await outbox.transaction((tx) => fire(tx, Work({ n })));
-console.log("fired");
-await asked;
-clearInterval(ticker);
-console.log(`stood still for ${longest.toFixed(1)} ms`);
+async function fireRange(from: number, to: number): Promise<void> {
+  for (let n = from; n < to; n++) await outbox.transaction((tx) => fire(tx, Work({ n })));
+  console.log(`fired from ${from}.`);
+}
+
+async function runTimers(from: number): Promise<void> {
+  for (let count = 0; count < 30; count++) await takeTime(5);
+  console.log(`timers ran from ${from}.`);
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const [from, to] = line.split(" ").map(Number) as [number, number];
+  await Promise.all([fireRange(from, to), runTimers(from)]);
+}
 stop.abort();
 await relay;
 await outbox.close();

@@ -8,3 +8,5 @@ Object.defineProperties(Deno, {
 });
 await import("../../examples/deno_cron.ts");
 for (const job of jobs) await job();
+// Deploy stops an idle instance; here its pool would keep the process alive.
+Deno.exit();

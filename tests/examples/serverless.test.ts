@@ -7,11 +7,12 @@ import { createClient } from "@libsql/client";
 import type { Outbox } from "@owed/outbox";
 import type { HealthApp } from "@owed/outbox/http";
 import { libsqlStorage } from "@owed/outbox/libsql";
+import { postgresStorage } from "@owed/outbox/postgres";
 import { placeOrder } from "../../examples/shop/orders.ts";
 import { outbox as shop } from "../../examples/shop/outbox.ts";
 import { createTables } from "../../examples/shop/schema.ts";
 import { serveApp } from "../../src/http/serve.ts";
-import { temporaryFile } from "../support/databases.ts";
+import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { runtimePath } from "../support/processes.ts";
 
 const token = "correct-horse-battery";
@@ -49,13 +50,17 @@ async function statuses(outbox: Outbox, eventId: string): Promise<string[]> {
 
 const delivered = ["stock.reserve succeeded", "receipts.email succeeded", "audit.trail succeeded"];
 
-it("the Deno.cron job is registered on import, before the server, and delivers the shop's events", async () => {
-  await using file = temporaryFile();
-  await using outbox = await opened(file.url);
+it("the Deno Deploy example migrates, registers its cron before the server, and delivers", async () => {
+  await using database = await freshDatabase();
+  const env = { ...process.env, DATABASE_URL: database.url.replace("postgres:", "postgresql:") };
+  const run = (file: string, ...args: string[]) =>
+    promisify(execFile)(runtimePath("deno"), ["run", "-A", new URL(file, import.meta.url).pathname, ...args], { env });
+  await run("../../examples/deno_cron.ts", "migrate");
+  await using outbox = shop(postgresStorage(database.url), { mailer: { send: () => Promise.resolve() } });
+  // The next deployment migrates again.
+  await createTables(outbox);
   const eventId = await placed(outbox);
-  const host = new URL("cron_host.ts", import.meta.url).pathname;
-  const env = { ...process.env, DATABASE_URL: file.url };
-  await promisify(execFile)(runtimePath("deno"), ["run", "-A", host], { env });
+  await run("cron_host.ts");
   assert.deepEqual(await statuses(outbox, eventId), delivered);
 });
 

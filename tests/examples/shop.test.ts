@@ -9,6 +9,7 @@ import { outbox as shop, type ShopOptions } from "../../examples/shop/outbox.ts"
 import { orderPage } from "../../examples/shop/pages.ts";
 import { subscribe } from "../../examples/shop/partners.ts";
 import { createTables } from "../../examples/shop/schema.ts";
+import { drawn } from "../suite/outbox/clocked.ts";
 
 const order = { orderId: "1", customer: "ada@example.com", sku: "lamp", quantity: 1, cents: 4900 };
 const partner = "https://partner.example/orders";
@@ -71,7 +72,8 @@ for (
     await using outbox = await open({ http: () => Promise.resolve(new Response(null, { status: 429, headers })) });
     await outbox.transaction((tx) => subscribe(tx, partner));
     const eventId = await place(outbox);
-    await deliverPending(outbox, { limit: 10 });
+    // Jitter could otherwise make the retry due at once.
+    await drawn(0.999, () => deliverPending(outbox, { limit: 10 }));
     const rows = await outbox.storage.findDeliveries({ eventId });
     const row = rows.find(({ target }) => target === partner);
     assert.deepEqual([row?.status, row?.attempts], ["failed", 1]);

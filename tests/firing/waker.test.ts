@@ -72,8 +72,9 @@ describe("waker", () => {
     await time.pass(10);
     assert.equal(sent.length, 2);
     waker.wake();
-    waker.flush();
-    assert.equal(sent.length, 3, "a flush waits for no answer");
+    const flushing = waker.flush();
+    assert.equal(sent.length, 3, "a flush does not queue behind the hung one");
+    await flushing;
   });
 
   it("never drops the last wake", async () => {
@@ -92,17 +93,30 @@ describe("waker", () => {
   it("flushes a pending wake on close", async () => {
     using time = new FakeTime();
     const { sent, waker } = given(time);
-    waker.flush();
+    await waker.flush();
     assert.deepEqual(sent, []);
     waker.wake();
     await time.pass(10);
     waker.wake();
-    waker.flush();
-    waker.flush();
+    await Promise.all([waker.flush(), waker.flush()]);
     assert.deepEqual(sent, [0, 10]);
     assert.equal(time.timers, 0);
     await time.pass(1000);
     assert.deepEqual(sent, [0, 10]);
+  });
+
+  it("a flush waits for the wake in flight", async () => {
+    using time = new FakeTime();
+    const answer = Promise.withResolvers<void>();
+    const { waker } = given(time, 100, () => answer.promise);
+    waker.wake();
+    const order: string[] = [];
+    const flushing = waker.flush().then(() => order.push("flushed"));
+    for (let i = 0; i < 100; i++) await Promise.resolve();
+    order.push("answered");
+    answer.resolve();
+    await flushing;
+    assert.deepEqual(order, ["answered", "flushed"]);
   });
 
   it("never throws", async () => {

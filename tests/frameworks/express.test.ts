@@ -6,6 +6,11 @@ import { guideFiles, installApplication } from "./application.ts";
 import { assertDashboardWorks, OUTBOX_MODULE, type Server, signIn, startServer } from "./server.ts";
 
 const SECRET = `whsec_${btoa(crypto.randomUUID())}`;
+const PARSERS = `
+import express from "express";
+
+const verify = (request: object, _response: object, rawBody: Buffer) => void Object.assign(request, { rawBody });
+export const parsers = [express.json({ verify }), express.urlencoded({ verify })];`;
 const MAIN = `
 import { getRequestListener } from "@hono/node-server";
 import { handleTaskRequest } from "@owed/outbox/http-tasks";
@@ -38,7 +43,7 @@ async function postSigned(url: string): Promise<string> {
 describe("Express", () => {
   let server: Server;
   before(async () => {
-    const files = { ...guideFiles("Express"), "outbox.ts": OUTBOX_MODULE, "main.ts": MAIN };
+    const files = { ...guideFiles("Express"), "outbox.ts": OUTBOX_MODULE, "parsers.ts": PARSERS, "main.ts": MAIN };
     const cwd = await installApplication(["express@5.3.0", "@hono/node-server@2.1.9"], files);
     server = await startServer(cwd, "main.ts", { SECRET });
   });

@@ -5,6 +5,7 @@ import { run } from "../install/project.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { node22Path } from "../support/node.ts";
 import { guideFiles, installApplication } from "./application.ts";
+import { FAKE_TIMERS_TEST } from "./fake_timers.ts";
 
 const entryPoints = Object.keys(JSON.parse(readText("deno.json")).exports).filter((entry) => entry !== "./relay");
 
@@ -46,7 +47,7 @@ const cwd = await installApplication(
     ...guideFiles("Jest"),
     "package.json": "{}",
     "tsconfig.json": '{ "compilerOptions": { "module": "nodenext", "target": "es2023", "isolatedModules": true } }',
-    "orders.test.ts": guideFiles("Vitest")["orders.test.ts"]!.replace("vitest", "@jest/globals").replace(
+    "orders.test.ts": FAKE_TIMERS_TEST.replace("vitest", "@jest/globals").replace(
       /\bvi\b/g,
       "jest",
     ),

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import postgres from "postgres";
-import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { root, run } from "../install/project.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { waitFor } from "../support/wait_for.ts";
@@ -64,18 +63,29 @@ export const imports = [TypeOrmModule.forRootAsync({
 
 /** The files that the guide leaves to the reader. */
 const APPLICATION = {
+  "main.ts": `
+import { getRequestListener } from "@hono/node-server";
+import { NestFactory } from "@nestjs/core";
+import { createDashboard } from "@owed/outbox/dashboard";
+import { AppModule } from "./app.module.js";
+import { OutboxService } from "./outbox.service.js";
+import { start } from "./start.js";
+
+NestFactory.create(AppModule).then(async (app) => {
+  const dashboard = createDashboard(app.get(OutboxService).outbox, { token: process.env.OWED_DASHBOARD_TOKEN });
+  app.use("/admin/outbox", getRequestListener(dashboard, { overrideGlobalObjects: false }));
+  await start(app);
+  await app.listen(process.env.PORT!, "127.0.0.1");
+  console.log("listening");
+});`,
   "billing.service.ts": `
 import { Injectable } from "@nestjs/common";
-import { DataSource, type EntityManager } from "typeorm";
+import type { EntityManager } from "typeorm";
 
 @Injectable()
 export class BillingService {
-  constructor(private readonly db: DataSource) {}
   async invoice(manager: EntityManager, id: number) {
     await manager.query("insert into invoices values ($1)", [id]);
-  }
-  async clearCache(id: number) {
-    await this.db.manager.query("insert into cleared values ($1)", [id]);
   }
 }`,
   "app.module.ts": `
@@ -100,8 +110,28 @@ class OrdersController {
 export class AppModule {}`,
 };
 
+/** The guide shows this service for nestjs-cls. */
+const ORDERS_WITH_MANAGER = `
+import { Injectable } from "@nestjs/common";
+import { fire, joinTransaction } from "@owed/outbox";
+import { DataSource } from "typeorm";
+import { Transactional } from "typeorm-transactional";
+import { OrderPlaced, OutboxService } from "./outbox.service.js";
+
+@Injectable()
+export class OrdersService {
+  constructor(private db: DataSource, private events: OutboxService) {}
+
+  @Transactional()
+  async place(id: number) {
+    await this.db.manager.query("insert into orders (id) values ($1)", [id]);
+    await fire(joinTransaction(this.events.outbox, this.db.manager), OrderPlaced({ id }));
+  }
+}`;
+
 function sourcesOf([library, setup]: [string, string]): [string, string][] {
-  const files: Files = { ...APPLICATION, ...guideFiles("NestJS"), ...guideFiles(library), "setup.ts": setup };
+  const orders = library === "nestjs-cls" ? guideFiles(library) : { "orders.service.ts": ORDERS_WITH_MANAGER };
+  const files: Files = { ...APPLICATION, ...guideFiles("NestJS"), ...orders, "setup.ts": setup };
   return Object.entries(files).map(([path, text]) => [`${library}/${path}`, text]);
 }
 
@@ -117,12 +147,14 @@ describe("NestJS, compiled to CommonJS, with one connection for requests", () =>
   });
 
   for (const library of Object.keys(SETUPS)) {
-    it(`delivers only what ${library} commits, and shuts down cleanly`, async () => {
+    it(`delivers only what ${library} commits, shuts down cleanly, and works with the command`, async () => {
       await using stack = new AsyncDisposableStack();
       const { url } = stack.use(await freshDatabase());
       const sql = stack.adopt(postgres(url, { max: 2, onnotice: () => {} }), (sql) => sql.end());
-      await postgresStorage(sql).migrate();
-      const tables = ["orders", "invoices", "cleared"];
+      const owed = (command: string, ...args: string[]) =>
+        run(cwd, "env", `DATABASE_URL=${url}`, "node_modules/.bin/owed", command, `${library}/owed.js`, ...args);
+      await owed("migrate");
+      const tables = ["orders", "invoices"];
       for (const table of tables) await sql`create table ${sql(table)} (id integer)`;
       const idsIn = async (table: string) =>
         Array.from(await sql`select id from ${sql(table)} order by id`, ({ id }) => id);
@@ -137,11 +169,16 @@ describe("NestJS, compiled to CommonJS, with one connection for requests", () =>
       }
       await assertDashboardWorks(`${server.url}/admin/outbox`);
 
-      await place(51);
       server.kill("SIGTERM");
       await server.exited;
-      assert.equal((await idsIn("cleared")).at(-1), 51);
       assert.deepEqual(server.stderr, []);
+
+      await owed("check");
+      const [event] = await sql`select id from owed.events where payload::jsonb = '{"id": 1}'`;
+      await owed("replay", event!.id, "--receiver", "bill", "--yes");
+      assert.deepEqual([...await sql`select status from owed.every_delivery where status <> 'succeeded'`], [
+        { status: "pending" },
+      ]);
     });
   }
 

@@ -22,12 +22,22 @@ export default async function Page() {
   return <p>{await outbox.transaction((tx) => fire(tx, OrderPlaced({ item: "page" }))).then(() => "fired", String)}</p>;
 }`;
 
+const INSTRUMENTATION = `
+export async function register() {
+  if (process.env.NEXT_RUNTIME === "nodejs") {
+    const { runRelay } = await import("@owed/outbox");
+    const { outbox } = await import("./lib/outbox");
+    await new Promise<void>((onReady, reject) => runRelay(outbox, { onReady }).catch(reject));
+  }
+}`;
+
 /** Turns off the online check for upgrades. */
 const offline = (config: string) => config.replace("{", "{ experimental: { agentUpgrade: false },");
 
 const files = {
   ...guide,
   "next.config.mjs": offline(guide["next.config.mjs"]!),
+  "instrumentation.ts": INSTRUMENTATION,
   "app/page.tsx": PAGE,
   "app/layout.jsx": "export default ({ children }) => <html><body>{children}</body></html>;",
 };

@@ -36,13 +36,20 @@ export default {
 };`;
 
 const TIMEOUTS = `
-import { endsWithin } from "./node_modules/@owed/outbox/src/storage/shared/deadline.ts";
+import { sharedTimers } from "./node_modules/@owed/outbox/src/util/shared_timer.ts";
+import { completesWithin } from "./node_modules/@owed/outbox/src/util/timeout.ts";
 export default {
-  fetch: async ({ url }) => Response.json(await endsWithin(scheduler.wait(url.endsWith("/hung") ? 20_000 : 0), 1000)),
+  fetch: async ({ url }) => Response.json(await completesWithin(scheduler.wait(url.endsWith("/hung") ? 20_000 : 0), 1000, sharedTimers)),
 };`;
 
-const cwd = await installApplication(["wrangler@4.173.1", "pg@8.23.1", "postgres@3"], {
+const cwd = await installApplication(["wrangler@4.173.1", "postgres@3"], {
   ...guideFiles("Cloudflare Workers"),
+  "wrangler.json": JSON.stringify({
+    name: "shop",
+    compatibility_date: "2026-01-01",
+    compatibility_flags: ["nodejs_compat"],
+    triggers: { crons: ["* * * * *"] },
+  }),
   "joining.ts": JOINING,
   "timeouts.ts": TIMEOUTS,
 });

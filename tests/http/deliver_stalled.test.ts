@@ -10,25 +10,27 @@ import { PostgresStorage } from "../../src/storage/postgres/storage.ts";
 import type { Storage } from "../../src/storage/storage.ts";
 import { freshSchema, postgresUrls } from "../support/databases.ts";
 import { tcpProxy } from "../support/tcp_proxy.ts";
+import { ManualTimeout, timingOut } from "../support/manual_time.ts";
 
 const token = "correct-horse-battery";
 const Placed = event<null>("orders.placed");
+// Version 3 never awaits its query for types, whose failure after a cut would end the process.
 const factories = {
-  "postgres.js": (url: string) => (options: object) => postgres(url, { ...options, onnotice: () => {} }),
+  "postgres.js": (url: string) => (options: object) =>
+    postgres(url, { ...options, onnotice: () => {}, fetch_types: false }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
-// Times out a hung claim long after the request's deadline.
-const STORAGE_DEADLINE_MS = 3_000;
 
 for (const { version, url } of postgresUrls()) {
   describe(`POST /deliver while Postgres ${version} is stalled`, () => {
     for (const driver of ["postgres.js", "pg"] as const) {
       it(`responds by its deadline, and close waits for started work, ${driver}`, async () => {
+        using timeout = new ManualTimeout();
         await using place = await freshSchema(url);
         await using proxy = await tcpProxy(url);
-        const connect = (url: string, ms?: number) =>
-          new PostgresStorage(new Connections<unknown>(factories[driver](url) as never, null, null, ms), place.schema);
-        const storage = connect(proxy.url, STORAGE_DEADLINE_MS);
+        const connect = (url: string) =>
+          new PostgresStorage(new Connections<unknown>(factories[driver](url) as never, null, null), place.schema);
+        const storage = connect(proxy.url);
         await storage.migrate();
         let claims = 0;
         let ended = 0;
@@ -38,6 +40,7 @@ for (const { version, url } of postgresUrls()) {
               return (...request: Parameters<Storage["claim"]>) => {
                 claims++;
                 proxy.stall();
+                void timeout.hang();
                 return storage.claim(...request).finally(() => ended++);
               };
             }
@@ -50,14 +53,13 @@ for (const { version, url } of postgresUrls()) {
         await outbox.transaction((tx) => fire(tx, Placed(null)));
         // Maintenance has a longer timeout, so it must not be in flight when the claim stalls.
         const core = coreOf(outbox, "finish its maintenance");
-        core.recordLastSuccessesIfDue();
+        core.startUpkeep();
         await Promise.all(core.background);
         const response = await createHealthApp(outbox, { token })
-          .request("/deliver?deadline=500ms", { method: "POST", headers: { authorization: `Bearer ${token}` } });
+          .request("/deliver?deadline=240s", { method: "POST", headers: { authorization: `Bearer ${token}` } });
         assert.deepEqual([response.status, claims, ended], [503, 1, 0]);
-        assert.match(await response.text(), /the deadline of 0\.5 s has passed.*the database does not answer/);
-        proxy.heal();
-        await outbox.close();
+        assert.match(await response.text(), /the deadline of 240 s has passed.*the database does not answer/);
+        await timingOut(outbox.close());
         assert.equal(ended, 1);
 
         await using next = createOutbox({ storage: connect(url), receivers: [stock] });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { before, describe, it } from "node:test";
+import { after, before, describe, it } from "node:test";
 import postgres from "postgres";
 import { installedBytes } from "../../bench/harness/installed_bytes.ts";
 import { readText } from "../architecture/source_files.ts";
@@ -11,7 +11,7 @@ import { freePort } from "../support/free_port.ts";
 import { type Runtime, startExecutable } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { readsEnvFiles } from "./env_files.ts";
-import { packAsJsr } from "./jsr.ts";
+import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
 import { env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
 
 const { version, devDependencies } = JSON.parse(readText("package.json"));
@@ -39,6 +39,8 @@ const gitUrl = `git+file://${clone}`;
 const tarball = join(workspace, `owed-outbox-${version}.tgz`);
 let packing: Promise<unknown> | undefined;
 const pack = () => packing ??= run(workspace, "npm", "pack", clone);
+let publishing: Promise<string> | undefined;
+const publish = () => publishing ??= runPublishWorkflow(clone, `v${version}`);
 
 function worksUnder(
   runtime: Runtime,
@@ -82,6 +84,14 @@ function runsRelayUnder(runtime: Runtime, cwd: string, [command, ...args]: reado
       relay.kill("SIGTERM");
       assert.equal((await relay.exited).code, 0, relay.stderr.join("\n"));
     }
+  });
+}
+
+function deliversOnLibsql(runtime: Runtime, cwd: string, relay: readonly string[]): void {
+  it(`runs the relay on libSQL under ${runtime}`, async () => {
+    const command = [`DATABASE_URL=file:${runtime}.db`, ...relay];
+    await run(cwd, "env", ...command, "migrate");
+    assert.match(await run(cwd, "env", ...command, "./outbox.ts", "--once"), /delivered order 7/);
   });
 }
 
@@ -155,13 +165,16 @@ describe("installing", { concurrency: 2 }, () => {
   describe("the package as JSR serves it to npm", { concurrency: 1 }, () => {
     const app = newApplication("jsr");
     before(async () => {
-      const dependencies = { "@owed/outbox": `file:${await packAsJsr(clone)}`, hono: "5", postgres: "3" };
+      const dependencies = { "@owed/outbox": `file:${await packAsJsr(await publish())}`, hono: "5", postgres: "3" };
       const manifest = { type: "module", dependencies, overrides: { hono: "$hono" } };
       writeFileSync(join(app, "package.json"), JSON.stringify(manifest));
       await run(app, "npm", "install", ...COMMON);
     });
-    worksUnder("node", app, ["node", "node_modules/@owed/outbox/relay.js"]);
-    worksUnder("bun", app, ["bun", "node_modules/@owed/outbox/relay.js"]);
+    for (const runtime of ["node", "bun"] as const) {
+      const relay = [runtime, "node_modules/@owed/outbox/relay.js"] as const;
+      worksUnder(runtime, app, relay);
+      deliversOnLibsql(runtime, app, relay);
+    }
 
     it("does not install mysql2", () => assert.ok(!existsSync(join(app, "node_modules/mysql2"))));
 
@@ -169,6 +182,27 @@ describe("installing", { concurrency: 2 }, () => {
       const copies: { version: string }[] = JSON.parse(await run(app, "npm", "query", "#hono"));
       assert.deepEqual(copies.map(({ version }) => parseInt(version)), [5]);
     });
+  });
+
+  describe("the package as JSR serves it to Deno", { concurrency: 1 }, () => {
+    const app = newApplication("jsr-deno");
+    let close: (() => void) | undefined;
+    before(async () => {
+      const registry = await serveAsJsr(await publish());
+      close = registry.close;
+      rmSync(join(app, "package.json"));
+      // Vendoring keeps the upload out of Deno's shared cache.
+      const config = { imports: { "@owed/outbox": `jsr:@owed/outbox@${version}` }, vendor: true };
+      writeFileSync(join(app, "deno.json"), JSON.stringify(config));
+      writeFileSync(join(app, "deno"), `#!/bin/sh\nJSR_URL=${registry.url} exec deno "$@"\n`, { mode: 0o755 });
+    });
+    after(() => close?.());
+    const relay = [join(app, "deno"), "run", "-A", "@owed/outbox/relay"] as const;
+    deliversOnLibsql("deno", app, relay);
+    runsRelayUnder("deno", app, relay);
+
+    it("is not published under another version's tag", () =>
+      assert.rejects(runPublishWorkflow(clone, "v0.0.1"), /Command failed: .*test "\$GITHUB_REF_NAME"/));
   });
 
   describe("a clone in a Deno workspace", { concurrency: 1 }, () => {

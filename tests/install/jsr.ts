@@ -1,28 +1,89 @@
 /**
- * A stand-in for JSR. It receives the real upload of `deno publish`, and converts it by the rules of JSR's npm layer
- * (api/src/npm in jsr-io/jsr): one JavaScript file per module with its syntax unchanged, dependencies taken from the
- * import specifiers, and no executable, alias, peer or optional dependency. It generates no declarations.
+ * A stand-in for JSR. It receives the real upload of the release workflow, and serves it to Deno. For npm, it converts
+ * the upload by the rules of JSR's npm layer (api/src/npm in jsr-io/jsr): one JavaScript file per module with its syntax
+ * unchanged, dependencies taken from the import specifiers, and no executable, alias, peer or optional dependency. It
+ * generates no declarations.
  * @module
  */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { transform } from "esbuild";
 import { readText } from "../architecture/source_files.ts";
+import { installPackage } from "../support/debian.ts";
 import { run, workspace } from "./project.ts";
+
+interface Registry {
+  /** The value for `JSR_URL`. */
+  readonly url: string;
+  close(): void;
+}
 
 const NPM_SPECIFIER = /"npm:\/?(@?[^@"]+)@([^/"]+)([^"]*)"/g;
 
-/** Returns the path of the npm tarball. Fails if JSR would have to choose between two versions of a package. */
-export async function packAsJsr(repository: string): Promise<string> {
-  const folder = join(workspace, "package");
+async function listen(listener: RequestListener): Promise<Registry> {
+  const server = createServer(listener).listen(0, "127.0.0.1").unref();
+  await once(server, "listening");
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, close: () => void server.close() };
+}
+
+/** Runs the workflow's commands in a new checkout, as for a pushed tag. Returns the folder of the uploaded files. */
+export async function runPublishWorkflow(repository: string, tag: string): Promise<string> {
+  installPackage({ name: "jq", aptPackage: "jq", program: "/{usr,usr/local,opt/homebrew}/bin/jq" });
+  const checkout = join(workspace, `release-${tag}`);
+  await run(workspace, "git", "clone", repository, checkout);
+  const parse = "console.log(JSON.stringify(Bun.YAML.parse(await Bun.file('.github/workflows/publish.yml').text())))";
+  const steps: { run?: string }[] = JSON.parse(await run(checkout, "bun", "--eval", parse)).jobs.jsr.steps;
+
+  let upload: Uint8Array | undefined;
+  const registry = await listen(async (request, response) => {
+    if (request.method === "POST") upload = await buffer(request);
+    else if (request.url!.includes("/versions/")) response.statusCode = 404;
+    response.end(JSON.stringify({ id: "1", status: "success", error: null }));
+  });
+  try {
+    for (const { run: script } of steps) {
+      // CI runs that task anyway. It takes minutes, checks the types, and changes no file.
+      if (script === undefined || script === "deno task check") continue;
+      // Authentication and provenance would need GitHub.
+      const local = script.replace("deno publish", "$& --token=test --no-provenance --no-check --allow-slow-types");
+      await run(checkout, "env", `JSR_URL=${registry.url}`, `GITHUB_REF_NAME=${tag}`, "bash", "-e", "-c", local);
+    }
+  } finally {
+    registry.close();
+  }
+  assert.ok(upload, "the workflow uploaded nothing");
+  const folder = join(workspace, "upload");
   mkdirSync(folder);
-  writeFileSync(join(workspace, "upload.tgz"), await captureUpload(repository));
+  writeFileSync(join(workspace, "upload.tgz"), upload);
   await run(folder, "tar", "-xzf", "../upload.tgz");
+  return folder;
+}
+
+/** Serves the uploaded files for `jsr:` specifiers. */
+export function serveAsJsr(upload: string): Promise<Registry> {
+  const { name, version, exports } = JSON.parse(readFileSync(join(upload, "deno.json"), "utf8"));
+  const bodies = new Map<string, string | Uint8Array>();
+  const manifest: Record<string, { size: number; checksum: string }> = {};
+  for (const file of globSync("**/*.ts", { cwd: upload })) {
+    const body = readFileSync(join(upload, file));
+    bodies.set(`/${name}/${version}/${file}`, body);
+    manifest[`/${file}`] = { size: body.length, checksum: `sha256-${createHash("sha256").update(body).digest("hex")}` };
+  }
+  bodies.set(`/${name}/meta.json`, JSON.stringify({ versions: { [version]: {} } }));
+  bodies.set(`/${name}/${version}_meta.json`, JSON.stringify({ manifest, exports }));
+  return listen(({ url }, response) => response.writeHead(bodies.has(url!) ? 200 : 404).end(bodies.get(url!)));
+}
+
+/** Returns the path of the npm tarball. Fails if JSR would have to choose between two versions of a package. */
+export async function packAsJsr(upload: string): Promise<string> {
+  const folder = join(workspace, "package");
+  cpSync(upload, folder, { recursive: true });
 
   const dependencies: Record<string, string> = {};
   for (const file of globSync(join(folder, "**/*.ts"))) {
@@ -38,24 +99,4 @@ export async function packAsJsr(repository: string): Promise<string> {
   writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
   await run(workspace, "tar", "-czf", "jsr.tgz", "package");
   return join(workspace, "jsr.tgz");
-}
-
-/** Runs the release workflow's command against a local server. */
-async function captureUpload(repository: string): Promise<Uint8Array> {
-  const checkout = join(workspace, "release");
-  await run(workspace, "git", "clone", repository, checkout);
-  let upload: Uint8Array | undefined;
-  await using server = createServer(async (request, response) => {
-    if (request.method === "POST") upload = await buffer(request);
-    else if (request.url!.includes("/versions/")) response.statusCode = 404;
-    response.end(JSON.stringify({ id: "1", status: "success", error: null }));
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const registry = `JSR_URL=http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  const [command] = /(?<=run: ).*deno publish.*/.exec(readText(".github/workflows/publish.yml"))!;
-  // `deno task check` checks the types.
-  const flags = ["--token=test", "--no-provenance", "--no-check", "--allow-slow-types"];
-  await run(checkout, "env", registry, "sh", "-c", [command, ...flags].join(" "));
-  assert.ok(upload, "deno publish uploaded nothing");
-  return upload;
 }

@@ -2,6 +2,7 @@
  * Follows docs/tutorial.md in an empty folder. The first line of each fence says what to do with it:
  * `sh deno` and `sh bun` install, `ts file=NAME` is saved, `console` is run and compared,
  * `sh relay` starts the relay, and `text relay` is a line that the relay must print.
+ * `sh node` is skipped, because it would build the package once more.
  * @module
  */
 import assert from "node:assert/strict";
@@ -52,7 +53,7 @@ describe("the tutorial", { concurrency: 2 }, () => {
         } else if (kind === "text relay") {
           await relay!.line(outputPattern(text), { timeoutMs: 120_000 });
         } else {
-          assert.match(kind, /^sh (deno|bun)$/, `The test does not run this block:\n${text}`);
+          assert.match(kind, /^sh (deno|bun|node)$/, `The test does not run this block:\n${text}`);
         }
       }
 

@@ -21,12 +21,11 @@ function idsOf(changed: Partial<Inspection>, learnt: Partial<Parameters<typeof d
   return databaseFindings({ ...well, ...changed }, { hears: true, ...learnt }).map(({ id }) => id);
 }
 
-it("each finding has a section and a table row in the docs", () => {
+it("each finding has a section in the reference", () => {
   const sources = sourceFiles("src/operations").filter(({ path }) => path.includes("check"));
   const ids = new Set(sources.flatMap(({ text }) => [...text.matchAll(/"([A-Z]\d{3})"/g)].map(([, id]) => id!)));
-  const page = readText("docs/operations/check.md");
+  const page = readText("docs/reference/checks.md");
   assert.deepEqual([...page.matchAll(/^### ([A-Z]\d{3}):/gm)].map(([, id]) => id).toSorted(), [...ids].toSorted());
-  assert.deepEqual([...page.matchAll(/^\| \[([A-Z]\d{3})\]/gm)].map(([, id]) => id).toSorted(), [...ids].toSorted());
   assert.ok(ids.size > 10, `There are ${ids.size}`);
 });
 

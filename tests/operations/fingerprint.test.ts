@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { fingerprintOf, hasFingerprint, normalised } from "../../src/operations/fingerprint.ts";
+import { fingerprintOf, hasFingerprint, normalised } from "../../src/operations/shared/fingerprint.ts";
 
 /** Error texts and their normalised forms. */
 const table: readonly (readonly [error: string | null, becomes: string])[] = [

@@ -11,13 +11,14 @@ import {
   receiver,
   replayEvents,
 } from "../../mod.ts";
-import { Preview } from "../../src/operations/preview.ts";
+import { Preview } from "../../src/operations/shared/preview.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { BACKENDS } from "../dashboard/backends.ts";
 import { openShop, Placed } from "../dashboard/fixture.ts";
 
 const olderThan = { days: 1 };
 
-for (const backend of ["postgres", "libsql"] as const) {
+for (const backend of BACKENDS) {
   describe(`a preview on ${backend}`, () => {
     it("keeps a prune from events that expire later", async () => {
       const clock = new ManualClock();

@@ -4,6 +4,7 @@ import { outboxSuite } from "../suite/outbox/suite.ts";
 
 const harness = {
   name: "libSQL in memory",
+  isSecondary: true,
   open: openLibsqlMemory,
   skip: [{
     reason: "a database in memory is migrated by itself",

@@ -24,9 +24,14 @@ describe("a process that dies, or loses its connection, between two statements",
       point: "before findEvents 1",
       fault: "cut",
     },
-    "a chained commit whose response is lost is not repeated": {
-      section: "chain",
-      point: "after commitAndBegin 1",
+    "a key continues in order after a hand-over loses its reply": {
+      section: "handOver",
+      point: "after handOver 1",
+      fault: "cut",
+    },
+    "an event fired from SQL gets its deliveries once although its intake loses a reply": {
+      section: "intake",
+      point: "after acceptEvents 1",
       fault: "cut",
     },
     "a message whose work has not begun has spent no attempt": {
@@ -38,7 +43,7 @@ describe("a process that dies, or loses its connection, between two statements",
   for (const [title, strike] of Object.entries(cuts)) {
     it(`${kind}: ${title}`, async () => {
       await using explorer = await Explorer.open(kind);
-      assert.deepEqual(await explorer.strike(strike), []);
+      assert.deepEqual(await explorer.strike(strike), { wasInjected: true, wrong: [] });
     });
   }
 });

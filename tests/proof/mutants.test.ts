@@ -13,7 +13,8 @@ function candidateTitles(test: string): string[] {
   const text = readText(test);
   const suites = new Set(text.match(/suite\/\w+(?=\/(suite|topics)\.ts)/g));
   const shared = [...suites].flatMap((suite) => sourceFiles(`tests/${suite}`)).map((file) => file.text);
-  const imported = text.match(/suite\/storage\/postgres_\w+\.ts/g)?.map((path) => readText(`tests/${path}`)) ?? [];
+  const imported =
+    text.match(/suite\/storage\/(?:postgres_\w+|shared_pool)\.ts/g)?.map((path) => readText(`tests/${path}`)) ?? [];
   for (const [path] of text.matchAll(/progress\/examples\.ts|races\/\w+\.ts/g)) {
     imported.push(readText(`tests/proof/${path}`));
   }

@@ -6,7 +6,6 @@
  * @module
  */
 import { argv, exit } from "node:process";
-import type { Kind } from "../e2e/deployment.ts";
 import { type BackendName, backendNamed } from "./backends.ts";
 import { explore } from "./faults/explore.ts";
 import { REACHED } from "./play.ts";
@@ -30,7 +29,7 @@ async function run(): Promise<{ figures: Record<string, number>; violations: rea
   }
   if (part === "faults") {
     const onFault = (done: number, of: number) => say(done, of, "faults");
-    const { violations, ...figures } = await explore(backend as Kind, { seed, faults: count, onFault });
+    const { violations, ...figures } = await explore(backend, { seed, faults: count, onFault });
     return { figures, violations };
   }
   await using database = await backendNamed(backend)!.openForOne();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Core } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
 import { buildRegistry } from "../../src/declaration/registry.ts";
-import { prune } from "../../src/operations/prune.ts";
+import { prune } from "../../src/operations/remove/prune.ts";
 import type { ClaimedDelivery } from "../../src/storage/records.ts";
 import type { Fence, Settlement } from "../../src/storage/settlement.ts";
 import type { Storage, StorageTransaction } from "../../src/storage/storage.ts";
@@ -377,6 +377,8 @@ export class Play {
         return { kind: "notYetUntil", until: after(this.#now, LEASE_MS) };
       case "dead":
         return { kind: "dead", error: "Error: no luck", counted: true };
+      case "cancelled":
+        return { kind: "cancelled", error: "NoLongerNeeded: paid", counted: true };
       case "undecodable":
         return { kind: "dead", error: "SyntaxError: no JSON", counted: false };
       case "postponed":

@@ -1,15 +1,19 @@
 /**
  * Runs model-based tests, storms of killed and frozen processes, fault injection between statements and the progress
- * checker, under Deno and Bun. It uses Postgres and libSQL, or with `--mysql` MySQL, which has no fault injection.
+ * checker, under Deno and Bun. It uses Postgres and libSQL, or with `--mysql` MySQL.
  * A failure prints its seed, which `--seed` reproduces.
  * Usage: prove.ts [--quick] [--mysql] [--seed=N] [--only=model|storm|faults|progress]
+ *                 [--simulated=N] [--scenarios=N] [--database=Postgres|libSQL]
+ *
+ * `--simulated` and `--scenarios` set how many progress scenarios run in memory and on each database. If only one is
+ * given, the other is 0.
  *
  * Progress goes to stderr, the summary to stdout. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
  * @module
  */
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { bunPath } from "../../tools/install.ts";
+import { bunPath, installTools } from "../../tools/install.ts";
 import type { Runtime } from "../support/processes.ts";
 import type { BackendName } from "./backends.ts";
 import { type Servers, serversForProof } from "./servers.ts";
@@ -18,20 +22,22 @@ const PARTS = ["model", "storm", "faults", "progress"] as const;
 
 interface Part {
   readonly part: typeof PARTS[number];
-  readonly backend: BackendName;
+  readonly backend: BackendName | "memory";
   readonly runtime: Runtime;
   readonly seed: number;
   readonly count: number;
 }
 
-/** Per backend: model scripts, storms, faults per storm, injection points, and progress scenarios. */
+/** Per backend: model scripts, storms, faults per storm, injection points, and progress scenarios. `simulated` ones need none. */
 const SIZES = {
-  quick: { scripts: 1_000, storms: 1, faults: 20, points: 80, scenarios: 50 },
-  whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000, scenarios: 500 },
+  quick: { scripts: 1_000, storms: 1, faults: 20, points: 80, scenarios: 50, simulated: 1_000 },
+  whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000, scenarios: 500, simulated: 10_000 },
 } as const;
 
-function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number, onMysql: boolean): Part[] {
-  const parts: Part[] = [];
+type Size = Record<keyof typeof SIZES.quick, number>;
+
+function partsOf(size: Size, seed: number, onMysql: boolean): Part[] {
+  const parts: Part[] = [{ part: "progress", backend: "memory", runtime: "bun", seed, count: size.simulated }];
   for (const backend of onMysql ? ["MySQL"] as const : ["Postgres", "libSQL"] as const) {
     // Each backend plays the same scripts, half of them under each runtime.
     for (const [i, runtime] of (["deno", "bun"] as const).entries()) {
@@ -41,7 +47,7 @@ function partsOf(size: typeof SIZES[keyof typeof SIZES], seed: number, onMysql: 
       parts.push({ part: "storm", backend, runtime: i % 2 === 0 ? "deno" : "bun", seed: seed + i, count: size.faults });
     }
     // One fault per statement comes first. A full run's limit exceeds the number of points.
-    if (!onMysql) parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
+    parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
     parts.push({ part: "progress", backend, runtime: "bun", seed, count: size.scenarios });
   }
   return parts;
@@ -52,14 +58,14 @@ interface Result {
   readonly violations: readonly string[];
 }
 
-async function run({ part, backend, runtime, seed, count }: Part, servers: Servers): Promise<Result> {
+async function run({ part, backend, runtime, seed, count }: Part, servers: Servers | undefined): Promise<Result> {
   const script = new URL(part === "progress" ? "./progress/phase.ts" : "./phase.ts", import.meta.url).pathname;
   const [command, before] = runtime === "deno"
     ? [Deno.execPath(), ["run", "--no-check", "--quiet", "-A"]]
     : [bunPath, ["run"]];
   const { stdout, code } = await new Deno.Command(command, {
     args: [...before, script, part, backend, `${seed}`, `${count}`],
-    env: { ...servers.env },
+    env: { ...servers?.env },
     stdin: "null",
     stdout: "piped",
     stderr: "inherit",
@@ -72,7 +78,18 @@ async function run({ part, backend, runtime, seed, count }: Part, servers: Serve
   }
 }
 
-function asked(): { size: keyof typeof SIZES; seed: number; only: string | undefined; onMysql: boolean } | undefined {
+interface Request {
+  readonly parts: readonly Part[];
+  readonly seed: number;
+  readonly onMysql: boolean;
+}
+
+function countOf(option: string, text: string | undefined): number {
+  if (text === undefined || /^\d+$/.test(text)) return Number(text ?? 0);
+  throw new TypeError(`Cannot use --${option} "${text}": it must be a whole number`);
+}
+
+function asked(): Request | undefined {
   try {
     const { values } = parseArgs({
       options: {
@@ -80,6 +97,9 @@ function asked(): { size: keyof typeof SIZES; seed: number; only: string | undef
         mysql: { type: "boolean", default: false },
         seed: { type: "string" },
         only: { type: "string" },
+        simulated: { type: "string" },
+        scenarios: { type: "string" },
+        database: { type: "string" },
       },
     });
     const seed = values.seed === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(values.seed);
@@ -89,10 +109,19 @@ function asked(): { size: keyof typeof SIZES; seed: number; only: string | undef
     if (values.only !== undefined && !PARTS.some((part) => part === values.only)) {
       throw new TypeError(`Cannot use --only "${values.only}": it must be one of "${PARTS.join('", "')}"`);
     }
-    if (values.mysql && values.only === "faults") {
-      throw new TypeError("Cannot use --only=faults with --mysql: faults are injected only into Postgres and libSQL");
+    const { quick, mysql: onMysql, only, simulated, scenarios, database } = values;
+    const counts = (simulated ?? scenarios) !== undefined &&
+      { simulated: countOf("simulated", simulated), scenarios: countOf("scenarios", scenarios) };
+    const all = partsOf({ ...SIZES[quick ? "quick" : "whole"], ...counts }, seed, onMysql);
+    if (database !== undefined && !all.some(({ backend }) => backend === database)) {
+      throw new TypeError(
+        `Cannot use --database "${database}": it must be "Postgres" or "libSQL"; for MySQL pass --mysql`,
+      );
     }
-    return { size: values.quick ? "quick" : "whole", seed, only: values.only, onMysql: values.mysql };
+    const parts = all.filter(({ part, backend, count }) =>
+      count > 0 && part === (only ?? part) && ["memory", database ?? backend].includes(backend)
+    );
+    return { parts, seed, onMysql };
   } catch (error) {
     console.error((error as Error).message);
     return undefined;
@@ -102,14 +131,15 @@ function asked(): { size: keyof typeof SIZES; seed: number; only: string | undef
 async function main(): Promise<number> {
   const request = asked();
   if (request === undefined) return 2;
-  const { size, seed, only, onMysql } = request;
-  const options = [size === "quick" && "--quick", onMysql && "--mysql", only && `--only=${only}`, `--seed=${seed}`];
-  const again = `deno task proof ${options.filter(Boolean).join(" ")}`;
+  const { parts, seed, onMysql } = request;
+  const options = process.argv.slice(2);
+  if (!options.some((option) => option.startsWith("--seed"))) options.push(`--seed=${seed}`);
+  const again = `deno task proof ${options.join(" ")}`;
   console.error(`Seed ${seed}; to reproduce: ${again}`);
-  await using servers = await serversForProof(onMysql);
+  installTools();
+  await using servers = parts.some(({ backend }) => backend !== "memory") ? await serversForProof(onMysql) : undefined;
   let failed = 0;
-  for (const part of partsOf(SIZES[size], seed, onMysql)) {
-    if (only !== undefined && part.part !== only) continue;
+  for (const part of parts) {
     const startedAt = performance.now();
     const { figures, violations } = await run(part, servers);
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(0);

@@ -23,6 +23,7 @@ export type End =
   | "deferred"
   | "not yet"
   | "dead"
+  | "cancelled"
   | "undecodable"
   | "postponed"
   | "orphaned"
@@ -81,6 +82,7 @@ const ends = fc.constantFrom<End>(
   "not yet",
   "dead",
   "dead",
+  "cancelled",
   "undecodable",
   "postponed",
   "orphaned",

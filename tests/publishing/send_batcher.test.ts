@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SendBatcher } from "../../src/brokers/kafka/send_batcher.ts";
+import { SendBatcher } from "../../src/brokers/shared/send_batcher.ts";
 import { turn } from "../support/fake_time.ts";
 
 const { signal } = new AbortController();

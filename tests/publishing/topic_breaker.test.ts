@@ -4,6 +4,7 @@ import { createClient } from "@libsql/client";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { type Broker, createOutbox, deliverPending, event, fire, publish, TopicUnavailable } from "../../mod.ts";
 import { TopicBreaker } from "../../src/publishing/topic_breaker.ts";
+import { StoppedClock } from "../support/manual_time.ts";
 
 const full = new TopicUnavailable("test", "views", "a queue is full");
 
@@ -33,6 +34,7 @@ it("a rejected topic is probed with backoff, then ramps up", async () => {
 });
 
 it("an unavailable topic uses no attempts and holds back only its own events, in all versions", async () => {
+  using _ = new StoppedClock();
   const Viewed = event<object>("viewed", { version: 2, topic: "views.v2" });
   const alsoAs = [{ event: event<object>("viewed", { topic: "views" }), from: () => ({}) }];
   const Placed = event<object>("orders");
@@ -53,8 +55,7 @@ it("an unavailable topic uses no attempts and holds back only its own events, in
   await deliverPending(outbox);
   const count = (topic: string) => sent.filter((each) => each === topic).length;
   assert.equal(count("orders"), 1);
-  // A slow machine may reach a few probes.
-  assert.ok(count("views") < 10, String(sent));
+  assert.equal(count("views"), 1, String(sent));
   assert.equal(count("views.v2"), count("views"));
   const owed = (await outbox.storage.findDeliveries({})).filter(({ status }) => status !== "succeeded");
   assert.equal(owed.length, 20);

@@ -56,6 +56,7 @@ const refused = (status: number, found: RegExp) => (error: unknown) =>
 
 describe("publishing a webhook", () => {
   it("posts the body with a Standard Webhooks signature", async () => {
+    const sentAfter = Math.floor(Date.now() / 1000);
     await using server = await hookServer();
     await send(`${server.url}/hooks?a=1`, { headers: { Authorization: "Bearer x" } });
     const [one = assert.fail()] = server.hooked;
@@ -65,7 +66,7 @@ describe("publishing a webhook", () => {
     assert.equal(one.headers.traceparent, "00-ab-cd-01");
     const { "webhook-id": id, "webhook-timestamp": seconds, "webhook-signature": signature } = one.headers;
     assert.equal(id, message.id);
-    assert.ok(Math.abs(Date.now() / 1000 - Number(seconds)) < 60);
+    assert.ok(sentAfter <= Number(seconds) && Number(seconds) <= Date.now() / 1000);
     const expected = createHmac("sha256", key).update(`${id}.${seconds}.${one.body}`).digest("base64");
     assert.equal(signature, `v1,${expected}`);
   });

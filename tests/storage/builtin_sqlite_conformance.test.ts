@@ -7,6 +7,11 @@ const synchronous = {
   reason: "statements run on the JavaScript thread: none can be left running",
   tests: ["acknowledge: abandon does not wait for a running statement"],
 };
-const harness = { name: builtinDrivers[0].name, open: openBuiltinSqlite, skip: [oneWriter, synchronous] };
+const harness = {
+  name: builtinDrivers[0].name,
+  isSecondary: true,
+  open: openBuiltinSqlite,
+  skip: [oneWriter, synchronous],
+};
 
 describe(harness.name, () => storageSuite(harness));

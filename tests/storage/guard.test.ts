@@ -4,7 +4,7 @@ import { guard, type GuardState } from "../../src/storage/shared/guard.ts";
 
 function state(): GuardState & { failures: unknown[] } {
   const failures: unknown[] = [];
-  return { refusal: null, failures, failed: (error) => failures.push(error) };
+  return { refusal: null, foreignSavepoints: { wereSet: false }, failures, failed: (error) => failures.push(error) };
 }
 
 /** A query that runs only when awaited, as in postgres.js. */
@@ -111,6 +111,26 @@ describe("guard", () => {
     for (const text of others) guarded.query(text);
     guarded.batch(others);
     assert.deepEqual(ran, [...others, ...others]);
+  });
+
+  it("notices every way to set a savepoint, and ignores quoted text", () => {
+    const run = (..._: unknown[]): void => {};
+    const client = Object.assign(() => {}, { unsafe: run, batch: run, file: run, savepoint: run });
+    const notices = (method: "unsafe" | "batch" | "file" | "savepoint", argument: unknown): boolean => {
+      const watched = state();
+      guard(client, watched)[method](argument);
+      return watched.foreignSavepoints.wereSet;
+    };
+    for (
+      const text of ["savepoint a", 'SAVEPOINT"a"', "select ';'; savepoint a; select 1", "/* /* */ */ savepoint a"]
+    ) {
+      assert.equal(notices("unsafe", text), true, text);
+      assert.equal(notices("batch", ["select 1", { sql: text }]), true, text);
+    }
+    assert.deepEqual([notices("file", "import.sql"), notices("savepoint", run)], [true, true]);
+    for (const text of ["select '; savepoint a'", "-- savepoint a", "select savepoint from a", "call a()"]) {
+      assert.equal(notices("unsafe", text), false, text);
+    }
   });
 
   it("rejects a lazy query awaited after revocation", async () => {

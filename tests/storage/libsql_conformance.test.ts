@@ -76,6 +76,7 @@ const inFile: StorageHarness = {
 
 const inMemory: StorageHarness = {
   name: "libSQL in memory",
+  isSecondary: true,
   open: () => {
     const client = createClient({ url: ":memory:" });
     return Promise.resolve(open(client, client));

@@ -1,4 +1,4 @@
-// What is specific to PGlite. `test:matrix` also runs the shared suites on it.
+// What is specific to PGlite.
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { PGlite, type Transaction } from "@electric-sql/pglite";

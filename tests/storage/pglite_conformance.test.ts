@@ -3,6 +3,6 @@ import { oneConnection, oneThread, oneWriter } from "../suite/storage/one_writer
 import { openPglite } from "../suite/storage/open_pglite.ts";
 import { storageSuite } from "../suite/storage/suite.ts";
 
-const harness = { name: "PGlite", open: openPglite, skip: [oneWriter, oneThread, oneConnection] };
+const harness = { name: "PGlite", isSecondary: true, open: openPglite, skip: [oneWriter, oneThread, oneConnection] };
 
 describe(harness.name, () => storageSuite(harness));

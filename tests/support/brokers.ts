@@ -1,10 +1,11 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import process, { env } from "node:process";
+import { promisify } from "node:util";
 import { hasMicromamba, installCondaPackage } from "./conda.ts";
 import { installPackage } from "./debian.ts";
 import { freePort } from "./free_port.ts";
@@ -26,6 +27,8 @@ export interface OwnBroker extends RunningBroker {
   kill(): Promise<void>;
   /** Restarts at the same address with the stored data. */
   start(): Promise<void>;
+  /** Runs `rabbitmqctl` on this RabbitMQ server. */
+  rabbitmqctl(...args: string[]): Promise<void>;
 }
 
 interface Recipe {
@@ -191,6 +194,20 @@ export async function startBroker(variable: Broker, rabbitmqConfig = ""): Promis
     async start() {
       shell = spawnShell();
       await waitFor(isThere, { what: `${name} to start`, timeoutMs: 90_000, everyMs: 100 });
+    },
+    async rabbitmqctl(...args) {
+      const bin = dirname(program);
+      await promisify(execFile)(join(bin, "rabbitmqctl"), ["--node", `owed${ports[0]}@localhost`, ...args], {
+        ...user,
+        cwd: folder,
+        env: {
+          PATH: `${bin}:${env.PATH ?? ""}`,
+          LC_ALL: "C.UTF-8",
+          HOME: folder,
+          ERL_EPMD_PORT: `${ports[2]}`,
+          RABBITMQ_CONF_ENV_FILE: "/dev/null",
+        },
+      });
     },
     stop: () => end(({ stdin }) => stdin.end("kept\n")),
     async kill() {

@@ -17,15 +17,15 @@ export function postgresUrls(): PostgresUrl[] {
   const listed = env.OWED_TEST_POSTGRES_SERVERS;
   if (listed) return JSON.parse(listed);
   throw new Error(
-    "OWED_TEST_POSTGRES_SERVERS must be set, and the tasks set it: run `deno task test:deno <file>` or " +
-      "`deno task test:bun <file>`, which start the servers",
+    "This test needs Postgres: run it with `deno task test <file>`, and list it outside `core` in " +
+      "tests/support/selection.ts",
   );
 }
 
 /** The servers for secondary drivers and connection modes: the newest, or all of them under `test:matrix`. */
 export function postgresUrlsOfOtherDrivers(): PostgresUrl[] {
   const servers = postgresUrls();
-  return env.OWED_TEST_EVERY_PAIR ? servers : servers.slice(-1);
+  return env.OWED_TEST_REPEATS ? servers : servers.slice(-1);
 }
 
 export interface FreshSchema extends AsyncDisposable {

@@ -5,13 +5,13 @@ interface Timer {
   run: () => void;
 }
 
-// An own property under Bun, inherited under Deno.
-const ownNow = Object.getOwnPropertyDescriptor(performance, "now");
 const real = { setTimeout: globalThis.setTimeout, clearTimeout: globalThis.clearTimeout, now: Date.now };
 
 /** Replaces `setTimeout`, `performance.now` and `Date.now` with a manually advanced clock. */
 export class FakeTime implements Disposable {
   readonly #timers = new Map<number, Timer>();
+  // An own property under Bun, inherited under Deno.
+  readonly #ownNow = Object.getOwnPropertyDescriptor(performance, "now");
   readonly #epoch: number;
   #now = 0;
   #lastId = 0;
@@ -62,7 +62,7 @@ export class FakeTime implements Disposable {
   [Symbol.dispose](): void {
     Object.assign(globalThis, { setTimeout: real.setTimeout, clearTimeout: real.clearTimeout });
     Date.now = real.now;
-    if (ownNow) Object.defineProperty(performance, "now", ownNow);
+    if (this.#ownNow) Object.defineProperty(performance, "now", this.#ownNow);
     else Reflect.deleteProperty(performance, "now");
   }
 }

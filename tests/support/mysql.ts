@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { env } from "node:process";
-import { createConnection, createPool, type Pool } from "mysql2/promise";
+import { createConnection, createPool, type Pool, type PoolConnection } from "mysql2/promise";
 
 /** An empty database. Disposal drops it, and ends the sessions that still use it. */
 export interface MysqlDatabase extends AsyncDisposable {
@@ -46,6 +46,22 @@ export async function queryOnce(url: string, sql: string): Promise<Record<string
     return rowsOf(await connection.query(sql));
   } finally {
     await connection.end();
+  }
+}
+
+/** Runs work in a transaction of the driver, as an application does. */
+export async function inTransactionOf<R>(pool: Pool, work: (connection: PoolConnection) => Promise<R>): Promise<R> {
+  const connection = await pool.getConnection();
+  try {
+    await connection.beginTransaction();
+    const result = await work(connection);
+    await connection.commit();
+    return result;
+  } catch (error) {
+    await connection.rollback().catch(() => {}); // the connection may be gone
+    throw error;
+  } finally {
+    connection.release();
   }
 }
 

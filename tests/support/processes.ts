@@ -22,9 +22,12 @@ export function runtimePath(runtime: Runtime): string {
   if (named) return named;
   if (runtime === thisRuntime) return execPath;
   throw new Error(
-    `OWED_TEST_${runtime.toUpperCase()} must be set, and the tasks set it: run \`deno task test:deno <file>\``,
+    `OWED_TEST_${runtime.toUpperCase()} must be set, and the tasks set it: run \`deno task test <file>\``,
   );
 }
+
+/** Ends a wait for a process that hangs. Starting one can take many seconds on a busy machine. */
+export const PROCESS_TIMEOUT_MS = 50_000;
 
 export interface Exit {
   code: number | null;
@@ -44,6 +47,8 @@ export interface StartedProcess extends AsyncDisposable {
   write(text: string): Promise<void>;
   /** Ends the standard input. */
   endInput(): void;
+  /** Stops reading the standard error, so that writes to it fail. */
+  closeStderr(): void;
 }
 
 export interface StartOptions {
@@ -96,11 +101,12 @@ export function startExecutable(path: string, options: Omit<StartOptions, "runti
     kill: (signal = "SIGKILL") => void process.kill(child.pid!, signal),
     write: (text) => new Promise((resolve) => child.stdin.write(text, () => resolve())),
     endInput: () => void child.stdin.end(),
-    async line(pattern, { timeoutMs } = {}) {
+    closeStderr: () => void child.stderr.destroy(),
+    async line(pattern, { timeoutMs = PROCESS_TIMEOUT_MS } = {}) {
       const found = () => all.find((line) => matches(line, pattern));
       const what = `a line with ${pattern} from ${[path, ...options.args ?? []].join(" ")}`;
       const seen = () => `it wrote:\n${all.join("\n")}`;
-      await waitFor(() => found() !== undefined || exit, { what, ...(timeoutMs ? { timeoutMs } : {}) })
+      await waitFor(() => found() !== undefined || exit, { what, timeoutMs })
         .catch((error: Error) => Promise.reject(new Error(`${error.message}; ${seen()}`)));
       const line = found();
       if (line === undefined) {

@@ -86,7 +86,8 @@ function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
         `--junit-path=${report}`,
       ];
     case "bun":
-      return [bunPath, "test", "--timeout=60000", "--reporter=junit", `--reporter-outfile=${report}`];
+      // The timeout only names a test that hangs. Deno and Node have none.
+      return [bunPath, "test", "--timeout=300000", "--reporter=junit", `--reporter-outfile=${report}`];
     case "node":
       return [
         nodePath(),

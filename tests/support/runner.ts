@@ -1,10 +1,13 @@
 /**
- * Starts the servers, runs the selected test files, and prints progress, failures and a total. Never retries a test.
- * Deno uses the oldest supported Postgres and Bun the newest; with --postgres, both use every listed version.
- * With --all, a runtime or a path, the repeats that `selection.ts` omits run too. --verbose prints all output.
- * --mysql runs the MySQL tests, which every other run omits: each under one runtime, or with --all under all three.
- * Usage: runner.ts [--brokers | --quick | --install | --frameworks | --mysql[=8.0,9]] [--deno | --bun | --node] [--all]
- *                  [--postgres=15,18] [--verbose] [part of a path ...]
+ * Starts the servers that the selected test files need, runs the files, and prints progress, failures and a total. Never
+ * retries a test.
+ *
+ * Usage: runner.ts [--SUITE ...] [--deno | --bun | --node] [--all] [--verbose] [part of a path ...]
+ *
+ * - `selection.ts` defines the suites. The default is `core`; a path or `--node` adds those that need only Postgres.
+ * - Deno uses the oldest supported Postgres, and the others the newest. `--postgres=15,18` and `--mysql=8.0,9` run on
+ *   each listed version.
+ * - `--all` adds the repeats on other runtimes and drivers, and `--verbose` prints all output.
  * @module
  */
 import { globSync, statfsSync } from "node:fs";
@@ -21,15 +24,13 @@ import { availablePostgresVersion } from "./postgres_binaries.ts";
 import { startPostgres } from "./postgres_server.ts";
 import { runFile, type TestJob } from "./run_file.ts";
 import {
-  ALSO_ON_MYSQL,
   isListed,
-  needsBun,
-  needsMysql,
-  needsNode,
-  QUICK,
-  runsByDefault,
-  runtimesOnMysql,
+  possibleRuntimes,
+  runtimesOf,
   SLOWEST,
+  type Suite,
+  SUITES,
+  suitesOf,
   UNDER_NODE,
 } from "./selection.ts";
 
@@ -41,18 +42,7 @@ interface Summary {
 const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
 const paths = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flag = (name: string) => flags.find((given) => given.startsWith(`--${name}=`))?.split("=")[1];
-const SWITCHES = [
-  "--quick",
-  "--brokers",
-  "--install",
-  "--frameworks",
-  "--mysql",
-  "--deno",
-  "--bun",
-  "--node",
-  "--all",
-  "--verbose",
-];
+const SWITCHES = [...SUITES, "deno", "bun", "node", "all", "verbose"].map((name) => `--${name}`);
 const unknown = flags.filter((given) =>
   !SWITCHES.includes(given) && !/^--(postgres=[\d,]+|mysql=[\d.,]+)$/.test(given)
 );
@@ -66,19 +56,15 @@ if (unknown.length > 0) {
 const named = flag("postgres")?.split(",").map(Number);
 const defaultVersions = { deno: 15, bun: 18, node: 18 };
 const only = (["deno", "bun", "node"] as const).find((runtime) => flags.includes(`--${runtime}`));
-const isQuick = flags.includes("--quick");
-const onBrokers = flags.includes("--brokers");
-const onFrameworks = flags.includes("--frameworks");
-const onMysql = flags.includes("--mysql") || flag("mysql") !== undefined;
-const isInstall = flags.includes("--install") || onFrameworks;
-// The install tests start every runtime themselves.
-const runtimes: Runtime[] = only
-  ? [only]
-  : isInstall
-  ? ["node"]
-  : onBrokers || onMysql
-  ? ["deno", "bun", "node"]
-  : ["deno", "bun"];
+const withRepeats = flags.includes("--all");
+const chosen = SUITES.filter((suite) => flags.some((given) => given.split("=")[0] === `--${suite}`));
+const suites: readonly Suite[] = chosen.length > 0
+  ? chosen
+  : paths.length > 0 || only === "node"
+  ? ["core", "postgres", "processes", "browser", "proof"]
+  : ["core"];
+/** Servers that have been started, so that suites and runtimes share them. */
+const started = new Map<string, Servers>();
 
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
@@ -101,28 +87,17 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
 process.exitCode = await main();
 
 async function main(): Promise<number> {
-  const matching = globSync("tests/**/*.test.ts", { exclude: ["tests/adapters/orms"] }).sort()
+  const files = globSync("tests/**/*.test.ts", { exclude: ["tests/adapters/orms"] }).sort()
     .filter((file) => paths.length === 0 || paths.some((path) => file.includes(path.replace(/^\.\//, ""))));
-  const files = matching.filter(belongsToTask);
   const sum: Summary = { passed: 0, failures: [] };
-  if (files.length === 0 && matching.some(needsMysql)) {
-    sum.failures.push("These tests need MySQL: use `deno task test:mysql`");
-  } else if (files.length === 0) {
-    sum.failures.push(`No test file has "${paths.join('" or "')}" in its path`);
-  } else if (!runtimes.includes("bun") && files.every(needsBun)) {
-    sum.failures.push("These tests run only under Bun: use `deno task test:bun`");
-  } else if (!runtimes.includes("node") && files.every(needsNode)) {
-    sum.failures.push("These tests run only under Node: use `deno task test:brokers --node`");
-  } else {
-    try {
-      installTools();
-      const jobs = await (onMysql ? prepareMysqlJobs(files) : prepareJobs(files));
-      if (jobs.length === 0) throw new Error("None of these files runs under the chosen runtime");
-      // Slow files go first, so that workers finish together.
-      await runAll(jobs.sort((a, b) => Number(isListed(b.file, SLOWEST)) - Number(isListed(a.file, SLOWEST))), sum);
-    } catch (error) {
-      sum.failures.push(String(error instanceof Error ? error.stack : error));
-    }
+  try {
+    installTools();
+    const jobs = await prepareJobs(files);
+    if (jobs.length === 0) sum.failures.push(whyNothingRuns(files));
+    // Slow files go first, so that workers finish together.
+    await runAll(jobs.sort((a, b) => Number(isListed(b.file, SLOWEST)) - Number(isListed(a.file, SLOWEST))), sum);
+  } catch (error) {
+    sum.failures.push(String(error instanceof Error ? error.stack : error));
   }
   if (sum.failures.length > 0) {
     console.log(`\n${sum.failures.map((failure) => `FAILED ${failure}`).join("\n")}`);
@@ -131,57 +106,66 @@ async function main(): Promise<number> {
   return sum.failures.length > 0 ? 1 : 0;
 }
 
-function belongsToTask(file: string): boolean {
-  if (onMysql) return needsMysql(file) || isListed(file, ALSO_ON_MYSQL);
-  return !needsMysql(file) &&
-    file.startsWith("tests/brokers/") === onBrokers &&
-    file.startsWith("tests/install/") === flags.includes("--install") &&
-    file.startsWith("tests/frameworks/") === onFrameworks &&
-    (!isQuick || isListed(file, QUICK));
+function whyNothingRuns([file]: string[]): string {
+  if (file === undefined) return `No test file has "${paths.join('" or "')}" in its path`;
+  const [suite] = suitesOf(file);
+  const task = suite === "core" ? "test" : `test:${suite}`;
+  return `This task and runtime run none of these files: use \`deno task ${task} ${file}\``;
 }
 
-function filesOf(runtime: Runtime, all: string[]): string[] {
-  const files = all.filter((file) => runtime === "bun" || !needsBun(file))
-    .filter((file) => runtime === "node" || !needsNode(file));
-  if (runtime === "node") {
-    if (onBrokers && !only) return files.filter(needsNode);
-    return files.filter((file) => isInstall || onBrokers || paths.length > 0 || isListed(file, UNDER_NODE));
-  }
-  if (flags.includes("--all") || only || paths.length > 0) return files;
-  return files.filter((file) => runsByDefault(file, runtime));
-}
-
-/** Starts the servers and pairs each file with its runtimes. */
+/** Pairs each file with its suites and runtimes, and starts their servers. */
 async function prepareJobs(files: string[]): Promise<TestJob[]> {
-  const shared = await sharedServers();
   const jobs: TestJob[] = [];
-  for (const runtime of runtimes) {
-    const selected = filesOf(runtime, files);
-    if (selected.length === 0) continue;
-    const { names, env } = shared ?? await databases([defaultVersions[runtime]]);
-    console.log(`${runtime} on ${names}: ${selected.length} test files`);
-    jobs.push(...selected.map((file) => ({ runtime, file, env, timeoutMinutes })));
+  for (const suite of suites) {
+    for (const runtime of ["deno", "bun", "node"] as const) {
+      const selected = files.filter((file) => suitesOf(file).includes(suite) && runsUnder(runtime, file, suite));
+      if (selected.length === 0) continue;
+      const all = await serversFor(suite, runtime);
+      for (const { names, env } of all) {
+        console.log(`${suite} under ${runtime} on ${names}: ${selected.length} test files`);
+        const common = { runtime, timeoutMinutes, env: { ...env, ...(withRepeats && { OWED_TEST_REPEATS: "1" }) } };
+        jobs.push(...selected.map((file) => ({ ...common, file, ...(all.length > 1 && { server: names }) })));
+      }
+    }
   }
   return jobs;
 }
 
-/** Starts each MySQL version, and pairs each file with its runtimes on each. */
-async function prepareMysqlJobs(files: string[]): Promise<TestJob[]> {
-  const versions = flag("mysql")?.split(",");
-  const given = versions ? undefined : process.env.OWED_TEST_MYSQL_URL;
-  const pairs = files.flatMap((file) =>
-    runtimesOnMysql(file, only !== undefined || flags.includes("--all"))
-      .filter((runtime) => runtimes.includes(runtime)).map((runtime) => ({ runtime, file }))
-  );
-  const jobs: TestJob[] = [];
-  for (const version of versions ?? [DEFAULT_MYSQL_VERSION]) {
-    const url = given || cleanup.use(await startMysql({ version })).url;
-    const server = given ? "OWED_TEST_MYSQL_URL" : `MySQL ${version}`;
-    const env = { OWED_TEST_BACKEND: "mysql", OWED_TEST_MYSQL_URL: url, OWED_TEST_MYSQL_VERSION: version };
-    console.log(`${server}: ${pairs.length} runs of ${files.length} test files`);
-    jobs.push(...pairs.map((pair) => ({ ...pair, env, timeoutMinutes, ...(versions && { server }) })));
+function runsUnder(runtime: Runtime, file: string, suite: Suite): boolean {
+  if (only === undefined) return runtimesOf(file, suite, withRepeats || paths.length > 0).includes(runtime);
+  if (only === "node" && chosen.length + paths.length === 0 && !isListed(file, UNDER_NODE)) return false;
+  return runtime === only && possibleRuntimes(file).includes(runtime);
+}
+
+/** The files of the suite run once on each of these. */
+async function serversFor(suite: Suite, runtime: Runtime): Promise<Servers[]> {
+  if (suite === "core") return [{ names: "SQLite, libSQL and PGlite", env: { OWED_TEST_BACKEND: "libsql" } }];
+  if (suite === "brokers") return [await startOnce("brokers", runningBrokers)];
+  if (suite !== "mysql") return [await postgresFor(runtime)];
+  const servers: Servers[] = [];
+  for (const version of flag("mysql")?.split(",") ?? [DEFAULT_MYSQL_VERSION]) {
+    servers.push(await startOnce(`MySQL ${version}`, () => runningMysql(version)));
   }
-  return jobs;
+  return servers;
+}
+
+async function startOnce(name: string, start: () => Promise<Servers>): Promise<Servers> {
+  if (!started.has(name)) started.set(name, await start());
+  return started.get(name)!;
+}
+
+function postgresFor(runtime: Runtime): Promise<Servers> {
+  const versions = named ?? [defaultVersions[runtime]];
+  return startOnce(`Postgres ${versions}`, () => databases(versions));
+}
+
+async function runningMysql(version: string): Promise<Servers> {
+  const given = flag("mysql") ? undefined : process.env.OWED_TEST_MYSQL_URL;
+  const url = given || cleanup.use(await startMysql({ version })).url;
+  return {
+    names: given ? "OWED_TEST_MYSQL_URL" : `MySQL ${version}`,
+    env: { OWED_TEST_BACKEND: "mysql", OWED_TEST_MYSQL_URL: url, OWED_TEST_MYSQL_VERSION: version },
+  };
 }
 
 async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
@@ -207,13 +191,6 @@ function withoutPassedTests(output: string): string {
   return output.split("\n").filter((line) => !/^\((pass|skip)\) |^\s*✔ | \.\.\. ok \(\w+\)$/.test(line)).join("\n");
 }
 
-/** Starts the servers that both runtimes use. Returns undefined if each needs its own Postgres. */
-async function sharedServers(): Promise<Servers | undefined> {
-  if (isQuick) return { names: "libSQL", env: {} };
-  if (onBrokers) return await runningBrokers();
-  return named && await databases(named);
-}
-
 /** Running servers, and the environment variables that point tests to them. */
 interface Servers {
   readonly names: string;
@@ -223,7 +200,7 @@ interface Servers {
 /** Starts the brokers and the newest Postgres. */
 async function runningBrokers(): Promise<Servers> {
   installPackage(pgbouncer);
-  const { names, env } = await databases([18]);
+  const { names, env: { ...env } } = await postgresFor("bun");
   // Sequential, because concurrent installations would contend for the package lock.
   for (const variable of brokerVariables) env[variable] = cleanup.use(await openBroker(variable)).url;
   return { names: `Redis, RabbitMQ, NATS, Kafka's mock, PgBouncer, ${names}`, env };
@@ -247,11 +224,8 @@ async function databases(versions: number[]): Promise<Servers> {
 
 function serversOf(servers: { version: number; url: string }[]): Servers {
   return {
-    names: `Postgres ${servers.map(({ version }) => version).join(", ")} and libSQL`,
-    env: {
-      OWED_TEST_POSTGRES_SERVERS: JSON.stringify(servers),
-      ...(servers.length > 1 ? { OWED_TEST_EVERY_PAIR: "1" } : {}),
-    },
+    names: `Postgres ${servers.map(({ version }) => version).join(", ")}`,
+    env: { OWED_TEST_BACKEND: "postgres", OWED_TEST_POSTGRES_SERVERS: JSON.stringify(servers) },
   };
 }
 

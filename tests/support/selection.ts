@@ -1,138 +1,195 @@
 /**
- * Decides which test files each run includes. Every entry is a path prefix.
+ * Decides which task runs each test file, and under which runtimes. Every list holds path prefixes below `tests/`.
  * @module
  */
 import type { Runtime } from "./processes.ts";
 
-/** Slow tests that run under one runtime by default. `test:matrix` runs them under both. */
+/** `core` is `deno task test`, and needs only npm. Each other suite has the task `test:<name>`. */
+export const SUITES = [
+  "core",
+  "postgres",
+  "processes",
+  "browser",
+  "proof",
+  "mysql",
+  "brokers",
+  "install",
+  "frameworks",
+] as const;
+export type Suite = typeof SUITES[number];
+
+/** The suite of a file is the one with its longest prefix. A path that contains `mysql` always belongs to `mysql`. */
+export const FILES: Readonly<Record<Exclude<Suite, "mysql">, readonly string[]>> = {
+  core: [
+    "",
+    "adapters/driver_detection",
+    "cli/any_arguments",
+    "cli/commands",
+    "cli/env_syntax",
+    "cli/id_list",
+    "cli/input",
+    "cli/pure",
+    "cli/table",
+    "compatibility/behaviour/consumed_values",
+    "examples/shop",
+    "proof/mutants",
+  ],
+  postgres: [
+    "adapters/",
+    "compatibility/behaviour/",
+    "compatibility/postgres",
+    "consuming/pg.",
+    "consuming/plans",
+    "consuming/postgres",
+    "firing/driver_savepoints",
+    "firing/early_end",
+    "firing/from_sql/",
+    "firing/join_transaction",
+    "http/deliver_stalled",
+    "outbox/as_relay_role",
+    "outbox/bun_sql",
+    "outbox/pg.",
+    "outbox/postgres",
+    "outbox/test_outbox_postgres",
+    "storage/bun_sql",
+    "storage/postgres",
+    "storage/runners",
+  ],
+  processes: [
+    "bench/peers",
+    "cli/",
+    "compatibility/cli_http",
+    "consuming/crashing",
+    "docs/cli_output",
+    "docs/examples",
+    "e2e/",
+    "examples/",
+  ],
+  browser: ["dashboard/browser"],
+  proof: ["proof/"],
+  brokers: ["brokers/"],
+  install: ["install/"],
+  frameworks: ["frameworks/"],
+};
+
+/** Files of `core` that the `postgres` and `mysql` suites repeat on their database. */
+export const ON_EVERY_DATABASE: readonly string[] = [
+  "dashboard/confirm",
+  "dashboard/deliveries",
+  "dashboard/exact",
+  "dashboard/messages",
+  "dashboard/pages",
+  "dashboard/running",
+  "dashboard/wrapper",
+  "operations/preview",
+];
+
+/** Slow files, which run under one runtime. `test:matrix` runs them under both. */
 export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
   deno: [
-    "tests/dashboard/browser",
-    "tests/docs/",
-    "tests/e2e/",
-    "tests/outbox/as_relay_role",
-    "tests/outbox/builtin_sqlite",
-    "tests/outbox/pg",
-    "tests/storage/pglite.",
-    "tests/storage/postgres_conformance",
-    "tests/storage/sqlite/",
+    "architecture/",
+    "brokers/aws/",
+    "dashboard/browser",
+    "docs/",
+    "e2e/",
+    "outbox/as_relay_role",
+    "outbox/libsql_file",
+    "outbox/pg.",
+    "storage/pglite",
+    "storage/postgres_",
+    "storage/sqlite/",
   ],
   bun: [
-    "tests/cli/",
-    "tests/compatibility/",
-    "tests/consuming/",
-    "tests/examples/",
-    "tests/outbox/libsql_file",
-    "tests/outbox/postgresjs",
-    "tests/proof/limits",
-    "tests/proof/model",
-    "tests/proof/processes",
-    "tests/proof/progress",
-    "tests/storage/libsql_conformance",
-    "tests/storage/postgres/",
+    "brokers/faults/aws",
+    "cli/",
+    "compatibility/",
+    "consuming/",
+    "examples/",
+    "outbox/libsql_memory",
+    "outbox/pglite",
+    "outbox/postgresjs",
+    "proof/limits",
+    "proof/model",
+    "proof/processes",
+    "proof/progress",
+    "storage/libsql_conformance",
+    "storage/postgres/",
+    "storage/postgresjs4",
   ],
 };
 
-/** Repeats of a whole suite with another connection setup, which only `test:matrix` runs. */
-export const MATRIX_ONLY: readonly string[] = [
-  "tests/brokers/pgbouncer/outbox",
-  "tests/brokers/pgbouncer/storage",
-  "tests/consuming/pglite",
-  "tests/outbox/libsql_memory",
-  "tests/outbox/pglite",
-  "tests/storage/builtin_sqlite_conformance",
-  "tests/storage/bun_sql_conformance",
-  "tests/storage/bun_sql_unprepared",
-  "tests/storage/pglite_conformance",
-  "tests/storage/postgres_drivers_conformance",
-  "tests/storage/postgresjs4_conformance",
-  "tests/storage/sqlite/remote_conformance",
-];
+/** Repeats of a whole suite behind PgBouncer, which only `test:matrix` runs. */
+export const MATRIX_ONLY: readonly string[] = ["brokers/pgbouncer/outbox", "brokers/pgbouncer/storage"];
 
 /** Files that take long enough to delay the end of a run. */
 export const SLOWEST: readonly string[] = [
-  "tests/adapters/orms",
-  "tests/docs/examples",
-  "tests/e2e/ordered",
-  "tests/outbox/",
-  "tests/storage/mysql_conformance",
-  "tests/storage/postgres/outage",
-  "tests/storage/postgres/silence",
-  "tests/storage/postgres/switchover",
+  "adapters/orms",
+  "brokers/faults/",
+  "dashboard/browser",
+  "docs/examples",
+  "e2e/ordered",
+  "outbox/",
+  "publishing/faults",
+  "storage/mysql/failures",
+  "storage/mysql_conformance",
+  "storage/postgres/failures",
+  "storage/postgres/outage",
+  "storage/postgres/silence",
+  "storage/postgres/switchover",
+  "storage/sqlite/failures",
+  "storage/sqlite/remote_conformance",
 ];
 
-/** Fast tests that need no database server or broker. */
-export const QUICK: readonly string[] = [
-  "tests/architecture/",
-  "tests/catalogue/",
-  "tests/consuming/libsql_memory",
-  "tests/declaration/",
-  "tests/delivery/",
-  "tests/maintenance/",
-  "tests/operations/",
-  "tests/outbox/libsql_memory",
-  "tests/proof/mutants",
-  "tests/publishing/",
-  "tests/relay/",
-  "tests/retry/",
-  "tests/testing/",
-  "tests/util/",
-];
-
-/** The core suite, which also runs under Node. */
+/** The files that `test:node` runs. */
 export const UNDER_NODE: readonly string[] = [
-  "tests/consuming/libsql_memory",
-  "tests/declaration/",
-  "tests/firing/",
-  "tests/outbox/libsql_file",
-  "tests/outbox/pg.",
-  "tests/publishing/customer_webhooks/",
-  "tests/relay/",
-  "tests/retry/",
-  "tests/storage/pglite.",
-  "tests/util/",
-];
-
-/** Files that test every backend. `test:mysql` runs them on MySQL, and the other tasks on the rest. */
-export const ALSO_ON_MYSQL: readonly string[] = [
-  "tests/dashboard/confirm",
-  "tests/dashboard/deliveries",
-  "tests/dashboard/exact",
-  "tests/dashboard/messages",
-  "tests/dashboard/pages",
-  "tests/dashboard/wrapper",
+  "cli/imports",
+  "cli/process",
+  "consuming/libsql_memory",
+  "declaration/",
+  "firing/",
+  "outbox/libsql_file",
+  "outbox/pg.",
+  "publishing/customer_webhooks/",
+  "relay/",
+  "retry/",
+  "storage/pglite.",
+  "util/",
 ];
 
 export function isListed(file: string, prefixes: readonly string[]): boolean {
-  return prefixes.some((prefix) => file.startsWith(prefix));
+  return prefixes.some((prefix) => file.startsWith(`tests/${prefix}`));
 }
 
-export function needsBun(file: string): boolean {
-  return file.endsWith(".bun.test.ts");
+/** The suites that run a file. */
+export function suitesOf(file: string): Suite[] {
+  if (file.includes("mysql")) return ["mysql"];
+  if (isListed(file, ON_EVERY_DATABASE)) return ["core", "postgres", "mysql"];
+  const matches = Object.entries(FILES)
+    .flatMap(([suite, prefixes]) => prefixes.map((prefix) => ({ suite: suite as Suite, prefix })))
+    .filter(({ prefix }) => isListed(file, [prefix]))
+    .sort((a, b) => b.prefix.length - a.prefix.length);
+  return [matches[0]!.suite];
 }
 
-/** Broker tests whose client is a native addon that runs only on Node. */
-export function needsNode(file: string): boolean {
-  return file.endsWith(".node.test.ts");
-}
-
-/** Only `test:mysql` runs these, because npm has no MySQL server. */
-export function needsMysql(file: string): boolean {
-  return file.includes("mysql");
-}
-
-/** The runtimes that can run a file on MySQL, or else its default one: each has a shared suite, and Bun the rest. */
-export function runtimesOnMysql(file: string, isEvery: boolean): Runtime[] {
-  if (needsBun(file)) return ["bun"];
+/** The runtimes that can run a file. */
+export function possibleRuntimes(file: string): Runtime[] {
+  if (file.endsWith(".bun.test.ts")) return ["bun"];
   // The install tests start every runtime themselves.
-  if (needsNode(file) || isListed(file, ["tests/install/", "tests/frameworks/"])) return ["node"];
-  if (isEvery) return ["deno", "bun", "node"];
-  if (file.startsWith("tests/storage/mysql_conformance")) return ["deno"];
-  return file.startsWith("tests/consuming/mysql") ? ["node"] : ["bun"];
+  if (file.endsWith(".node.test.ts") || isListed(file, ["install/", "frameworks/"])) return ["node"];
+  return ["deno", "bun", "node"];
 }
 
-export function runsByDefault(file: string, runtime: Exclude<Runtime, "node">): boolean {
-  if (isListed(file, MATRIX_ONLY)) return false;
-  if (needsBun(file)) return runtime === "bun";
-  return !isListed(file, ONLY_UNDER[runtime === "deno" ? "bun" : "deno"]);
+/** The runtimes under which a suite runs a file, with or without the repeats of `test:matrix`. */
+export function runtimesOf(file: string, suite: Suite, withRepeats: boolean): Runtime[] {
+  const possible = possibleRuntimes(file);
+  if (possible.length === 1) return possible;
+  if (withRepeats) return suite === "mysql" ? possible : ["deno", "bun"];
+  if (isListed(file, MATRIX_ONLY)) return [];
+  if (suite === "mysql") {
+    // Each runtime gets one of the shared suites.
+    return [isListed(file, ["storage/mysql_conformance"]) ? "deno" : isListed(file, ["consuming/"]) ? "node" : "bun"];
+  }
+  if (isListed(file, ON_EVERY_DATABASE)) return [suite === "core" ? "deno" : "bun"];
+  const only = (["deno", "bun"] as const).find((runtime) => isListed(file, ONLY_UNDER[runtime]));
+  return only ? [only] : ["deno", "bun"];
 }

@@ -5,10 +5,6 @@ const PRUNE_ARMS = ["succeeded", "settled", "own", "ordinary"];
 /** Arguments for the statement builders that take something other than sizes. */
 const SAMPLE_ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   appendOne: [{ given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false }],
-  windowEnd: endingWith(4, "asc"),
-  listDeliveries: endingWith(13, "all"),
-  listErrors: endingWith(13, "key"),
-  eventHeaders: endingWith(10, "asc"),
   recentTargets: endingWith(3, 1),
   settleMessage: endingWith(4, "dead"),
 };

@@ -19,12 +19,18 @@ export interface TcpProxy extends AsyncDisposable {
   loseAnswerTo(said: RegExp, how: "silence" | "cut"): void;
   /** Refuses connections beyond the given number, until `heal`. */
   refuse(beyond?: number): void;
+  /** Stops listening, so that new connections get ECONNREFUSED, until `heal`. */
+  unplug(): void;
+  /** Closes each new connection when its client begins a TLS handshake, until `heal`. */
+  cutHandshakes(): void;
   /** Lets new connections work again. Silenced connections stay silent. */
   heal(): void;
   /** Sends new connections to another server, as a DNS change does. Current connections stay. */
   moveTo(url: string): void;
   /** Ends the server sessions of silenced connections whose clients have disconnected. */
   closeAbandoned(): void;
+  /** Closes the silenced connections, as both ends do once their heartbeats time out. */
+  closeSilenced(): void;
   /** How many connections are open. */
   readonly open: number;
   /** Everything that clients have sent, as searchable text. */
@@ -44,7 +50,7 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
   const open = new Set<Connection>();
   /** The server session of a silenced connection outlives its client and keeps its locks. */
   const sessions = new Set<Socket>();
-  let mode: "pass" | "stall" = "pass";
+  let mode: "pass" | "stall" | "cutHandshakes" = "pass";
   let room = Infinity;
   let sent = "";
   let lost: { readonly said: RegExp; readonly how: "silence" | "cut" } | null = null;
@@ -58,6 +64,8 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
     client.on("data", (data) => {
       const said = data.toString("latin1");
       sent += said;
+      // The start of a TLS handshake record.
+      if (mode === "cutHandshakes" && said.includes("\x16\x03")) client.destroy();
       if (lost === null || !lost.said.test(said)) return;
       connection.loses = lost.how;
       lost = null;
@@ -98,7 +106,10 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
     },
     loseAnswerTo: (said, how) => void (lost = { said, how }),
     refuse: (beyond = 0) => void (room = beyond),
+    unplug: () => void server.close(),
+    cutHandshakes: () => void (mode = "cutHandshakes"),
     heal: () => {
+      if (!server.listening) server.listen(Number(through.port), "127.0.0.1");
       mode = "pass";
       room = Infinity;
     },
@@ -106,6 +117,9 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
     closeAbandoned: () => {
       const inUse = new Set([...open].map(({ ends }) => ends[1]));
       for (const session of sessions) if (!inUse.has(session)) session.destroy();
+    },
+    closeSilenced: () => {
+      for (const { ends, isSilent } of open) if (isSilent) ends.forEach((end) => end.destroy());
     },
     get open() {
       return open.size;

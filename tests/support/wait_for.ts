@@ -1,9 +1,13 @@
 /** Generous for loaded CI machines. It does not slow down passing tests. */
 export const defaultTimeoutMs = 15_000;
 
+// Captured at load, so that a test can move or stop the clock.
+const monotonic = performance.now.bind(performance);
+
 export interface WaitForOptions {
   /** What is awaited, for the error. */
   what: string;
+  /** Ends a test that hangs. It must not be used to assert speed. */
   timeoutMs?: number;
   everyMs?: number;
 }
@@ -13,11 +17,11 @@ export async function waitFor<T>(
   predicate: () => T | Promise<T>,
   { what, timeoutMs = defaultTimeoutMs, everyMs = 10 }: WaitForOptions,
 ): Promise<NonNullable<T>> {
-  const giveUpAt = performance.now() + timeoutMs;
+  const giveUpAt = monotonic() + timeoutMs;
   while (true) {
     const answer = await predicate();
     if (answer) return answer;
-    if (performance.now() > giveUpAt) {
+    if (monotonic() > giveUpAt) {
       throw new Error(
         `Waited ${timeoutMs} ms for ${what}; the last answer was ${JSON.stringify(answer)}`,
       );

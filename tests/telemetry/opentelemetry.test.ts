@@ -24,12 +24,13 @@ import {
   deliverPending,
   event,
   fire,
+  NoLongerNeeded,
   NotYet,
   receiver,
 } from "../../mod.ts";
 import { openTelemetry } from "../../src/telemetry/opentelemetry.ts";
 import { MESSAGING, OWED } from "../../src/telemetry/attributes.ts";
-import { testOutbox } from "../../src/testing/mod.ts";
+import { ManualClock, testOutbox } from "../../src/testing/mod.ts";
 import { recordLogs } from "../suite/outbox/logs.ts";
 
 const OrderPlaced = event<{ orderId: number }>("orders.placed");
@@ -51,7 +52,9 @@ const traceparent: TextMapPropagator = {
 
 function outboxOf(receivers: CreateOutboxOptions["receivers"], options: Partial<CreateOutboxOptions> = {}) {
   const client = createClient({ url: ":memory:" });
-  return testOutbox({ client, receivers, events: [OrderPlaced], ...openTelemetry(), ...options });
+  // With a running clock, jitter can make a retry due within the same `deliverPending`.
+  const clock = new ManualClock(new Date());
+  return testOutbox({ client, clock, receivers, events: [OrderPlaced], ...openTelemetry(), ...options });
 }
 
 const place = (orderId = 1) => OrderPlaced({ orderId });
@@ -168,14 +171,15 @@ describe("OpenTelemetry", () => {
     await using outbox = outboxOf([
       receiver(OrderPlaced, "mail", () => Promise.reject(new RangeError("hunter2"))),
       receiver(OrderPlaced, "expire", () => Promise.reject(new NotYet(new Date(Date.now() + 3_600_000)))),
+      receiver(OrderPlaced, "remind", () => Promise.reject(new NoLongerNeeded())),
     ]);
     await outbox.transaction((tx) => fire(tx, place()));
-    assert.deepEqual(await deliverPending(outbox), { failed: 1, pending: 1 });
-    const [mail, expire] = named(exporter.getFinishedSpans(), "process orders.placed");
+    assert.deepEqual(await deliverPending(outbox), { failed: 1, pending: 1, cancelled: 1 });
+    const [mail, expire, remind] = named(exporter.getFinishedSpans(), "process orders.placed");
     assert.deepEqual(mail!.status, { code: SpanStatusCode.ERROR, message: "RangeError" });
     assert.equal(mail!.attributes[MESSAGING.errorType], "RangeError");
     assert.deepEqual(mail!.events, []);
-    assert.equal(expire!.status.code, SpanStatusCode.UNSET);
+    assert.deepEqual([expire!.status.code, remind!.status.code], [SpanStatusCode.UNSET, SpanStatusCode.UNSET]);
     assert.equal(expire!.attributes[MESSAGING.errorType], undefined);
   });
 

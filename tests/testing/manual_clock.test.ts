@@ -29,12 +29,20 @@ describe("a manual clock", () => {
 
   it("does not retain zero-length or aborted sleeps", async () => {
     const clock = new ManualClock();
-    await clock.sleep(0);
-    await clock.sleep(1000, AbortSignal.abort());
-    const stop = new AbortController();
-    const sleeping = clock.sleep(1000, stop.signal);
+    const [running, stopped, stop] = [new AbortController().signal, AbortSignal.abort(), new AbortController()];
+    const signals = [running, stopped, stop.signal];
+    const sleeps = [clock.sleep(0, running), clock.sleep(1000, stopped), clock.sleep(1000, stop.signal)];
     stop.abort();
-    await sleeping;
+    await Promise.all(sleeps);
+    // A retained sleep would be woken now, and would then remove its listener.
+    let woken = 0;
+    for (const signal of signals) signal.removeEventListener = () => void woken++;
+    clock.advance({ seconds: 1 });
+    assert.equal(woken, 0);
+    const pending = clock.sleep(1000, running);
+    clock.advance({ seconds: 1 });
+    await pending;
+    assert.equal(woken, 1);
   });
 
   it("rejects negative durations, bare numbers and invalid start times", () => {

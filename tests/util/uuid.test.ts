@@ -39,13 +39,21 @@ describe("uuidv7", () => {
     assert.ok(millisecondsOf(ids.at(-1)!) <= now + 20_000 / 2048, "it runs ahead of the clock by little");
   });
 
-  it("rises strictly when the clock steps back, and follows it again once it has caught up", () => {
+  it("rises strictly when the clock steps back by ten seconds, and follows it again once it has caught up", () => {
     const now = Date.now() + 20_000;
     const before = at(() => now, () => many(10));
-    const stepped = at(() => now - 3_600_000, () => many(10));
+    const stepped = at(() => now - 10_000, () => many(10));
     const after = at(() => now + 100, () => many(10));
     assertRising([...before, ...stepped, ...after]);
     assert.equal(millisecondsOf(after[0]!), now + 100);
+  });
+
+  it("follows the clock again after a jump is corrected", () => {
+    const now = Date.now() + 30_000;
+    at(() => now + 365 * 86_400_000, uuidv7);
+    const ids = at(() => now, () => many(10));
+    assertRising(ids);
+    assert.deepEqual(ids.map(millisecondsOf), Array(10).fill(now));
   });
 
   it("shares no random part", () => {

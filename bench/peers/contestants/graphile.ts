@@ -1,5 +1,5 @@
 import type { Job } from "../../harness/job.ts";
-import { effectOf, load, type Peer, type Shape } from "../peer.ts";
+import { effectOf, keyOf, load, type Peer, type Shape } from "../peer.ts";
 import { pgWriter } from "./pg_writer.ts";
 
 /** The subset of graphile-worker's API used here. */
@@ -62,24 +62,25 @@ function names(receivers: number): string[] {
   return Array.from({ length: receivers }, (_, i) => `task${i + 1}`);
 }
 
-function optionsOf({ ordered, concurrency, settings }: Shape): object {
+function optionsOf({ keys, concurrency, settings }: Shape): object {
   // A local queue would run the jobs of one named queue concurrently. The next fetch often finds the queue still
   // locked by the previous job, and then waits for a poll.
-  if (ordered) return { concurrentJobs: 1, pollInterval: 1 };
+  if (keys) return { concurrentJobs: keys, pollInterval: 1 };
   if (concurrency === undefined) return BATCHES;
   // Large fetches where owed makes them too; otherwise the size that its release notes recommend.
   const localQueue = settings ? { size: concurrency + 1 } : BATCHES.localQueue;
   return { ...BATCHES, concurrentJobs: concurrency, maxPoolSize: settings ? 10 : BATCHES.maxPoolSize, localQueue };
 }
 
-function specsOf(jobs: readonly Job[], { receivers, routed, ordered }: Shape): string {
+function specsOf(jobs: readonly Job[], shape: Shape): string {
+  const { receivers, routed, keys } = shape;
   const all = names(receivers);
   return JSON.stringify(
     jobs.flatMap((payload) =>
       (routed ? [all[payload.to ?? 0]] : all).map((identifier) => ({
         identifier,
         payload,
-        queue_name: ordered ? "one" : undefined,
+        queue_name: keys ? keyOf(payload, shape) : undefined,
       }))
     ),
   );

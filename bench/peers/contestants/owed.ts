@@ -1,35 +1,87 @@
-import postgres, { type TransactionSql } from "postgres";
-import {
-  createOutbox,
-  type DeliveryContext,
-  event,
-  fire,
-  fireAll,
-  type Outbox,
-  type Receiver,
-  receiver,
-  runRelay,
-  type Settings,
-} from "../../../mod.ts";
-import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import type { PoolClient } from "pg";
+import type { TransactionSql } from "postgres";
+import type * as Owed from "../../../mod.ts";
+import type * as OwedPostgres from "../../../src/storage/postgres/mod.ts";
 import type { Job } from "../../harness/job.ts";
-import { effectOf, type Peer, type Received, type Shape, targetOf } from "../peer.ts";
+import { effectOf, keyOf, load, type Peer, type Received, type Shape, targetOf } from "../peer.ts";
 
 /** Overrides of owed's defaults. */
 export interface OwedVariant {
-  readonly settings?: Settings;
+  readonly settings?: Owed.Settings;
   /** Events per receiver call, handled in one transaction. */
   readonly batch?: number;
+  readonly driver?: keyof typeof drivers;
+  /** The folder from which owed is loaded; this repository by default. */
+  readonly checkout?: URL;
 }
 
-type Context = Pick<DeliveryContext<TransactionSql>, "transaction">;
+interface Driver {
+  connect(url: string, options: object): OwedPostgres.PostgresClient<unknown> & { end(): Promise<void> };
+  /** Runs a statement on a transaction's client, as an application would with this driver. */
+  write(client: unknown, text: string, values: (string | number)[]): Promise<unknown>;
+}
+
+type Context = Pick<Owed.DeliveryContext, "transaction">;
+
+const drivers = {
+  async postgres(): Promise<Driver> {
+    const { default: postgres } = await import("postgres");
+    return {
+      connect: (url, options) => postgres(url, { ...options, onnotice: () => {} }),
+      write: (client, text, values) => (client as TransactionSql).unsafe(text, values, { prepare: true }),
+    };
+  },
+  async pg(): Promise<Driver> {
+    const { default: pg } = await import("pg");
+    return {
+      connect: (connectionString, options) => new pg.Pool({ connectionString, ...options }),
+      write: (client, text, values) => (client as PoolClient).query(text, values),
+    };
+  },
+};
 
 /** Runs owed with no features disabled. Settled rows are kept unless `settings` overrides that. */
-export function owed({ settings = {}, batch }: OwedVariant = {}): Peer {
-  const unsettled = "select count(*) from owed.deliveries where completed_at is null";
+export async function owed(variant: OwedVariant): Promise<Peer> {
+  const { settings = {}, driver = "postgres", checkout = new URL("../../../", import.meta.url) } = variant;
+  const { createOutbox, event, fire, fireAll, receiver, runRelay } = await load<typeof Owed>(`${checkout}mod.ts`);
+  const { postgresStorage } = await load<typeof OwedPostgres>(`${checkout}src/storage/postgres/mod.ts`);
+  const { connect, write } = await drivers[driver]();
+  const storageAt = (url: string) => postgresStorage((options) => connect(url, options));
+
+  /** One event type per receiver in a routed run, otherwise one for all. */
+  const eventsOf = (shape: Shape) =>
+    Array.from(
+      { length: shape.routed ? shape.receivers : 1 },
+      (_, i) => event<Job>(`bench.job${i + 1}_fired`, shape.keys ? { key: (job) => keyOf(job, shape) } : {}),
+    );
+
+  function receiversOf(events: ReturnType<typeof eventsOf>, shape: Shape, received: Received): Owed.Receiver[] {
+    const batch = variant.batch ?? shape.batch;
+    async function writeEffect(jobs: readonly Job[], ctx: Context): Promise<void> {
+      await write((await ctx.transaction()).client, ...effectOf(jobs, shape));
+    }
+    async function handleOne(job: Job, ctx: Context): Promise<void> {
+      const call = received(job);
+      if (call) await call;
+      if (shape.writes) await writeEffect([job], ctx);
+    }
+    async function handleMany(jobs: readonly Job[], ctx: Context): Promise<void> {
+      await Promise.all(jobs.flatMap((job) => received(job) ?? []));
+      if (shape.writes) await writeEffect(jobs, ctx);
+    }
+    const options = { ordered: !!shape.keys, ...shape.targets && { targets: (job: Job) => [targetOf(job)] } };
+    return Array.from({ length: shape.receivers }, (_, i) => {
+      const type = events[i % events.length]!;
+      const key = `bench.receiver${i + 1}`;
+      return batch
+        ? receiver(type, key, handleMany, { batch: { max: batch } })
+        : receiver(type, key, handleOne, options);
+    });
+  }
+
   const succeeded = "select count(*) from owed.every_delivery where status = 'succeeded' and attempts = 1";
   return {
-    unsettled,
+    unsettled: "select count(*) from owed.deliveries where completed_at is null",
     ...settings.keepSettled === false ? {} : { succeeded },
 
     // Ids are ascending version 7 UUIDs, like those of fired events.
@@ -54,68 +106,30 @@ export function owed({ settings = {}, batch }: OwedVariant = {}): Peer {
       const events = eventsOf(shape);
       const eventOf = (job: Job) => events[job.to ?? 0]!(job);
       const receivers = receiversOf(events, shape, () => undefined);
-      const sql = postgres(url, { max, onnotice: () => {} });
-      const outbox = createOutbox({ storage: postgresStorage(sql), receivers, settings });
+      const client = connect(url, { max });
+      const outbox = createOutbox({ storage: postgresStorage(client), receivers, settings });
       return Promise.resolve({
         fill: (jobs) => outbox.transaction((tx) => fireAll(tx, jobs.map(eventOf))),
         fire: (job) =>
           outbox.transaction(async (tx) => {
-            await tx.client`insert into biz values (${job.id}, ${job.note})`;
+            await write(tx.client, "insert into biz values ($1, $2)", [job.id, job.note]);
             await fire(tx, eventOf(job));
           }),
         async [Symbol.asyncDispose]() {
           await outbox.close();
-          await sql.end();
+          await client.end();
         },
       });
     },
 
     openWorker(url, shape, received) {
       const { concurrency } = shape;
-      const outbox: Outbox = createOutbox({
+      const outbox = createOutbox({
         storage: storageAt(url),
-        receivers: receiversOf(eventsOf(shape), batch ? { ...shape, batch } : shape, received),
+        receivers: receiversOf(eventsOf(shape), shape, received),
         settings: { ...shape.settings, ...settings },
       });
       return Promise.resolve(async () => void await runRelay(outbox, concurrency ? { concurrency } : {}));
     },
   };
-}
-
-const storageAt = (url: string) => postgresStorage((options) => postgres(url, { ...options, onnotice: () => {} }));
-
-/** One event type per receiver in a routed run, otherwise one for all. */
-function eventsOf({ receivers, routed, ordered }: Shape) {
-  return Array.from(
-    { length: routed ? receivers : 1 },
-    (_, i) => event<Job>(`bench.job${i + 1}_fired`, ordered ? { key: () => "one" } : {}),
-  );
-}
-
-function receiversOf(
-  events: ReturnType<typeof eventsOf>,
-  shape: Shape,
-  received: Received,
-): Receiver<TransactionSql>[] {
-  const { batch, writes, ordered = false } = shape;
-  async function write(jobs: readonly Job[], ctx: Context): Promise<void> {
-    const { client } = await ctx.transaction();
-    await client.unsafe(...effectOf(jobs, shape), { prepare: true });
-  }
-  async function handleOne(job: Job, ctx: Context): Promise<void> {
-    const call = received(job);
-    if (call) await call;
-    if (writes) await write([job], ctx);
-  }
-  async function handleMany(jobs: readonly Job[], ctx: Context): Promise<void> {
-    await Promise.all(jobs.flatMap((job) => received(job) ?? []));
-    if (writes) await write(jobs, ctx);
-  }
-  return Array.from({ length: shape.receivers }, (_, i) => {
-    const type = events[i % events.length]!;
-    const key = `bench.receiver${i + 1}`;
-    return batch
-      ? receiver(type, key, handleMany, { batch: { max: batch } })
-      : receiver(type, key, handleOne, { ordered, ...shape.targets && { targets: (job: Job) => [targetOf(job)] } });
-  });
 }

@@ -1,6 +1,6 @@
 import type { PoolClient } from "pg";
 import type { Job } from "../../harness/job.ts";
-import { effectOf, load, type Peer, type Shape, targetOf } from "../peer.ts";
+import { effectOf, keyOf, load, type Peer, type Shape, targetOf } from "../peer.ts";
 import { pgWriter } from "./pg_writer.ts";
 
 /** The subset of pg-boss's API used here. */
@@ -30,20 +30,17 @@ export const pgboss: Peer = {
   unsettled: "select count(*) from pgboss.job where state < 'completed'",
   succeeded: "select count(*) from pgboss.job where state = 'completed' and retry_count = 0",
 
-  seed: (rows) =>
-    `insert into pgboss.job (name, policy, data, group_id, start_after)
-    select 'queue1', 'standard', payload, target, due from (${rows}) r`,
-
-  async install(url, { receivers, measuresLatency, ordered }) {
+  async install(url, { receivers, measuresLatency, keys }) {
     const boss = await open(url, {});
     for (const name of names(receivers)) {
-      await boss.createQueue(name, { notify: measuresLatency, policy: ordered ? "key_strict_fifo" : "standard" });
+      await boss.createQueue(name, { notify: measuresLatency, policy: keys ? "key_strict_fifo" : "standard" });
       await boss.subscribe("fired", name);
     }
     await boss.stop({ graceful: false });
   },
 
-  async openWriter(url, { receivers, routed, ordered, targets }, connections) {
+  async openWriter(url, shape, connections) {
+    const { receivers, routed, keys, targets } = shape;
     const groupOf = (job: Job) => targets && { group: { id: targetOf(job) } };
     const boss = await open(url, { max: 2 });
     const writer = pgWriter(url, connections, {
@@ -51,7 +48,7 @@ export const pgboss: Peer = {
         for (const [name, own] of Map.groupBy(jobs, queueOf)) {
           await boss.insert(
             name,
-            own.map((data) => ({ data, ...groupOf(data), ...ordered && { singletonKey: "one" } })),
+            own.map((data) => ({ data, ...groupOf(data), ...keys && { singletonKey: keyOf(data, shape) } })),
             {
               db: within(client),
             },
@@ -97,7 +94,8 @@ export const pgboss: Peer = {
 /** Returns the workers per queue and the jobs that each fetches, which is also the transaction size. */
 function workersOf(shape: Shape): { readonly workers: number; readonly batchSize: number } {
   const { receivers, concurrency, batch = 1 } = shape;
-  if (shape.writes || shape.ordered || shape.targets || shape.measuresLatency) {
+  if (shape.keys) return { workers: 1, batchSize: shape.keys };
+  if (shape.writes || shape.targets || shape.measuresLatency) {
     return { workers: concurrency ?? 1, batchSize: batch };
   }
   // The handler limits how many write at once.

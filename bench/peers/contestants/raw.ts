@@ -1,15 +1,23 @@
-import postgres, { type ReservedSql, type TransactionSql } from "postgres";
+import postgres, { type ReservedSql, type Sql, type TransactionSql } from "postgres";
 import type { Job } from "../../harness/job.ts";
 import { check } from "../../harness/benchmark.ts";
 import { openTables } from "../../harness/tables.ts";
-import { handle } from "../../contestants/raw.ts";
-import { claimRaw, QUEUE, settleRaw } from "../../contestants/raw_postgres.ts";
+import { handle, RAW_BATCH } from "../../contestants/raw.ts";
 import { EFFECT, type Peer } from "../peer.ts";
 
-type Rows = Awaited<ReturnType<typeof claimRaw>>;
+interface Row {
+  readonly id: string;
+  readonly payload: Job;
+}
 
 const WRITING_CONNECTIONS = 10;
 const POLL_MS = 1_000;
+
+/** The raw queue's schema. */
+const QUEUE = `
+  create table q (id bigint generated always as identity primary key, receiver text not null,
+    state smallint not null default 0, locked_until timestamptz, payload jsonb not null);
+  create index on q (id) where state = 0`;
 
 /** A minimal durable queue in plain SQL. Unless `notifies` is set, it sends NOTIFY only in latency runs. */
 export function raw({ notifies }: { readonly notifies: boolean }): Peer {
@@ -55,18 +63,18 @@ export function raw({ notifies }: { readonly notifies: boolean }): Peer {
       setInterval(wake, POLL_MS);
 
       return async () => {
-        for (let next = claimRaw(sql);;) {
+        for (let next = claim(sql);;) {
           const rows = await next;
           if (rows.length === 0) {
             await woken.promise;
             woken = Promise.withResolvers();
           }
           // Claim the next batch while this one runs.
-          next = claimRaw(sql);
+          next = claim(sql);
           if (writes) await writeEach(connections, rows, received);
           else if (rows.length > 0) {
             await Promise.all(rows.map(({ payload }) => (received(payload), handle(payload))));
-            await settleRaw(sql, rows);
+            await settle(sql, rows);
           }
         }
       };
@@ -74,8 +82,26 @@ export function raw({ notifies }: { readonly notifies: boolean }): Peer {
   };
 }
 
+/** Claims the next batch, skipping locked rows. */
+async function claim(sql: Sql): Promise<readonly Row[]> {
+  return await sql<Row[]>`
+    with c as materialized (
+      select id from q where state = 0 order by id limit ${RAW_BATCH} for update skip locked)
+    update q set state = 1, locked_until = now() + interval '1 minute' from c where q.id = c.id
+    returning q.id, q.payload`;
+}
+
+/** Deletes completed rows in one statement. */
+async function settle(sql: Sql, rows: readonly Row[]): Promise<void> {
+  await sql`delete from q where id = any(${rows.map((row) => row.id)}::bigint[])`;
+}
+
 /** One transaction per row in two round trips: the write is awaited, as in a receiver, and the rest is pipelined. */
-async function writeEach(connections: readonly ReservedSql[], rows: Rows, received: (job: Job) => void): Promise<void> {
+async function writeEach(
+  connections: readonly ReservedSql[],
+  rows: readonly Row[],
+  received: (job: Job) => void,
+): Promise<void> {
   const queue = rows.values();
   await Promise.all(connections.map(async (connection) => {
     for (const { id, payload } of queue) {

@@ -1,12 +1,12 @@
 import { Buffer } from "node:buffer";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { SendBatcher } from "./send_batcher.ts";
+import { SendBatcher } from "../shared/send_batcher.ts";
 import { toKafkaHeaders } from "./headers.ts";
 import { tooLarge, unavailable } from "../shared/errors.ts";
 import { TopicUnavailable } from "../../errors.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
-import { rejectionOf } from "./errors.ts";
+import { causeOf, rejectionOf } from "./errors.ts";
 import { isProducer, type KafkaProducer, type KafkaProducerFactory, ProducerConnection } from "./producer.ts";
 
 /** A Kafka broker that owns its producer. */
@@ -148,7 +148,7 @@ class Sender {
 
   #failureOf(message: OutgoingMessage, error: unknown): Error {
     const rejection = rejectionOf(error);
-    if (!rejection) return unavailable(this.#name, "the message was not confirmed", error);
+    if (!rejection) return unavailable(this.#name, causeOf(error), "the message was not confirmed", error);
     const topic = this.#prefix + message.topic;
     const reason = `${rejection.reason} (${rejection.type})`;
     const text = `Cannot publish event ${message.id} to topic "${topic}" of ${this.#name}: ${reason}`;

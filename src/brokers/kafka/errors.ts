@@ -1,3 +1,5 @@
+import type { FailureCause } from "../../util/failure_policy.ts";
+import { causeIn, causesOf, type CauseTable } from "../shared/causes.ts";
 import { describeClientError } from "../shared/errors.ts";
 
 /** A produce error that does not affect the whole connection. */
@@ -71,6 +73,23 @@ export function rejectionOf(error: unknown): Rejection | undefined {
   return undefined;
 }
 
+// Kafka's error codes, librdkafka's negative ones, and the error classes of kafkajs.
+const CAUSES: CauseTable = [
+  ["credentialsRejected", /Error (58|-169) |SASLAuthentication/],
+  ["misconfigured", /Error (30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
+  ["readOnly", /Error (8|14|15|16|41) /],
+  ["full", /Error -184 /],
+  // librdkafka times a message out while it has no connection, and retries it by itself otherwise.
+  ["unreachable", /Error (-187|-192|-193|-195|-181) |Connection timeout|has not connected yet|BrokerNotFound/],
+  ["connectionLost", /Error 13 |Closed connection/],
+  ["noReply", /Error -185 |RequestTimeoutError/],
+];
+
+/** Maps an error that concerns no single message or topic to its cause. */
+export function causeOf(error: unknown): FailureCause {
+  return causeIn(CAUSES, error);
+}
+
 /** Whether the error or one of its causes has the code. */
 export function hasCode(error: unknown, code: number): boolean {
   return causesOf(error).some((cause) => cause.code === code);
@@ -85,12 +104,4 @@ export function describeConsumerError(error: unknown): string {
       `CompressionCodecs, or use @confluentinc/kafka-javascript`;
   }
   return describeClientError(error);
-}
-
-type ClientError = Readonly<Partial<Record<"type" | "code" | "message" | "cause", unknown>>>;
-
-function causesOf(error: unknown): ClientError[] {
-  const chain: ClientError[] = [];
-  for (let next = error; next && chain.length < 5; next = (next as ClientError).cause) chain.push(next);
-  return chain;
 }

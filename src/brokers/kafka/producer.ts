@@ -1,6 +1,8 @@
-import { unlessAborted } from "../shared/unless_aborted.ts";
+import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
+import { isError } from "../../util/realm.ts";
+import { completesWithin } from "../../util/timeout.ts";
 import { isConfluent, requireAllAcks } from "./confluent.ts";
-import { FATAL, hasCode, rejectionOf, WRONG_STATE } from "./errors.ts";
+import { causeOf, FATAL, hasCode, rejectionOf, WRONG_STATE } from "./errors.ts";
 
 /** The required part of a producer of `kafkajs` or `@confluentinc/kafka-javascript`. */
 export interface KafkaProducer {
@@ -68,7 +70,7 @@ export class ProducerConnection {
       await (this.#connecting ??= producer.connect());
     } catch (error) {
       this.#connecting = undefined;
-      throw error;
+      throw notConnected(error);
     }
     try {
       await producer.send({ topic, acks: -1, messages });
@@ -82,11 +84,9 @@ export class ProducerConnection {
     const connecting = this.#connecting ??= producer.connect().catch((error) => {
       // The application has called connect() itself.
       if (hasCode(error, WRONG_STATE)) return;
-      throw this.#discard(producer, error);
+      throw notConnected(this.#discard(producer, error));
     });
-    const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(new Error("the producer has not connected yet")), CONNECT_WAIT_MS);
-    await unlessAborted(connecting, timeout.signal).finally(() => clearTimeout(timer));
+    if (!await completesWithin(connecting, CONNECT_WAIT_MS)) throw new Error("the producer has not connected yet");
     requireAllAcks(producer);
     // librdkafka forms its own batches. One call per record gives each its result, so accepted ones are not resent.
     return await Promise.all(records.map((record) =>
@@ -108,4 +108,8 @@ export class ProducerConnection {
     }
     return error;
   }
+}
+
+function notConnected(error: unknown): unknown {
+  return isError(error) ? withFailureCause(error, beforeSending(causeOf(error))) : error;
 }

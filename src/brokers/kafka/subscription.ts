@@ -2,7 +2,7 @@ import { systemClock } from "../../util/clock.ts";
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { ID_HEADER } from "./broker.ts";
 import { isConfluent, requireFromBeginning } from "./confluent.ts";
-import { describeConsumerError } from "./errors.ts";
+import { causeOf, describeConsumerError } from "./errors.ts";
 import { fromKafkaHeaders } from "./headers.ts";
 import { fieldText } from "../../messaging/content.ts";
 import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
@@ -79,8 +79,9 @@ export function kafkaSubscription(
   if (prefix !== "") requireName(prefix, "subscribe to Kafka", "the prefix");
   return {
     name: "kafka",
-    async run(queues, receive, { concurrency, signal, onReady }) {
+    async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
       let waiting = queues.length;
+      const outages = new Map<Queue, string | null>();
       const failed = new AbortController();
       const work: ConsumeOptions = {
         receive,
@@ -91,7 +92,10 @@ export function kafkaSubscription(
       };
       const results = await Promise.allSettled(queues.map(async (queue) => {
         try {
-          await consumeQueue(open, queue, work);
+          await consumeQueue(open, queue, {
+            ...work,
+            onOutage: (cause) => onOutage?.([...outages.set(queue, cause).values()].find(Boolean) ?? null),
+          });
         } catch (error) {
           failed.abort();
           throw error;
@@ -114,11 +118,13 @@ async function consumeQueue(
   queue: Queue,
   work: ConsumeOptions,
 ): Promise<void> {
-  await keepSubscribed((onReady) => new GroupMember(open(queue.name), queue, work).run(onReady), {
+  await keepSubscribed((status) => new GroupMember(open(queue.name), queue, work).run(status.up), {
     broker: "Kafka",
     what: `topic "${work.prefix}${queue.topic}" of Kafka as group "${queue.name}"`,
     signal: work.signal,
     onReady: work.onReady,
+    onOutage: work.onOutage,
+    causeOf,
     describeError: describeConsumerError,
   });
 }

@@ -3,6 +3,9 @@ import { PermanentFailure } from "../../retry/control_errors.ts";
 import { type Duration, millisecondsOf } from "../../util/duration.ts";
 import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
+import { beforeSending, blameFor, withFailureCause } from "../../util/failure_policy.ts";
+import { causeOf } from "./causes.ts";
+import { ping } from "./connection.ts";
 import {
   declareStream,
   encodeToken,
@@ -141,8 +144,8 @@ class Sender {
       isReady = true;
       if (!signal.aborted) await client.publish(...outgoing);
     } catch (error) {
-      // The next send declares the stream again, and reconnects if the connection was closed.
-      if (this.#ready === ready && (!isReady || isClosed(error) || hasNoResponders(error))) {
+      // The next send first tests the connection and declares the stream again, which shows whether this is an outage.
+      if (this.#ready === ready && (!isReady || hasNoResponders(error) || mayBeOutage(error))) {
         this.#ready = undefined;
         if (isClosed(error)) this.#client = undefined;
       }
@@ -156,15 +159,17 @@ class Sender {
       client = await (this.#client ??= this.#open());
     } catch (error) {
       this.#client = undefined;
-      throw unavailable(this.#name, "it cannot be connected to", error);
+      throw unavailable(this.#name, beforeSending(causeOf(error)), "it cannot be connected to", error);
     }
     try {
       requireOpenedClient(client);
+      await ping(client);
       // Skip the API check: a user who may publish may lack permission to read account info.
       const { streams } = await client.jetstreamManager(false);
       await declareStream(streams, this.#settings);
     } catch (error) {
-      throw unavailable(this.#name, `its stream "${this.#settings.stream}" cannot be used`, error);
+      const cause = beforeSending(causeOf(error));
+      throw unavailable(this.#name, cause, `its stream "${this.#settings.stream}" cannot be used`, error);
     }
     return client;
   }
@@ -191,6 +196,12 @@ function headersOf<T extends { set(name: string, value: string): unknown }>(
   set("event-version", String(message.version));
   if (message.key !== null) set("key", encodeToken(message.key));
   return headers;
+}
+
+function mayBeOutage(error: unknown): boolean {
+  const cause = causeOf(error);
+  // An unknown error is a reply, or the client's refusal of one message.
+  return blameFor(cause) === "either" && cause !== "unknown";
 }
 
 /** Whether no stream responded, because it was deleted or its subjects changed. */
@@ -226,11 +237,11 @@ function failureOf(
   if (hasCause(error, ({ code, message }) => code === STORE_FAILED && /per subject/.test(String(message)))) {
     return new TopicUnavailable(name, topic, `the subject "${subject}" is full; raise max_msgs_per_subject`, error);
   }
-  if (hasNoResponders(error)) {
-    return new BrokerUnavailable(name, `no stream takes the subject "${subject}" any more`, error);
-  }
-  if (hasCause(error, ({ code }) => code === OTHER_STREAM)) {
-    return new BrokerUnavailable(name, `another stream than "${stream}" takes the subject "${subject}"`, error);
-  }
-  return unavailable(name, "the message was not confirmed", error);
+  const cause = causeOf(error);
+  const found = hasNoResponders(error)
+    ? `no stream takes the subject "${subject}" any more`
+    : hasCause(error, ({ code }) => code === OTHER_STREAM)
+    ? `another stream than "${stream}" takes the subject "${subject}"`
+    : `the message was not confirmed (${describeClientError(error)})`;
+  return withFailureCause(new BrokerUnavailable(name, found, error), cause);
 }

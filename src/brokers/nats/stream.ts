@@ -1,5 +1,6 @@
 import { requireInteger, requireName } from "../../util/validation.ts";
 import { logger } from "../../util/log.ts";
+import { causesOf, type ClientError } from "../shared/causes.ts";
 
 const log = logger(["publishing"]);
 
@@ -187,18 +188,7 @@ export function isClosed(error: unknown): boolean {
   return hasCause(error, ({ name }) => name === "ClosedConnectionError" || name === "DrainingConnectionError");
 }
 
-/** The shape of client errors. The client is not imported, so `instanceof` is unavailable. */
-export interface NatsError {
-  readonly name?: unknown;
-  readonly code?: unknown;
-  readonly message?: unknown;
-  readonly cause?: unknown;
-}
-
 /** Whether the error or one of its causes matches. */
-export function hasCause(error: unknown, matches: (error: NatsError) => boolean): boolean {
-  for (let each = error as NatsError | null | undefined; each; each = each.cause as NatsError | null | undefined) {
-    if (matches(each)) return true;
-  }
-  return false;
+export function hasCause(error: unknown, matches: (error: ClientError) => boolean): boolean {
+  return causesOf(error).some(matches);
 }

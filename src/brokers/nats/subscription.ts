@@ -16,11 +16,14 @@ import {
   subjectOf,
 } from "./stream.ts";
 import { describeClientError } from "../shared/errors.ts";
-import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
+import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
+import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
+import { unlessAborted } from "../shared/unless_aborted.ts";
+import { causeOf } from "./causes.ts";
+import { ping } from "./connection.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
-const PULL_MS = 30_000;
 const MAX_NAME_LENGTH = 128;
 
 /** The required part of the client returned by `jetstream(connection)` in `@nats-io/jetstream`. */
@@ -88,18 +91,26 @@ export function natsSubscription(
   const open = canReopen ? client : () => Promise.resolve(client);
   return {
     name: "nats",
-    async run(queues, receive, { concurrency, signal, onReady }) {
+    async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
+      let hasStarted = false;
       let current: NatsSubscriptionClient | undefined;
-      const consumeUntilClosed = async (onReady: () => void) => {
+      const consumeUntilClosed = async (status: SubscriptionStatus) => {
+        const ended = new AbortController();
         try {
           current ??= await open();
           requireOpenedClient(current);
+          // At startup a failure is fatal, so a client that is reconnecting gets its own timeout.
+          if (hasStarted) await ping(current);
           const declared = await declare(current, settings, queues, ackWaitMs);
-          onReady();
+          hasStarted = true;
+          status.up();
+          void watch(current, status, ended.signal);
           await consume(declared, { receive, concurrency, signal, ackWaitMs });
         } catch (error) {
           if (isClosed(error)) current = undefined;
           throw error;
+        } finally {
+          ended.abort();
         }
       };
       const wasClosed = "the connection was closed; pass a function that connects to allow reconnecting";
@@ -107,6 +118,8 @@ export function natsSubscription(
         broker: "NATS",
         signal,
         onReady,
+        onOutage,
+        causeOf,
         fatalReason: (error) => isClosed(error) && !canReopen ? wasClosed : undefined,
       });
     },
@@ -124,7 +137,7 @@ interface Message {
 }
 
 interface PullConsumer {
-  info(): Promise<unknown>;
+  info(): Promise<{ readonly num_pending: number }>;
   fetch(options: { max_messages: number; expires: number }): Promise<Pull>;
 }
 
@@ -187,6 +200,14 @@ async function declare(
   return declared;
 }
 
+/** Reports the connection's state until the signal aborts. While the client reconnects, pulls just go unanswered. */
+function watch(client: NatsSubscriptionClient, status: SubscriptionStatus, signal: AbortSignal): Promise<void> {
+  return keepPinging(
+    () => unlessAborted(ping(client), signal).then(status.up, (error) => signal.aborted || status.down(error)),
+    signal,
+  );
+}
+
 /** Encodes a queue name as a valid durable name, without collisions. */
 export function durableOf(queue: string): string {
   const name = queue.toWellFormed().replace(
@@ -206,9 +227,10 @@ export function durableOf(queue: string): string {
 async function consume(declared: readonly DeclaredQueue[], work: ConsumeOptions): Promise<void> {
   const failed = new AbortController();
   const signal = AbortSignal.any([work.signal, failed.signal]);
+  const openPulls = new Set<Promise<unknown>>();
   const pullLoop = async (queue: DeclaredQueue) => {
     try {
-      while (!signal.aborted) await consumeOne(queue, { ...work, signal });
+      while (!signal.aborted) await consumeOne(queue, { ...work, signal }, openPulls);
     } catch (error) {
       failed.abort(error);
     }
@@ -222,8 +244,11 @@ async function consume(declared: readonly DeclaredQueue[], work: ConsumeOptions)
 async function consumeOne(
   { consumer, topic }: DeclaredQueue,
   { receive, signal, ackWaitMs }: ConsumeOptions,
+  openPulls: Set<Promise<unknown>>,
 ): Promise<void> {
-  const message = await next(consumer, signal);
+  const pull = next(consumer, signal);
+  openPulls.add(pull);
+  const message = await pull.finally(() => openPulls.delete(pull));
   if (message === undefined) {
     // An empty pull can also mean a closed connection or deleted consumer, in which case info() throws.
     if (!signal.aborted) await consumer.info();
@@ -235,6 +260,11 @@ async function consumeOne(
     await receiveWithRetry(() => receive(toIncomingMessage(message, topic)), signal);
   finished.abort();
   await heartbeat;
+  if (!isReceived) {
+    // The server holds a message until ackWait if it offers it again to an abandoned pull. info() discards those pulls.
+    await Promise.allSettled(openPulls);
+    await waitBriefly(consumer.info());
+  }
   try {
     if (isReceived) message.ack();
     else message.nak();
@@ -247,11 +277,12 @@ async function consumeOne(
 }
 
 async function next(consumer: PullConsumer, signal: AbortSignal): Promise<Message | undefined> {
-  const messages = await consumer.fetch({ max_messages: 1, expires: PULL_MS });
-  // Closing alone would drop a message in transit, delaying it until ackWait. Drain first, so that it arrives and can
-  // be released.
-  const stop = () => void waitBriefly(messages.sub?.drain() ?? consumer.info()).then(() => messages.close());
+  const messages = await consumer.fetch({ max_messages: 1, expires: timeouts.natsPullMs });
+  const ended = Promise.withResolvers<void>();
+  const stop = () => void endPull(consumer, messages, ended.promise);
   signal.addEventListener("abort", stop);
+  // After a reconnect, the client waits silently for as long as JetStream is offline.
+  const overdue = setTimeout(stop, timeouts.natsPullMs + timeouts.pingMs);
   try {
     if (signal.aborted) stop();
     for await (const message of messages) return message;
@@ -260,16 +291,25 @@ async function next(consumer: PullConsumer, signal: AbortSignal): Promise<Messag
     log.debug("NATS ended a pull ({error})", { error: describeClientError(error) });
     await systemClock.sleep(1000, signal);
   } finally {
+    ended.resolve();
+    clearTimeout(overdue);
     signal.removeEventListener("abort", stop);
   }
   return undefined;
 }
 
+/** A pull cannot be cancelled, only abandoned. A message that the server is sending to it may then wait for ackWait. */
+async function endPull(consumer: PullConsumer, pull: Pull, ended: Promise<void>): Promise<void> {
+  // While there is a backlog, the answer is on its way.
+  await waitBriefly(consumer.info().then(({ num_pending }) => num_pending > 0 ? ended : undefined));
+  // Closing alone would drop a message in transit.
+  if (pull.sub) await waitBriefly(pull.sub.drain());
+  pull.close();
+}
+
 /** Waits up to a second for a request to settle, ignoring its result. */
-async function waitBriefly(request: Promise<unknown>): Promise<void> {
-  const timer = new AbortController();
-  await Promise.race([request.catch(() => {}), systemClock.sleep(1000, timer.signal)]);
-  timer.abort();
+function waitBriefly(request: Promise<unknown>): Promise<unknown> {
+  return replyWithin(1000, "a request", request).catch(() => {});
 }
 
 /** Sends in-progress acknowledgements until the signal aborts. */

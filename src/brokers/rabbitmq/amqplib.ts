@@ -1,4 +1,5 @@
 import type { Logger } from "../../util/log.ts";
+import { replyWithin, timeouts } from "../shared/timeouts.ts";
 
 /** In effect unlimited. RabbitMQ 4 also accepts -1, but 3.10 then drops a message at its first redelivery. */
 const DELIVERY_LIMIT = 2 ** 31 - 1;
@@ -15,6 +16,8 @@ interface Connection {
   /** Open channels by number. Channel 0 is the connection's control channel. */
   readonly channels?: readonly unknown[];
   readonly serverProperties?: { readonly version?: unknown };
+  /** Whether the server has stopped reading, because of a disk or memory alarm. */
+  readonly blocked?: boolean;
   close?(closed?: () => void): void;
 }
 
@@ -51,6 +54,30 @@ export function withConnectionCleanup<C extends object>(open: () => Promise<C>):
     }
     return channel;
   };
+}
+
+/** Opens a channel, unless that takes too long: by default, `amqplib` waits for a handshake forever. */
+export async function openInTime<C extends object>(open: () => Promise<C>): Promise<C> {
+  const opening = Promise.resolve(open());
+  try {
+    return await replyWithin(timeouts.silenceMs, "the opening of a channel", opening);
+  } catch (error) {
+    opening.then(closeChannel).catch(() => {});
+    throw error;
+  }
+}
+
+/** Does not wait: the server does not reply on a channel that it has already closed. */
+export function closeChannel(channel: object): void {
+  handleConnectionErrors(channel);
+  try {
+    (channel as { close?(): Promise<unknown> }).close?.().catch(() => {});
+  } catch { /* it was closed */ }
+}
+
+/** Whether a disk or memory alarm has made the server stop reading from the channel's connection. */
+export function isBlocked(channel: object): boolean {
+  return connectionOf(channel)?.blocked === true;
 }
 
 interface DeclaringChannel {

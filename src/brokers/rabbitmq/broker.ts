@@ -1,10 +1,13 @@
 import { Buffer } from "node:buffer";
-import { handleConnectionErrors, withConnectionCleanup } from "./amqplib.ts";
+import { closeChannel, handleConnectionErrors, isBlocked, openInTime, withConnectionCleanup } from "./amqplib.ts";
+import { causeOf } from "./causes.ts";
+import { beforeSending, type FailureCause } from "../../util/failure_policy.ts";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
-import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
+import { TopicUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { describeClientError, tooLarge, unavailable } from "../shared/errors.ts";
+import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 
 /** The required part of an `amqplib` confirm channel. */
 export interface RabbitmqPublishChannel {
@@ -99,7 +102,7 @@ export function rabbitmqBroker(
         );
       }
       for (;;) {
-        const current = sender ??= Sender.open(open, exchange, name);
+        const current = sender ??= Sender.open(open, exchange, name, typeof channel === "function");
         try {
           return await (await current).send(message, signal);
         } catch (error) {
@@ -140,6 +143,8 @@ const OVERSIZED = /message size \d+ is larger than (?:configured )?max size (\d+
 /** The longest routing key of AMQP 0-9-1. */
 const MAX_TOPIC_BYTES = 255;
 
+const BLOCKED = "it blocks publishers because of a disk or memory alarm";
+
 type Confirmed = (error?: unknown, returned?: string) => void;
 
 /** One channel on which the exchange was declared. */
@@ -152,8 +157,14 @@ class Sender {
   /** The callbacks of unconfirmed messages, mapped to those messages. */
   readonly #waiting = new Map<Confirmed, OutgoingMessage>();
   readonly #returned = new Map<string, string>();
+  readonly #isReplaceable: boolean;
+  /** Aborts once every message is confirmed, including those whose callers have stopped waiting. */
+  #watching: AbortController | undefined;
+  #published = 0;
+  #confirms = 0;
 
-  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string) {
+  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string, isReplaceable: boolean) {
+    this.#isReplaceable = isReplaceable;
     this.#channel = channel;
     this.#exchange = exchange;
     this.#name = name;
@@ -162,27 +173,62 @@ class Sender {
     });
     handleConnectionErrors(channel);
     // An unhandled error event would crash the process.
-    channel.on("error", (error) => this.#end(describeClientError(error), String(error?.message)));
-    channel.on("close", () => this.#end("it was closed"));
+    channel.on("error", (error) => this.#end(describeClientError(error), causeOf(error), String(error?.message)));
+    channel.on("close", () => this.#end("it was closed", "connectionLost"));
   }
 
   static async open(
     open: () => Promise<RabbitmqPublishChannel>,
     exchange: string,
     name: string,
+    isReplaceable: boolean,
   ): Promise<Sender> {
+    let channel: RabbitmqPublishChannel | undefined;
     try {
-      const channel = await open();
+      channel = await openInTime(open);
       if (typeof channel?.waitForConfirms !== "function") {
         // A plain channel would deliver every message but never confirm one.
         throw new Error("what was opened confirms nothing; open it with createConfirmChannel()");
       }
-      const sender = new Sender(channel, exchange, name);
-      await channel.assertExchange(exchange, "topic", { durable: true });
+      const sender = new Sender(channel, exchange, name, isReplaceable);
+      await sender.#declareExchange();
       return sender;
     } catch (error) {
-      throw unavailable(name, `its channel cannot be opened, or its exchange "${exchange}" not be declared`, error);
+      if (channel && isBlocked(channel)) throw unavailable(name, "full", BLOCKED);
+      if (channel && isReplaceable && causeOf(error) === "noReply") closeChannel(channel);
+      const what = `its channel cannot be opened, or its exchange "${exchange}" not be declared`;
+      throw unavailable(name, beforeSending(causeOf(error)), what, error);
     }
+  }
+
+  #declareExchange(): Promise<unknown> {
+    const declaring = this.#channel.assertExchange(this.#exchange, "topic", { durable: true });
+    return replyWithin(timeouts.silenceMs, "a declaration", declaring);
+  }
+
+  /** Fails the waiting messages if the connection goes silent. The default heartbeat takes up to three minutes. */
+  #watch(): AbortController {
+    const watching = new AbortController();
+    const ping = async (): Promise<void> => {
+      const confirms = this.#confirms;
+      // The reply may be queued behind many messages.
+      await this.#declareExchange().catch((error) => this.#confirms > confirms || Promise.reject(error));
+    };
+    keepPinging(ping, watching.signal).catch((error) => {
+      this.#stopWatching();
+      if (isBlocked(this.#channel)) {
+        for (const confirmed of this.#waiting.keys()) confirmed(unavailable(this.#name, "full", BLOCKED));
+      } else {
+        this.#end(describeClientError(error), causeOf(error));
+        if (this.#isReplaceable) closeChannel(this.#channel);
+      }
+    });
+    return watching;
+  }
+
+  #stopWatching(): void {
+    this.#watching?.abort();
+    this.#watching = undefined;
   }
 
   /** Preserves call order: nothing is awaited before the message is in the channel's buffer. */
@@ -190,6 +236,7 @@ class Sender {
     const { id, topic, contentType, headers, version } = message;
     signal.throwIfAborted();
     if (this.ended !== undefined) throw this.ended;
+    if (isBlocked(this.#channel)) throw unavailable(this.#name, "full", BLOCKED);
     const { promise, resolve, reject } = Promise.withResolvers<string | undefined>();
     const confirmed: Confirmed = (error, returned) => error ? reject(error) : resolve(returned);
     const aborted = () => reject(signal.reason);
@@ -210,15 +257,18 @@ class Sender {
         // RabbitMQ returns an unroutable message just before confirming it, so the entry belongs to this publish.
         // Remove it even if the caller has stopped waiting.
         const reason = this.#takeReturned(id, topic);
+        if (++this.#confirms === this.#published) this.#stopWatching();
         confirmed(error && this.#confirmError(topic, error), reason);
       });
+      if (++this.#published > this.#confirms) this.#watching ??= this.#watch();
       returned = await promise;
     } catch (error) {
       // publish() throws synchronously if the channel closed before its close event arrived.
       const isClassified = [TopicRefused, TopicUnavailable, PermanentFailure, ClosedByOtherMessage].some((type) =>
         error instanceof type
       );
-      throw signal.aborted || isClassified ? error : unavailable(this.#name, "the message was not confirmed", error);
+      if (signal.aborted || isClassified) throw error;
+      throw unavailable(this.#name, causeOf(error), "the message was not confirmed", error);
     } finally {
       signal.removeEventListener("abort", aborted);
       this.#waiting.delete(confirmed);
@@ -232,7 +282,9 @@ class Sender {
 
   // A nack comes from one of the topic's queues, and leaves the channel open. amqplib marks it only by this text.
   #confirmError(topic: string, error: Error): Error {
-    if (error.message !== "message nacked") return unavailable(this.#name, "it did not take the message", error);
+    if (error.message !== "message nacked") {
+      return unavailable(this.#name, causeOf(error), "it did not take the message", error);
+    }
     const reason = "a queue bound to it is full or down; check its consumers and its length limit";
     return new TopicUnavailable(this.#name, topic, reason, error);
   }
@@ -244,7 +296,8 @@ class Sender {
     return reason;
   }
 
-  #end(reason: string, serverText = ""): void {
+  #end(reason: string, cause: FailureCause, serverText = ""): void {
+    this.#stopWatching();
     const maxBytes = Number(OVERSIZED.exec(serverText)?.[1] ?? Infinity);
     const rejectionOf = (message: OutgoingMessage): Error | undefined => {
       if (message.body.length > maxBytes) return tooLarge(message, this.#name, maxBytes);
@@ -254,7 +307,7 @@ class Sender {
     const text = `its channel has ended (${reason})`;
     // Resend other messages only if the rejected one is identified. Otherwise it could close each new channel in a loop.
     const isKnown = [...this.#waiting.values()].some(rejectionOf);
-    this.ended ??= isKnown ? new ClosedByOtherMessage(text) : new BrokerUnavailable(this.#name, text);
+    this.ended ??= isKnown ? new ClosedByOtherMessage(text) : unavailable(this.#name, cause, text);
     for (const [confirmed, message] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
   }
 }

@@ -1,10 +1,13 @@
 import { fromAmqpHeaders } from "../../messaging/amqp_headers.ts";
-import { declareQueue, handleConnectionErrors, withConnectionCleanup } from "./amqplib.ts";
+import { closeChannel, declareQueue, handleConnectionErrors, openInTime, withConnectionCleanup } from "./amqplib.ts";
+import { causeOf } from "./causes.ts";
+import { type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { DEFAULT_EXCHANGE } from "./broker.ts";
 import { describeClientError } from "../shared/errors.ts";
-import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
+import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
+import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
@@ -87,22 +90,35 @@ export function rabbitmqSubscription(
   const open = canReopen ? withConnectionCleanup(channel) : () => Promise.resolve(channel);
   return {
     name: "rabbitmq",
-    async run(queues, receive, { concurrency, signal, onReady }) {
-      const consume = async (onReady: () => void) => {
-        const channel = await open();
-        const consumer = await ChannelConsumer.start(channel, exchange, queues, { receive, concurrency, signal });
-        onReady();
-        const reason = await consumer.ended;
-        if (signal.aborted) return;
-        // The channel may still be open, but it no longer consumes and is about to be replaced.
-        if (canReopen) closeQuietly(channel);
-        throw new Error(`its channel has ended: ${reason}`);
+    async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
+      const consume = async (status: SubscriptionStatus) => {
+        const channel = await openInTime(open);
+        const consumer = new ChannelConsumer(channel, { receive, concurrency, signal });
+        // A channel that cannot be replaced is left to its heartbeat.
+        const watching = canReopen ? consumer.watch() : Promise.resolve();
+        try {
+          const subscribing = consumer.subscribe(exchange, queues);
+          await Promise.race([subscribing, watching.then(() => subscribing)]);
+          status.up();
+          // Running handlers may delay the end for minutes.
+          void consumer.stopped.then((failure) => failure && canReopen && status.down(failure));
+          await consumer.ended;
+          if (!signal.aborted) throw await consumer.stopped;
+        } catch (error) {
+          consumer.stop();
+          // The channel may still be open, but it no longer consumes and is about to be replaced.
+          if (canReopen) closeChannel(channel);
+          throw error;
+        }
       };
       await keepSubscribed(consume, {
         broker: "RabbitMQ",
         signal,
         onReady,
-        isTransient: (error, failures) => canReopen && isInternal(error) && failures < STARTUP_ATTEMPTS,
+        onOutage,
+        causeOf,
+        isTransient: (error, failures) =>
+          canReopen && (isInternal(error) || causeOf(error) === "noReply") && failures < STARTUP_ATTEMPTS,
         fatalReason: () =>
           canReopen ? undefined : "the channel was closed; pass a function that opens one to allow reconnecting",
       });
@@ -133,8 +149,10 @@ interface ConsumeOptions extends Omit<SubscriptionRunOptions, "onReady"> {
 
 /** Consumes on one channel until it closes or the signal aborts. */
 class ChannelConsumer {
-  /** Resolves with the reason once consuming has stopped and in-flight messages have finished. */
-  readonly ended: Promise<string>;
+  /** Resolves with the failure, if any, once it takes no more messages. */
+  readonly stopped: Promise<Error | undefined>;
+  /** Resolves once in-flight messages have finished too. */
+  readonly ended: Promise<void>;
   readonly #channel: RabbitmqSubscriptionChannel;
   readonly #options: ConsumeOptions;
   readonly #inFlight = new Set<Promise<void>>();
@@ -142,49 +160,62 @@ class ChannelConsumer {
   readonly #stopping = new AbortController();
   readonly #tags: string[] = [];
   #isOpen = true;
-  #endReason = "the subscription was stopped";
+  #failure: Error | undefined;
 
-  private constructor(channel: RabbitmqSubscriptionChannel, work: ConsumeOptions) {
+  constructor(channel: RabbitmqSubscriptionChannel, work: ConsumeOptions) {
     this.#channel = channel;
     this.#options = work;
     handleConnectionErrors(channel);
     // An unhandled error event would crash the process. Unacknowledged messages are redelivered.
-    channel.on("error", (error) => this.#end(describeClientError(error)));
-    channel.on("close", () => this.#end("it was closed"));
-    const stop = () => this.#stopping.abort();
+    channel.on("error", (error) => this.#end(describeClientError(error), causeOf(error)));
+    channel.on("close", () => this.#end("it was closed", "connectionLost"));
+    const stop = () => this.stop();
     work.signal.addEventListener("abort", stop);
-    this.ended = aborted(this.#stopping.signal).then(() => this.#stop())
+    this.stopped = aborted(this.#stopping.signal).then(() => this.#failure);
+    this.ended = this.stopped.then(() => this.#drain())
       .finally(() => work.signal.removeEventListener("abort", stop));
     // It may have aborted while the channel was opened.
     if (work.signal.aborted) stop();
   }
 
-  static async start(
-    channel: RabbitmqSubscriptionChannel,
-    exchange: string,
-    queues: readonly Queue[],
-    work: ConsumeOptions,
-  ): Promise<ChannelConsumer> {
-    const consumer = new ChannelConsumer(channel, work);
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /** Declares and consumes the queues. */
+  async subscribe(exchange: string, queues: readonly Queue[]): Promise<void> {
+    const channel = this.#channel;
+    const { signal } = this.#stopping;
     await channel.assertExchange(exchange, "topic", { durable: true });
-    await channel.prefetch(work.concurrency);
+    await channel.prefetch(this.#options.concurrency);
     for (const { name, topic } of queues) {
       await declareQueue(channel, name, "quorum", log);
       await channel.bindQueue(name, exchange, topic);
     }
     for (const { name, topic } of queues) {
-      if (consumer.#stopping.signal.aborted) break;
+      if (signal.aborted) break;
       const { consumerTag } = await channel.consume(name, (message: Delivered | null) => {
         // The queue was deleted. Resubscribing declares it again.
-        if (message === null) return consumer.#cancel(`its queue "${name}" was deleted`);
-        const working = consumer.#process(message, topic).finally(() => consumer.#inFlight.delete(working));
-        consumer.#inFlight.add(working);
+        if (message === null) return this.#cancel(`its queue "${name}" was deleted`, "misconfigured");
+        const working = this.#process(message, topic).finally(() => this.#inFlight.delete(working));
+        this.#inFlight.add(working);
       });
-      consumer.#tags.push(consumerTag);
+      this.#tags.push(consumerTag);
       // A stop during consume() did not see this tag.
-      if (consumer.#stopping.signal.aborted) await channel.cancel(consumerTag);
+      if (signal.aborted) await channel.cancel(consumerTag);
     }
-    return consumer;
+  }
+
+  /**
+   * Ends the consumer and rejects if its connection goes silent, which the default heartbeat takes up to three minutes to
+   * notice. Resolves when the consumer stops.
+   */
+  async watch(): Promise<void> {
+    const ping = () => replyWithin(timeouts.silenceMs, "a ping", this.#channel.prefetch(this.#options.concurrency));
+    await keepPinging(ping, this.#stopping.signal).catch((error) => {
+      this.#end(describeClientError(error), causeOf(error));
+      throw error;
+    });
   }
 
   async #process(message: Delivered, topic: string): Promise<void> {
@@ -201,32 +232,26 @@ class ChannelConsumer {
     }
   }
 
-  async #stop(): Promise<string> {
-    if (this.#isOpen) await Promise.allSettled(this.#tags.map((tag) => this.#channel.cancel(tag)));
+  async #drain(): Promise<void> {
+    if (this.#isOpen) {
+      const cancel = async (tag: string) =>
+        await replyWithin(timeouts.silenceMs, "a cancel", this.#channel.cancel(tag));
+      await Promise.allSettled(this.#tags.map(cancel));
+    }
     await Promise.all(this.#inFlight);
-    return this.#endReason;
   }
 
   /** Stops consuming on a channel that is still open, so in-flight messages can be acknowledged or requeued. */
-  #cancel(reason: string): void {
+  #cancel(reason: string, cause: FailureCause): void {
     if (!this.#isOpen) return;
-    this.#endReason = reason;
+    this.#failure = withFailureCause(new Error(`its channel has ended: ${reason}`), cause);
     this.#stopping.abort();
   }
 
-  #end(reason: string): void {
-    if (!this.#isOpen) return;
+  #end(reason: string, cause: FailureCause): void {
+    this.#cancel(reason, cause);
     this.#isOpen = false;
-    this.#endReason = reason;
-    this.#stopping.abort();
   }
-}
-
-// Not awaited: the server does not reply on a channel that it has already closed.
-function closeQuietly(channel: RabbitmqSubscriptionChannel): void {
-  try {
-    channel.close?.().catch(() => {});
-  } catch { /* it was closed */ }
 }
 
 function aborted(signal: AbortSignal): Promise<void> {

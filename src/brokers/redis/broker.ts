@@ -1,10 +1,14 @@
 import { Buffer } from "node:buffer";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
-import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
+import { TopicUnavailable } from "../../errors.ts";
+import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { describeClientError, tooLarge } from "../shared/errors.ts";
+import { describeClientError, tooLarge, unavailable } from "../shared/errors.ts";
+import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
+import { causeOf } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
+import { reconnect } from "./ioredis.ts";
 
 /**
  * The required part of a Redis client. An `ioredis` client fits as is. Wrap other clients:
@@ -48,9 +52,6 @@ export const DEFAULT_PREFIX = "facts:";
 /** The field that replaces `body` for bytes that are not valid UTF-8. */
 export const BASE64_BODY = "body-base64";
 
-/** Without a reply in this time, the connection is assumed to be half-open or down. */
-export const REPLY_TIMEOUT_MS = 8000;
-
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
@@ -92,6 +93,8 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   requireInteger(maxLength, 1000, Number.MAX_SAFE_INTEGER, "maxLength of a Redis broker");
   requireInteger(maxMessageBytes, 1, Number.MAX_SAFE_INTEGER, "maxMessageBytes of a Redis broker");
   const writer = options.wait === undefined ? undefined : durableWriter(client, options.wait);
+  /** Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection. */
+  let connected: Promise<void> | undefined = Promise.resolve();
   return {
     name,
     async send(message: OutgoingMessage, { signal }: SendOptions) {
@@ -101,14 +104,20 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
         throw tooLarge(message, name, maxMessageBytes);
       }
       const stream = prefix + topic;
+      const add = () =>
+        signal.aborted
+          ? Promise.reject(signal.reason)
+          : callWithTimeout(client, "XADD", stream, "MAXLEN", "~", `${maxLength}`, "*", ...fieldsOf(message)).then(
+            rejectQueued,
+          );
+      const connecting = connected ??= ping(client);
+      const writing = connecting.then(() => writer ? writer.write(add) : add());
+      // Also if the caller has stopped waiting.
+      writing.catch(() => {
+        if (connected === connecting) connected = undefined;
+      });
       try {
-        const add = () =>
-          signal.aborted
-            ? Promise.reject(signal.reason)
-            : callWithTimeout(client, "XADD", stream, "MAXLEN", "~", `${maxLength}`, "*", ...fieldsOf(message)).then(
-              rejectQueued,
-            );
-        await unlessAborted(writer ? writer.write(add) : add(), signal);
+        await unlessAborted(writing, signal);
       } catch (error) {
         if (signal.aborted) throw signal.reason;
         const reason = describeRedisError(error);
@@ -128,11 +137,26 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
         if (/\bTRYAGAIN\b|Hash slot not served|exhausted the last possible ID/.test(reason)) {
           throw new TopicUnavailable(name, topic, `the stream "${stream}" rejects writes (${reason})`);
         }
-        // Omit the cause, which contains the command and thus the payload.
-        throw new BrokerUnavailable(name, `the message was not confirmed (${reason})`);
+        // After a failover, the connection stays on the former primary.
+        if (/\bREADONLY\b/.test(reason)) reconnect(client);
+        // Omit the client's error, which contains the command and thus the payload.
+        throw unavailable(name, causeOf(error), `the message was not confirmed (${reason})`);
       }
     },
   };
+}
+
+/** Tests the connection without a message, so that a failure is certainly an outage. Replaces a silent connection. */
+async function ping(client: RedisClient): Promise<void> {
+  try {
+    await callWithTimeout(client, "PING");
+  } catch (error) {
+    const cause = causeOf(error);
+    // The user, a proxy or a wrapper may not allow the command.
+    if (cause === "misconfigured" || cause === "unknown") return;
+    if (cause === "noReply") reconnect(client);
+    throw withFailureCause(new Error(describeRedisError(error)), beforeSending(cause));
+  }
 }
 
 // An ioredis pipeline returns itself, and a connection inside MULTI replies QUEUED. Neither has stored the message.
@@ -166,14 +190,7 @@ export function describeRedisError(error: unknown): string {
 
 /** Sends a command, and rejects if the reply times out. */
 export async function callWithTimeout(client: RedisClient, command: string, ...args: string[]): Promise<unknown> {
-  const { promise: timeout, reject } = Promise.withResolvers<never>();
-  const onTimeout = () => reject(new Error(`no answer to ${command} within ${REPLY_TIMEOUT_MS / 1000} seconds`));
-  const timer = setTimeout(onTimeout, REPLY_TIMEOUT_MS);
-  try {
-    return await Promise.race([client.call(command, ...args), timeout]);
-  } finally {
-    clearTimeout(timer);
-  }
+  return await replyWithin(timeouts.redisReplyMs, command, client.call(command, ...args));
 }
 
 function fieldsOf({ id, key, contentType, headers, body }: OutgoingMessage): string[] {

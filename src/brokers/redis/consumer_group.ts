@@ -5,6 +5,8 @@ import { fieldText } from "../../messaging/content.ts";
 import { quoteInexactNumbers } from "../../messaging/exact_json.ts";
 import type { IncomingMessage, Queue } from "../../messaging/subscription.ts";
 import { isInstance } from "../../util/realm.ts";
+import { withFailureCause } from "../../util/failure_policy.ts";
+import { causeOf } from "./causes.ts";
 import { withByteReplies } from "./ioredis.ts";
 import { TrimMonitor } from "./trim_monitor.ts";
 
@@ -63,12 +65,13 @@ export class ConsumerGroup {
     } catch (error) {
       const reason = describeRedisError(error);
       if (/\bBUSYGROUP\b/.test(reason)) return;
-      throw new Error(
+      const failure = new Error(
         /\bWRONGTYPE\b/.test(reason)
           ? `topic "${queue.topic}": "${stream}" in Redis is not a stream; remove it, or choose another prefix`
           : `topic "${queue.topic}": group "${queue.name}" of the stream "${stream}" cannot be ` +
             `created in Redis (${reason})`,
       );
+      throw withFailureCause(failure, causeOf(error));
     }
   }
 

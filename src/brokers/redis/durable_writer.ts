@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { withFailureCause } from "../../util/failure_policy.ts";
 import { isInstance } from "../../util/realm.ts";
 
 /** Long enough for `appendfsync everysec`, and shorter than the reply timeout. */
@@ -44,9 +45,9 @@ export class DurableWriter {
       ? await this.#call("WAITAOF", "1", ...args) as unknown[]
       : [1, await this.#call("WAIT", ...args)];
     const within = `within ${WAIT_TIMEOUT_MS / 1000} seconds`;
-    if (Number(local) !== 1) throw new Error(`the primary did not sync to disk ${within}`);
+    if (Number(local) !== 1) throw notDurable(`the primary did not sync to disk ${within}`);
     if (Number(replicas) >= this.#replicas) return;
-    throw new Error(`${replicas} of ${this.#replicas} replicas acknowledged ${within}`);
+    throw notDurable(`${replicas} of ${this.#replicas} replicas acknowledged ${within}`);
   }
 
   // CLIENT ID alone could repeat after a restart or failover.
@@ -56,4 +57,8 @@ export class DurableWriter {
     if (id === null) throw new Error("CLIENT INFO did not identify the connection");
     return id[0];
   }
+}
+
+function notDurable(message: string): Error {
+  return withFailureCause(new Error(message), "readOnly");
 }

@@ -3,7 +3,8 @@ import { rejectUnknownOptions } from "../../util/validation.ts";
 import { workerName } from "../../util/worker_name.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { DEFAULT_PREFIX, describeRedisError, type RedisClient, requirePrefix } from "./broker.ts";
-import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
+import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
+import { causeOf } from "./causes.ts";
 import { ConsumerGroup, type Entry } from "./consumer_group.ts";
 import { untilWritable } from "./ioredis.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
@@ -73,10 +74,18 @@ export function redisSubscription(
   }
   return {
     name: "redis",
-    async run(queues, receive, { concurrency, signal, onReady }) {
+    async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
       const work = { receive, concurrency, signal };
-      const consume = (onReady: () => void) => consumeUntilClosed(connect, queues, prefix, minIdleMs, work, onReady);
-      await keepSubscribed(consume, { broker: "Redis", signal, onReady, describeError: describeRedisError });
+      const consume = (status: SubscriptionStatus) =>
+        consumeUntilClosed(connect, queues, prefix, minIdleMs, work, status);
+      await keepSubscribed(consume, {
+        broker: "Redis",
+        signal,
+        onReady,
+        onOutage,
+        causeOf,
+        describeError: describeRedisError,
+      });
     },
   };
 }
@@ -92,13 +101,14 @@ async function consumeUntilClosed(
   prefix: string,
   minIdleMs: number,
   work: ConsumeOptions,
-  onReady: () => void,
+  status: SubscriptionStatus,
 ): Promise<void> {
   const connections: RedisConnection[] = [];
+  let connectionError: unknown;
   const open = async () => {
     const connection = await connect();
-    // An unhandled error event could crash the process. The next command reports the failure.
-    connection.on?.("error", () => {});
+    // An unhandled error event could crash the process. The next command fails too, but may only time out.
+    connection.on?.("error", (error) => connectionError = error);
     connections.push(connection);
     await untilWritable(connection);
     return connection;
@@ -115,16 +125,18 @@ async function consumeUntilClosed(
       await group.create();
       groups.push(group);
     }
-    onReady();
+    status.up();
     const results = await Promise.allSettled(groups.map(async (group) => {
       try {
-        await new GroupReader(group, minIdleMs / 3, { ...work, signal }).run();
+        await new GroupReader(group, minIdleMs / 3, { ...work, signal }).run(status.down);
       } finally {
         failed.abort();
       }
     }));
     const failure = results.find((result) => result.status === "rejected");
     if (failure) throw failure.reason;
+  } catch (error) {
+    throw causeOf(error) === "noReply" && connectionError || error;
   } finally {
     for (const connection of connections) connection.disconnect();
   }
@@ -149,7 +161,8 @@ class GroupReader {
     this.#signal = AbortSignal.any([work.signal, this.#ended.signal]);
   }
 
-  async run(): Promise<void> {
+  /** Calls `onFailure` as soon as a read fails. Running handlers may delay the rejection for minutes. */
+  async run(onFailure: (error: unknown) => void): Promise<void> {
     const done = new AbortController();
     const renewing = this.#renew(done.signal);
     const { signal, concurrency } = this.#options;
@@ -159,6 +172,9 @@ class GroupReader {
         if (free > 0) { for (const entry of await this.#group.consume(free)) this.#start(entry); }
         else await Promise.race(this.#inFlight.values());
       }
+    } catch (error) {
+      onFailure(error);
+      throw error;
     } finally {
       this.#ended.abort();
       await Promise.all(this.#inFlight.values());

@@ -3,17 +3,19 @@
  *
  * - Message: `PermanentFailure` if it can never be accepted.
  * - Topic: `TopicUnavailable` if temporary (uncounted); a plain `Error` if forbidden or unroutable (counted).
- * - Connection: `BrokerUnavailable`. Also used for unknown errors, because it loses nothing.
+ * - Anything else: `BrokerUnavailable` with a cause, from which `util/failure_policy.ts` decides.
  * @module
  */
 import { BrokerUnavailable } from "../../errors.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import type { OutgoingMessage } from "../../messaging/broker.ts";
+import { type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
 
-/** Wraps a client error in `BrokerUnavailable`. The message contains no payload or credentials. */
-export function unavailable(broker: string, what: string, cause: unknown): BrokerUnavailable {
-  if (cause instanceof BrokerUnavailable) return cause;
-  return new BrokerUnavailable(broker, `${what} (${describeClientError(cause)})`, cause);
+/** Builds a `BrokerUnavailable`, and quotes the client's error if given. The message has no payload or credentials. */
+export function unavailable(broker: string, cause: FailureCause, what: string, error?: unknown): BrokerUnavailable {
+  if (error instanceof BrokerUnavailable) return error;
+  const found = error === undefined ? what : `${what} (${describeClientError(error)})`;
+  return withFailureCause(new BrokerUnavailable(broker, found, error), cause);
 }
 
 /** Formats a client error on one line, with credentials removed from URLs. */

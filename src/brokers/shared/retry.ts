@@ -1,18 +1,19 @@
 import { systemClock } from "../../util/clock.ts";
+import type { SubscriptionRunOptions } from "../../messaging/subscription.ts";
+import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
 import { describeClientError } from "./errors.ts";
 
 const log = logger(["consuming"]);
-const MAX_BACKOFF_MS = 30_000;
+const MAX_BACKOFF_MS = 15_000;
 
 /** Options of {@linkcode keepSubscribed}. */
-export interface KeepSubscribedOptions {
+export interface KeepSubscribedOptions extends Omit<SubscriptionRunOptions, "concurrency"> {
   /** The broker's name, for errors and logs. */
   readonly broker: string;
   /** Describes the subscription in errors. Default: the broker's name. */
   readonly what?: string;
-  readonly signal: AbortSignal;
-  readonly onReady: () => void;
+  readonly causeOf: (error: unknown) => FailureCause;
   /** Whether to retry a failure at startup. By default, the first failure is fatal. */
   readonly isTransient?: (error: unknown, failures: number) => boolean;
   /** Returns the reason if a failure is fatal, or undefined to retry. */
@@ -21,35 +22,63 @@ export interface KeepSubscribedOptions {
   readonly describeError?: (error: unknown) => string;
 }
 
+/** How a subscription reports its state. */
+export interface SubscriptionStatus {
+  /** Call once the queues are bound, and again when a connection recovers by itself. */
+  up(): void;
+  /** Call for a failure that does not end the subscription at once. */
+  down(error: unknown): void;
+}
+
 /**
  * Subscribes, and resubscribes whenever the subscription ends, until the signal aborts. The delay after a failure
- * starts at 500 ms and doubles up to 30 seconds. Failures at startup are thrown; later outages are retried.
+ * starts at 500 ms and doubles up to 15 seconds. Failures at startup are thrown; later outages are retried.
  *
- * @param consume consumes until the subscription ends, and calls `onReady` once the queues are bound
+ * @param consume consumes until the subscription ends
  * @throws {Error} if subscribing fails at startup, or a later failure is fatal
  */
 export async function keepSubscribed(
-  consume: (onReady: () => void) => Promise<void>,
-  { broker, what = broker, signal, onReady, describeError = describeClientError, ...policy }: KeepSubscribedOptions,
+  consume: (status: SubscriptionStatus) => Promise<void>,
+  options: KeepSubscribedOptions,
 ): Promise<void> {
+  const { broker, what = broker, signal, onReady, onOutage, describeError = describeClientError } = options;
   let isFirst = true;
   let failures = 0;
+  let reported: { readonly cause: string; readonly at: number } | undefined;
+  const status: SubscriptionStatus = {
+    up() {
+      if (isFirst) onReady();
+      else if (reported) log.info("can consume from {broker} again", { broker });
+      if (reported) onOutage?.(null);
+      isFirst = false;
+      failures = 0;
+      reported = undefined;
+    },
+    down(error) {
+      const cause = describeCause(options.causeOf(error));
+      const at = performance.now();
+      if (signal.aborted || (reported?.cause === cause && at - reported.at < MAX_BACKOFF_MS)) return;
+      reported = { cause, at };
+      onOutage?.(cause);
+      log.warn("could not consume from {broker} ({error}): {cause}; retrying", {
+        broker,
+        error: describeError(error),
+        cause,
+      });
+    },
+  };
   while (!signal.aborted) {
     try {
-      await consume(() => {
-        if (isFirst) onReady();
-        isFirst = false;
-        failures = 0;
-      });
+      await consume(status);
     } catch (error) {
       failures++;
       // Omit the cause: a client error may contain the command, including a payload or password.
-      if (isFirst && !policy.isTransient?.(error, failures)) {
+      if (isFirst && !options.isTransient?.(error, failures)) {
         throw new Error(`Cannot subscribe to ${what}: ${describeError(error)}`);
       }
-      const reason = policy.fatalReason?.(error);
+      const reason = options.fatalReason?.(error);
       if (reason !== undefined) throw new Error(`Cannot continue consuming from ${broker}: ${reason}`);
-      log.warn("could not consume from {broker} ({error}); retrying", { broker, error: describeError(error) });
+      status.down(error);
     }
     if (!signal.aborted) await systemClock.sleep(Math.min(250 * 2 ** failures, MAX_BACKOFF_MS), signal);
   }

@@ -1,8 +1,8 @@
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { type Duration, positive } from "../../util/duration.ts";
-import { BrokerUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { describeClientError } from "../shared/errors.ts";
+import { causeIn, type CauseTable } from "../shared/causes.ts";
+import { describeClientError, unavailable } from "../shared/errors.ts";
 import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
 import { webhookKeys } from "./signature.ts";
 
@@ -25,6 +25,13 @@ export interface WebhookBrokerOptions {
 
 const OPTIONS = ["secret", "name", "headers", "timeout", "fetch"];
 
+/** How `fetch` reports a response that it cannot parse, under Bun, Deno and Node. */
+const CAUSES: CauseTable = [
+  ["rejected", /Malformed_HTTP_Response|InvalidContentLength|UnsupportedTransferEncoding/],
+  ["rejected", /client error \(SendRequest\): (.* parsed|message head is too large)/],
+  ["rejected", /HTTPParserError|\bHPE_|UND_ERR_HEADERS_OVERFLOW/],
+];
+
 /**
  * Publishes each message as an HTTP POST, signed according to Standard Webhooks (`webhook-id`, `webhook-timestamp`,
  * `webhook-signature`). A 2xx response confirms it. The recipient can check it with `verifyWebhook`.
@@ -32,10 +39,11 @@ const OPTIONS = ["secret", "name", "headers", "timeout", "fetch"];
  * - 410 is a permanent failure: the delivery is dead.
  * - 429 and 503 defer the delivery by `Retry-After` (default 30 seconds) without using an attempt, until the
  *   publisher's `giveUpAfter` (default 3 days).
- * - Gateway errors such as 502 and 504 are an outage. With `Retry-After` or a `url` function, they defer like 503.
- * - Any other status is an ordinary failure. Redirects are not followed, so a recipient cannot reroute requests.
- * - A timeout or network error is an ordinary failure if `url` is a function, since other endpoints may work. With a
- *   fixed URL it uses no attempt, and publishing is suspended until a probe message gets a response.
+ * - A timeout, network error or gateway error such as 502 suspends publishing, and uses an attempt only if the endpoint
+ *   accepts other messages; see `docs/guides/retries.md`. With `Retry-After`, a gateway error defers like 503.
+ * - If `url` is a function, other endpoints may work: a gateway error defers like 503, and no response is an ordinary
+ *   failure.
+ * - Any other response is an ordinary failure. Redirects are not followed, so a recipient cannot reroute requests.
  *
  * The publisher defaults to `format: "cloudevents"` and `batch: 20`. With `"cloudevents-binary"`, the attributes are
  * sent in headers, which the signature does not cover. Response bodies are ignored. Errors omit URL paths and queries.
@@ -93,7 +101,9 @@ export function webhookBroker(
         const reason = timeoutSignal.aborted
           ? `no answer within ${timeoutMs / 1000} seconds`
           : describeClientError(error).replace(/https?:[^\s)]*/g, "it");
-        if (!isDynamicUrl) throw new BrokerUnavailable(name, `${address.origin} does not answer (${reason})`);
+        const cause = timeoutSignal.aborted ? "noReply" : causeIn(CAUSES, error);
+        if (cause === "rejected") throw new Error(`Cannot ${action}: ${address.origin} answered with invalid HTTP`);
+        if (!isDynamicUrl) throw unavailable(name, cause, `${address.origin} does not answer (${reason})`);
         throw new Error(`Cannot ${action}: ${address.origin} does not answer (${reason})`);
       }
       await response.body?.cancel().catch(() => {});

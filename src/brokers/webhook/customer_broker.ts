@@ -1,8 +1,8 @@
-import { BrokerUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { rejectUnknownOptions, requireCallable, requireName } from "../../util/validation.ts";
+import { unavailable } from "../shared/errors.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import type { GuardedClient } from "./guarded_client.ts";
 import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
@@ -145,7 +145,10 @@ export function customerWebhookBroker(
       if ("reason" in result) {
         signal.throwIfAborted();
         const reason = timeoutSignal.aborted ? `no answer within ${timeoutMs / 1000} seconds` : result.reason;
-        throw new BrokerUnavailable(name, `the endpoint is unreachable (${reason})`);
+        if (result.cause !== "rejected") {
+          throw unavailable(name, result.cause, `the endpoint is unreachable (${reason})`);
+        }
+        throw new Error(`Cannot ${action}: the endpoint answered with invalid HTTP (${reason})`);
       }
       if (result.status >= 200 && result.status < 300) return;
       if (result.status === 410 && onGone) await callback("onGone", () => onGone({ target, url: givenUrl }));

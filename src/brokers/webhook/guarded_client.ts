@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import process from "node:process";
 import { setImmediate } from "node:timers";
 import { errorClass } from "../../retry/error_text.ts";
+import type { FailureCause } from "../../util/failure_policy.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import type { ResponseHead } from "./protocol.ts";
 import { isPublicAddress } from "./public_address.ts";
@@ -41,6 +42,7 @@ export interface GuardedRequest {
 export interface NoResponse {
   /** Quotes no URL, address or response. */
   readonly reason: string;
+  readonly cause: FailureCause;
   /** Present if the request can be repeated at once. */
   readonly retry?: "same address" | "next address";
 }
@@ -69,11 +71,15 @@ export class GuardedClient {
     // Unknown and private names fail alike, so that errors do not reveal which internal names exist.
     let result: ResponseHead | NoResponse = {
       reason: "its host has no public address, or none that allowAddress accepts",
+      cause: "unreachable",
     };
+    let resends = 0;
     while (addresses.length > 0 && !request.signal.aborted) {
       result = await this.#postTo(addresses[0]!, request, addresses.length > 1);
       if ("status" in result || result.retry === undefined) break;
       if (result.retry === "next address") addresses.shift();
+      // The request itself may be what resets each pooled connection.
+      else if (++resends > 1) break;
     }
     return result;
   }
@@ -85,7 +91,8 @@ export class GuardedClient {
       return await unlessAborted(Promise.resolve(this.#resolve(host)), signal);
     } catch (error) {
       const code = (error as { code?: unknown } | null)?.code ?? errorClass(error);
-      return code === "ENOTFOUND" || code === "ENODATA" ? [] : { reason: `the DNS lookup failed with ${code}` };
+      if (code === "ENOTFOUND" || code === "ENODATA") return [];
+      return { reason: `the DNS lookup failed with ${code}`, cause: "unreachable" };
     }
   }
 
@@ -104,25 +111,41 @@ export class GuardedClient {
       headers: { ...headers, host: url.host, "content-length": body.length },
       maxHeaderSize: MAX_HEADER_BYTES,
     });
+    let isReused = false;
     let isConnected = false;
+    let isSent = false;
     let head: ResponseHead | undefined;
     const close = (reason = "the connection was closed"): void => {
+      const cause = !isSent
+        ? "unreachable"
+        : reason.startsWith("HPE_")
+        ? "rejected"
+        : signal.aborted
+        ? "noReply"
+        : "connectionLost";
       if (head) resolve(head);
-      else if (!isConnected) resolve({ reason, retry: "next address" });
+      else if (!isConnected) resolve({ reason, cause, retry: "next address" });
       // The server closed an idle connection just as it was reused.
-      else if (outgoing.reusedSocket && reason === "ECONNRESET") resolve({ reason, retry: "same address" });
-      else resolve({ reason });
+      else if (isReused && reason === "ECONNRESET") resolve({ reason, cause, retry: "same address" });
+      else resolve({ reason, cause });
       outgoing.destroy();
     };
     const abort = (): void => close();
     const timer = hasFallback ? setTimeout(() => isConnected || close("ETIMEDOUT"), CONNECT_MS) : undefined;
     signal.addEventListener("abort", abort);
     outgoing.on("socket", (socket) => {
-      if (outgoing.reusedSocket) isConnected = true;
-      else socket.once("connect", () => isConnected = true);
+      isReused = isConnected = isSent = outgoing.reusedSocket;
+      // Otherwise Deno resends the request by itself when the socket closes, even after destroy().
+      outgoing.reusedSocket = false;
+      if (isReused) return;
+      socket.once("connect", () => isConnected = true);
+      socket.once(isSecure ? "secureConnect" : "connect", () => isSent = true);
     });
     // Only the code is safe to store: messages quote names and addresses.
-    outgoing.on("error", ({ code }: Error & { code?: string }) => close(code));
+    outgoing.on("error", ({ code, rawPacket }: Error & { code?: string; rawPacket?: Uint8Array }) => {
+      head ??= headBeforeParseError(rawPacket);
+      close(code);
+    });
     outgoing.on("close", abort);
     outgoing.on("response", (response) => {
       head = headOf(response);
@@ -149,6 +172,12 @@ function headOf({ statusCode, headers }: IncomingMessage): ResponseHead {
     status: statusCode!,
     headers: new Headers({ "retry-after": printable(headers["retry-after"]), date: printable(headers.date) }),
   };
+}
+
+/** The status says whether the webhook was handled, even if a header after it is invalid. */
+function headBeforeParseError(packet: Uint8Array | undefined): ResponseHead | undefined {
+  const status = /^HTTP\/1\.[01] ([2-5]\d\d)\s/.exec(new TextDecoder().decode(packet?.subarray(0, 13)))?.[1];
+  return status === undefined ? undefined : { status: Number(status), headers: new Headers() };
 }
 
 // Not dns.lookup: it runs on a few shared threads, which one customer's unresponsive name server could occupy.

@@ -2,17 +2,19 @@
  * The HTTP conventions of both webhook brokers: valid URLs, request headers and the meaning of a response.
  * @module
  */
-import { BrokerUnavailable } from "../../errors.ts";
 import type { OutgoingMessage } from "../../messaging/broker.ts";
 import { PermanentFailure, RetryAfter, type RetryAfterOptions } from "../../retry/control_errors.ts";
 import { show } from "../../util/validation.ts";
+import { unavailable } from "../shared/errors.ts";
 import { retryAfterSeconds } from "./retry_after.ts";
 import { signWebhook, type WebhookKeys } from "./signature.ts";
 
 /** The delay of a deferral without a valid Retry-After header. */
 const DEFAULT_RETRY_AFTER_SECONDS = 30;
-/** A gateway could not reach the endpoint. 520 and above are Cloudflare's variants. */
-const GATEWAY_ERRORS = [502, 504, 520, 521, 522, 523, 524, 525, 526, 530];
+/** Cloudflare could not connect to the endpoint. */
+const CONNECT_ERRORS = [521, 522, 523, 525, 526, 530];
+/** A gateway got no valid response from the endpoint. 520 and above are Cloudflare's variants. */
+const GATEWAY_ERRORS = [502, 504, 520, 524, ...CONNECT_ERRORS];
 
 /** A response without its body. */
 export type ResponseHead = Pick<Response, "status" | "headers">;
@@ -72,7 +74,9 @@ export function responseError(
   }
   const seconds = retryAfterSeconds(headers);
   const isGatewayError = GATEWAY_ERRORS.includes(status);
-  if (isGatewayError && pauses && seconds === undefined) return new BrokerUnavailable(broker, summary);
+  if (isGatewayError && pauses && seconds === undefined) {
+    return unavailable(broker, CONNECT_ERRORS.includes(status) ? "unreachable" : "gatewayError", summary);
+  }
   if (isGatewayError || status === 429 || status === 503) {
     const wait = { seconds: Math.min(seconds ?? DEFAULT_RETRY_AFTER_SECONDS, maxWaitSeconds) };
     return new RetryAfter(wait, { reason: summary, counts: false, pauses });

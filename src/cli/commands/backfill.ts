@@ -2,64 +2,57 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import { multiple } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
-import { command, constant, option } from "@optique/core/primitives";
+import { option } from "@optique/core/primitives";
 import { coreOf, type Outbox } from "../../core.ts";
-import { backfill, type BackfillOptions, type BackfillProgress, eventNamesFor } from "../../operations/backfill.ts";
-import { oldestEventTime } from "../../operations/lookups.ts";
+import { backfill, type BackfillProgress, eventNamesFor } from "../../operations/recover/backfill.ts";
+import { oldestEventTime } from "../../operations/inspect/lookups.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { timeOfId } from "../../util/uuid.ts";
-import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
-import { confirm, declined } from "../confirm.ts";
+import { confirmChange } from "../bulk_change.ts";
+import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { appArgument, dryRunOption, integerOption, jsonOption, nameValue, nonEmpty, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
-import { ProgressLine } from "../progress.ts";
 import { requireKnown } from "../unknown.ts";
 
-/** `relay backfill [APP] --receiver KEY`. */
-const parser = command(
-  "backfill",
-  object({
-    command: constant("backfill"),
-    app: appArgument(),
-    receiver: option("--receiver", { ...nameValue(), metavar: "KEY" }, {
-      description: message`The receiver that lacks the events.`,
-    }),
-    events: multiple(option("--event", nameValue(), {
-      description: message`Only events with this name; repeatable. Default: all that the receiver listens to.`,
-    })),
-    period: periodOptions(),
-    maxBacklog: integerOption(
-      "--max-backlog",
-      { min: 1, max: 1_000_000 },
-      message`Wait while the receiver has N due deliveries. Default: 1000.`,
-    ),
-    noWait: option("--no-wait", { description: message`Add everything at once. Live events queue behind it.` }),
-    rate: integerOption("--rate", { min: 1, max: 1_000_000 }, message`At most N deliveries a second.`),
-    includeSuppressed: option("--include-suppressed", { description: message`Deliver suppressed events too.` }),
-    allowRepeats: option("--allow-repeats", {
-      description: message`Required with keepSettled: false, where delivered events are delivered again.`,
-    }),
-    dryRun: dryRunOption(),
-    yes: yesOption(),
-    json: jsonOption(),
+const parser = object({
+  app: appArgument(),
+  receiver: option("--receiver", { ...nameValue(), metavar: "KEY" }, {
+    description: message`The receiver that lacks the events.`,
   }),
-  {
-    brief: message`Deliver past events to a receiver that lacks them.`,
-    description: message`Adds missing deliveries, oldest first, as fast as a running relay delivers them. Respects the \
-receiver's due time. Safe to interrupt and to repeat. Asks for confirmation.`,
-    footer: exampleFooter(
-      ["relay backfill ./shop/outbox.ts --receiver loyalty.points --dry-run", "count what is missing"],
-      ["relay backfill ./shop/outbox.ts --receiver loyalty.points --since 30d", "the last 30 days"],
-    ),
-  },
-);
+  events: multiple(option("--event", nameValue(), {
+    description: message`Only events with this name; repeatable. Default: all that the receiver listens to.`,
+  })),
+  period: periodOptions(),
+  maxBacklog: integerOption(
+    "--max-backlog",
+    { min: 1, max: 1_000_000 },
+    message`Wait while the receiver has N due deliveries. Default: 1000.`,
+  ),
+  noWait: option("--no-wait", { description: message`Add everything at once. Live events queue behind it.` }),
+  rate: integerOption("--rate", { min: 1, max: 1_000_000 }, message`At most N deliveries a second.`),
+  includeSuppressed: option("--include-suppressed", { description: message`Deliver suppressed events too.` }),
+  allowRepeats: option("--allow-repeats", {
+    description: message`Required with keepSettled: false, where delivered events are delivered again.`,
+  }),
+  dryRun: dryRunOption(),
+  yes: yesOption(),
+  json: jsonOption(),
+});
 
 type Arguments = InferValue<typeof parser>;
 
-/** Backfills a receiver. */
-export const backfillCommand: Command = defineCommand("backfill", parser, execute);
+/** `relay backfill [APP] --receiver KEY`. */
+export const backfillCommand: Command = defineCommand("backfill", parser, {
+  brief: message`Deliver past events to a receiver that lacks them.`,
+  description: message`Adds missing deliveries, oldest first, as fast as a running relay delivers them. Respects the \
+receiver's due time. Safe to interrupt and to repeat. Asks for confirmation.`,
+  footer: exampleFooter(
+    ["relay backfill ./shop/outbox.ts --receiver loyalty.points --dry-run", "count what is missing"],
+    ["relay backfill ./shop/outbox.ts --receiver loyalty.points --since 30d", "the last 30 days"],
+  ),
+}, execute);
 
 async function execute(args: Arguments): Promise<number> {
   const { receiver, period, rate, includeSuppressed, allowRepeats, dryRun } = args;
@@ -78,16 +71,21 @@ async function execute(args: Arguments): Promise<number> {
       allowRepeats,
     };
     await printCaveats(outbox, args);
-    const { answer, preview } = await confirm(outbox, args.yes || dryRun, async (previewing) => {
-      const { added } = await withProgress(outbox, receiver, { ...options, ...previewing });
-      return added === 0 ? null : `Add ${pluralize(added, "delivery", "deliveries")} for ${receiver} in ${label}?`;
+    const change = await confirmChange<BackfillProgress>(outbox, args, {
+      async run(more, report) {
+        const onProgress = (soFar: BackfillProgress) => {
+          const { added: done, next } = soFar;
+          report(soFar, next === null ? undefined : { done, detail: `up to ${timeOfId(next).toISOString()}` });
+        };
+        return { ...await backfill(outbox, receiver, { ...options, ...more, onProgress }), next: null };
+      },
+      question: ({ added }) =>
+        added === 0 ? null : `Add ${pluralize(added, "delivery", "deliveries")} for ${receiver} in ${label}?`,
+      nothing: { events: 0, added: 0, suppressed: 0, next: period.after ?? ALL_EVENTS.above },
+      label: dryRun ? "deliveries counted" : "deliveries added",
+      previewLabel: "deliveries counted",
     });
-    if (answer === "declined") return declined();
-    const confirmed = { ...options, ...preview?.options, dryRun: dryRun || answer === "skipped" };
-    const result = await untilStopped(
-      { events: 0, added: 0, suppressed: 0, next: period.after ?? ALL_EVENTS.above } as BackfillProgress,
-      (signal, onProgress) => withProgress(outbox, receiver, { ...confirmed, signal, onProgress }),
-    );
+    const result = await change();
     await printResult(args.json, { ...result, dryRun }, () => textOf(result, dryRun));
     return exitCodes.ok;
   });
@@ -111,20 +109,11 @@ async function printCaveats(outbox: Outbox, { receiver, period }: Arguments): Pr
   printNotice(`relay: the oldest stored event was fired at ${oldest.toISOString()}; any earlier ones were pruned`);
 }
 
-async function withProgress(outbox: Outbox, receiver: string, options: BackfillOptions): Promise<BackfillProgress> {
-  using line = new ProgressLine(options.dryRun ? "deliveries counted" : "deliveries added");
-  const onProgress = (progress: BackfillProgress) => {
-    options.onProgress?.(progress);
-    if (progress.next !== null) line.at(progress.added, undefined, `up to ${timeOfId(progress.next).toISOString()}`);
-  };
-  return { ...await backfill(outbox, receiver, { ...options, onProgress }), next: null };
-}
-
-function textOf({ events, added, suppressed, next }: BackfillProgress, dryRun: boolean): string {
+function textOf({ events, added, suppressed, next }: BackfillProgress, dryRun: boolean): string[] {
   const deliveries = pluralize(added, "delivery", "deliveries");
   return [
     `${pluralize(events, "event", "events")} checked, ${deliveries} ${dryRun ? "would be " : ""}added.`,
     ...suppressed > 0 ? [`Skipped ${pluralize(suppressed, "event", "events")}: suppressed.`] : [],
     ...next === null ? [] : [dryRun ? "Stopped early." : `Stopped early. To resume, add --after ${next}`],
-  ].join("\n");
+  ];
 }

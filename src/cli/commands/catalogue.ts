@@ -2,67 +2,64 @@ import { readFile, writeFile } from "node:fs/promises";
 import { object } from "@optique/core/constructs";
 import { message, optionName } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
-import { command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
 import { path } from "@optique/run/valueparser";
 import type { Catalogue } from "../../catalogue/catalogue.ts";
 import type { BreakingChange } from "../../catalogue/rules.ts";
-import { catalogue, compareCatalogues, renderCatalogue } from "../../operations/catalogue.ts";
-import { consumersSeen } from "../../operations/consumers_seen.ts";
+import { catalogue, compareCatalogues, consumersSeen, renderCatalogue } from "../../operations/catalogue.ts";
 import { type Command, defineCommand, exampleFooter, printResult } from "../command.ts";
 import { decodeText } from "../decode_text.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { openApp } from "../open_app.ts";
-import { printLine } from "../output.ts";
+import { printLines } from "../output.ts";
 import { appArgument } from "../options.ts";
+import { relayCommand, withOutboxName } from "../../util/outbox_name.ts";
+
+const parser = object({
+  app: appArgument(),
+  format: optional(
+    option("--format", choice(["markdown", "json", "asyncapi"], { metavar: "FORMAT", caseInsensitive: true }), {
+      description: message`${"markdown"} to read (default), ${"json"} to compare, ${"asyncapi"} 3.0 for tools.`,
+    }),
+  ),
+  output: optional(option("--output", path({ metavar: "FILE" }), {
+    description: message`Write it to this file instead.`,
+  })),
+  against: optional(option("--against", path({ metavar: "FILE" }), {
+    description:
+      message`Compare with an earlier catalogue in JSON: print what breaks, and exit with 3 if anything does.`,
+  })),
+  seen: option("--seen", {
+    description: message`Ask the database which consumers read which version of which topic, and list them too.`,
+  }),
+  json: option("--json", {
+    description: message`The same as ${optionName("--format")} json; with ${
+      optionName("--against")
+    }, print what breaks as JSON.`,
+  }),
+});
 
 /** `relay catalogue [APP]`. */
-const parser = command(
-  "catalogue",
-  object({
-    command: constant("catalogue"),
-    app: appArgument(),
-    format: optional(
-      option("--format", choice(["markdown", "json", "asyncapi"], { metavar: "FORMAT", caseInsensitive: true }), {
-        description: message`${"markdown"} to read (default), ${"json"} to compare, ${"asyncapi"} 3.0 for tools.`,
-      }),
-    ),
-    output: optional(option("--output", path({ metavar: "FILE" }), {
-      description: message`Write it to this file instead.`,
-    })),
-    against: optional(option("--against", path({ metavar: "FILE" }), {
-      description:
-        message`Compare with an earlier catalogue in JSON: print what breaks, and exit with 3 if anything does.`,
-    })),
-    seen: option("--seen", {
-      description: message`Ask the database which consumers read which version of which topic, and list them too.`,
-    }),
-    json: option("--json", {
-      description: message`The same as ${optionName("--format")} json; with ${
-        optionName("--against")
-      }, print what breaks as JSON.`,
-    }),
-  }),
-  {
-    brief: message`Describe the events and receivers that the application declares.`,
-    description: message`Describes each event's payload and each receiver's policy. Needs no database, except with \
+export const catalogueCommand: Command = defineCommand("catalogue", parser, {
+  brief: message`Describe the events and receivers that the application declares.`,
+  description: message`Describes each event's payload and each receiver's policy. Needs no database, except with \
 ${optionName("--seen")}.`,
-    footer: exampleFooter(
-      ["relay catalogue ./shop/outbox.ts --output EVENTS.md", "a page for the repository"],
-      ["relay catalogue ./shop/outbox.ts --json --output events.json", "save a baseline for --against"],
-      ["relay catalogue ./shop/outbox.ts --seen", "who still reads version 1"],
-      ["relay catalogue ./shop/outbox.ts --against events.json", "in the pull request: fails on a breaking change"],
-    ),
-  },
-);
+  footer: exampleFooter(
+    ["relay catalogue ./shop/outbox.ts --output EVENTS.md", "a page for the repository"],
+    ["relay catalogue ./shop/outbox.ts --json --output events.json", "save a baseline for --against"],
+    ["relay catalogue ./shop/outbox.ts --seen", "who still reads version 1"],
+    ["relay catalogue ./shop/outbox.ts --against events.json", "in the pull request: fails on a breaking change"],
+  ),
+}, execute);
 
-/** Prints or writes the catalogue, or compares it with an earlier one. */
-export const catalogueCommand: Command = defineCommand("catalogue", parser, async (args) => {
+async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { app, output, against, json, seen: includeConsumers } = args;
   if (json && (args.format ?? "json") !== "json") {
     throw new UsageError(`--json is --format json, and --format ${args.format} was given; give one of them`);
   }
-  const { outbox } = await openApp({ app, fallback: "example", isOffline: true });
+  const { outbox, outboxName } = await openApp({ app, fallback: "example", isOffline: true });
   try {
     const declared = catalogue(outbox);
     const format = args.format ?? (json ? "json" : "markdown");
@@ -71,7 +68,8 @@ export const catalogueCommand: Command = defineCommand("catalogue", parser, asyn
     const before = against === undefined ? undefined : await readCatalogue(against);
     if (isWanted) {
       const readers = includeConsumers ? { seen: await consumersSeen(outbox) } : {};
-      const byShell = `relay catalogue${app === undefined ? "" : ` ${app}`} --format ${format} > ${output}`;
+      const command = withOutboxName(outboxName, () => relayCommand("catalogue"));
+      const byShell = `${command}${app === undefined ? "" : ` ${app}`} --format ${format} > ${output}`;
       await put(renderCatalogue(declared, format, readers), output, byShell);
     }
     if (before === undefined) return exitCodes.ok;
@@ -81,11 +79,11 @@ export const catalogueCommand: Command = defineCommand("catalogue", parser, asyn
   } finally {
     await outbox.close();
   }
-});
+}
 
 /** `byShell` is the equivalent shell redirection, suggested when write permission is missing. */
 async function put(text: string, file: string | undefined, byShell: string): Promise<void> {
-  if (file === undefined) return await printLine(text.trimEnd());
+  if (file === undefined) return await printLines(text.trimEnd().split("\n"));
   try {
     await writeFile(file, text);
   } catch (error) {
@@ -125,9 +123,10 @@ function compared(before: unknown, after: Catalogue, file: string): BreakingChan
 const CAVEAT = "Changes to a field's meaning cannot be detected: give a new meaning a new name.";
 
 /** Formats breaking changes for a terminal. */
-export function textOf(broken: readonly BreakingChange[]): string {
-  if (broken.length === 0) return `No breaking changes found. ${CAVEAT}`;
-  return broken.map(({ event, path, rule, what, instead }) =>
-    `${event}${path === "" ? "" : ` ${path}`}: ${what}\n  breaks the rule "${rule}": ${instead}`
-  ).join("\n");
+export function textOf(broken: readonly BreakingChange[]): string[] {
+  if (broken.length === 0) return [`No breaking changes found. ${CAVEAT}`];
+  return broken.flatMap(({ event, path, rule, what, instead }) => [
+    `${event}${path === "" ? "" : ` ${path}`}: ${what}`,
+    `  breaks the rule "${rule}": ${instead}`,
+  ]);
 }

@@ -2,71 +2,59 @@ import { object } from "@optique/core/constructs";
 import { commandLine, message } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
-import { command, constant, option } from "@optique/core/primitives";
+import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
-import { endedPages, type EndedSelection } from "../../operations/ended.ts";
-import { deadDeliveries, type DeadGroup } from "../../operations/dead.ts";
-import { appArgument, fingerprint, jsonOption, nonEmpty, wordOption } from "../options.ts";
+import { endedPages, type EndedSelection } from "../../operations/shared/ended.ts";
+import { deadDeliveries, type DeadGroup } from "../../operations/inspect/dead.ts";
+import { appArgument, definedOptions, fingerprint, jsonOption, nonEmpty, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { receiverOption } from "../ids.ts";
-import { errorLineOf, formatAge, printLine } from "../output.ts";
+import { ageOf, errorLineOf, printLines } from "../output.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownNames } from "../unknown.ts";
 
-/** `relay dead [APP]`. */
-const parser = command(
-  "dead",
-  object({
-    command: constant("dead"),
-    app: appArgument(),
-    receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
-    fingerprint: optional(option("--fingerprint", fingerprint, { description: message`Only this group.` })),
-    status: optional(option("--status", choice(["dead", "orphaned", "cancelled"], { caseInsensitive: true }), {
-      description: message`The status to show. Default: dead.`,
-    })),
-    ids: option("--ids", {
-      description: message`Print the ids of the deliveries instead, one per line: for ${
-        commandLine("relay requeue --delivery-id -")
-      }.`,
-    }),
-    json: jsonOption(),
+const parser = object({
+  app: appArgument(),
+  receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  fingerprint: optional(option("--fingerprint", fingerprint, { description: message`Only this group.` })),
+  status: optional(option("--status", choice(["dead", "orphaned", "cancelled"], { caseInsensitive: true }), {
+    description: message`The status to show. Default: dead.`,
+  })),
+  ids: option("--ids", {
+    description: message`Print the ids of the deliveries instead, one per line: for ${
+      commandLine("relay requeue --delivery-id -")
+    }.`,
   }),
-  {
-    brief: message`Show dead deliveries, by receiver and error.`,
-    description: message`Groups dead deliveries by receiver and last error, ignoring numbers, ids, quoted strings, \
+  json: jsonOption(),
+});
+
+/** `relay dead [APP]`. */
+export const dead: Command = defineCommand("dead", parser, {
+  brief: message`Show dead deliveries, by receiver and error.`,
+  description: message`Groups dead deliveries by receiver and last error, ignoring numbers, ids, quoted strings, \
 addresses and paths, but not HTTP status codes. Shows each group's latest error, and its delivery id for relay show. \
 Prints a table on a terminal, JSON otherwise.`,
-    footer: exampleFooter(
-      ["relay dead ./shop/outbox.ts", "a table"],
-      ["relay dead ./shop/outbox.ts | jq -r '.groups[].example.eventId'", "an event of each group, for relay show"],
-      ["relay dead ./shop/outbox.ts --fingerprint 3f2a9c1e --ids", "the deliveries of a group"],
-      ["relay dead ./shop/outbox.ts --status orphaned", "deliveries to unregistered receivers"],
-    ),
-  },
-);
-
-/** Shows dead, orphaned or cancelled deliveries. */
-export const dead: Command = defineCommand("dead", parser, execute);
+  footer: exampleFooter(
+    ["relay dead ./shop/outbox.ts", "a table"],
+    ["relay dead ./shop/outbox.ts | jq -r '.groups[].example.eventId'", "an event of each group, for relay show"],
+    ["relay dead ./shop/outbox.ts --fingerprint 3f2a9c1e --ids", "the deliveries of a group"],
+    ["relay dead ./shop/outbox.ts --status orphaned", "deliveries to unregistered receivers"],
+  ),
+}, execute);
 
 async function execute({ app, receivers: keys, json, ...args }: InferValue<typeof parser>): Promise<void> {
   const { status = "dead", target, fingerprint } = args;
   if (json && args.ids) throw new UsageError("--ids prints one per line, so it takes no --json; give one of them");
   await withApp({ app, fallback: "tables" }, async (app) => {
     const { outbox } = app;
-    const receivers = nonEmpty(keys);
-    if (args.ids) return await printIds(outbox, { status, receivers, target, fingerprint });
+    const selection = { status, ...definedOptions({ receivers: nonEmpty(keys), target, fingerprint }) };
+    if (args.ids) return await printIds(outbox, selection);
     using progress = new ProgressLine("deliveries scanned");
-    const groups = await deadDeliveries(outbox, {
-      status,
-      ...(receivers && { receivers }),
-      ...(fingerprint !== undefined && { fingerprint }),
-      target,
-      onProgress: ({ done }) => progress.at(done),
-    });
+    const groups = await deadDeliveries(outbox, { ...selection, onProgress: ({ done }) => progress.at(done) });
     progress[Symbol.dispose]();
     if (groups.length === 0) await warnUnknownNames(app, { receivers: keys });
     const count = groups.reduce((sum, group) => sum + group.count, 0);
@@ -77,22 +65,21 @@ async function execute({ app, receivers: keys, json, ...args }: InferValue<typeo
 /** Streams ids page by page to bound memory use. */
 async function printIds(outbox: Outbox, selection: EndedSelection): Promise<void> {
   for await (const page of endedPages(coreOf(outbox, "show what is dead"), selection, undefined)) {
-    if (page.length > 0) await printLine(page.map(({ id }) => id).join("\n"));
+    if (page.length > 0) await printLines(page.map(({ id }) => id));
   }
 }
 
 /** The groups as a table. */
-export function textOf(groups: readonly DeadGroup[], status: string, now: number, width?: number): string {
-  if (groups.length === 0) return `Nothing ${status}.`;
-  const ago = (date: Date) => formatAge((now - date.getTime()) / 1000);
+export function textOf(groups: readonly DeadGroup[], status: string, now: number, width?: number): string[] {
+  if (groups.length === 0) return [`Nothing ${status}.`];
   return formatTable(
     ["receiver", "fingerprint", "count", "first", "last", "delivery"],
     groups.map(({ receiverKey, fingerprint, count, firstAt, lastAt, example }) => [
       receiverKey,
       fingerprint,
       String(count),
-      ago(firstAt),
-      ago(lastAt),
+      ageOf(firstAt, now),
+      ageOf(lastAt, now),
       example.deliveryId,
     ]),
     {

@@ -1,7 +1,8 @@
 import { object } from "@optique/core/constructs";
 import { commandLine, message, optionName, text } from "@optique/core/message";
 import { multiple, optional } from "@optique/core/modifiers";
-import { command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { option } from "@optique/core/primitives";
 import { choice, string } from "@optique/core/valueparser";
 import type { Outbox } from "../../core.ts";
 import {
@@ -10,11 +11,11 @@ import {
   type ListDeliveriesOptions,
   LISTED_STATUSES,
   type ListedDelivery,
-} from "../../operations/list_deliveries.ts";
+} from "../../operations/inspect/list_deliveries.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { deliveryIdOption, deliveryIdsOf, oneIdOption, receiverOption } from "../ids.ts";
 import { appArgument, fingerprint, integerOption, jsonOption, nonEmpty, timeOption, wordOption } from "../options.ts";
-import { errorLineOf, formatAge, printLine, printNotice } from "../output.ts";
+import { ageOf, errorLineOf, printLines, printNotice } from "../output.ts";
 import { requireChronological } from "../period.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
@@ -23,54 +24,50 @@ import { warnUnknownIds, warnUnknownNames } from "../unknown.ts";
 const DEFAULT_LIMIT = 20;
 const PAGE_ROWS = 1000;
 
-/** `relay deliveries [APP]`. */
-const parser = command(
-  "deliveries",
-  object({
-    command: constant("deliveries"),
-    app: appArgument(),
-    statuses: multiple(option("--status", choice(LISTED_STATUSES, { metavar: "STATUS", caseInsensitive: true }), {
-      description: message`Only this status; repeatable. One of ${text(LISTED_STATUSES.join(", "))}.`,
-    })),
-    receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
-    key: wordOption("--key", message`Only deliveries of events with this key.`),
-    eventId: oneIdOption("--event-id", "event", message`Only deliveries of this event.`),
-    deliveryIds: deliveryIdOption(
-      "--delivery-id",
-      message`Only this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
-    ),
-    error: optional(option("--error", string({ metavar: "TEXT", pattern: /\S/ }), {
-      description: message`Only if the last error contains this text, in any case.`,
-    })),
-    fingerprint: optional(option("--fingerprint", fingerprint, {
-      description: message`Only this error group, from ${commandLine("relay failed")} or ${commandLine("relay dead")}.`,
-    })),
-    since: timeOption("--since", message`Only from this time on: an age, or an ISO date (default UTC).`),
-    until: timeOption("--until", message`Only before this time.`),
-    after: oneIdOption("--after", "delivery", message`Continue from the cursor that an earlier run printed.`),
-    limit: integerOption("--limit", { min: 1 }, message`At most N. Default: 20, or all with ${optionName("--ids")}.`),
-    onlyIds: option("--ids", { description: message`Print only the ids, one per line, for another command.` }),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`List deliveries by status, receiver, target, key, error or time.`,
-    description: message`Lists deliveries, newest first. All filters must match. A delivery's time is when it was \
-settled or, if it is still owed, when it became owed. No payload is shown. A table on a terminal, JSON elsewhere.`,
-    footer: exampleFooter(
-      ["relay deliveries ./shop/outbox.ts --target acme --status failed", "one customer's failing deliveries"],
-      ["relay deliveries ./shop/outbox.ts --status dead --since 2h", "what died in the last two hours"],
-      ["relay deliveries ./shop/outbox.ts --key order-17", "what happened to one order"],
-      [
-        "relay deliveries --status dead --error timeout --ids | relay requeue --delivery-id -",
-        "requeue the dead deliveries that timed out",
-      ],
-    ),
-  },
-);
+const parser = object({
+  app: appArgument(),
+  statuses: multiple(option("--status", choice(LISTED_STATUSES, { metavar: "STATUS", caseInsensitive: true }), {
+    description: message`Only this status; repeatable. One of ${text(LISTED_STATUSES.join(", "))}.`,
+  })),
+  receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  key: wordOption("--key", message`Only deliveries of events with this key.`),
+  eventId: oneIdOption("--event-id", "event", message`Only deliveries of this event.`),
+  deliveryIds: deliveryIdOption(
+    "--delivery-id",
+    message`Only this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
+  ),
+  error: optional(option("--error", string({ metavar: "TEXT", pattern: /\S/ }), {
+    description: message`Only if the last error contains this text, in any case.`,
+  })),
+  fingerprint: optional(option("--fingerprint", fingerprint, {
+    description: message`Only this error group, from ${commandLine("relay failed")} or ${commandLine("relay dead")}.`,
+  })),
+  since: timeOption("--since", message`Only from this time on: an age, or an ISO date (default UTC).`),
+  until: timeOption("--until", message`Only before this time.`),
+  after: oneIdOption("--after", "delivery", message`Continue from the cursor that an earlier run printed.`),
+  limit: integerOption("--limit", { min: 1 }, message`At most N. Default: 20, or all with ${optionName("--ids")}.`),
+  onlyIds: option("--ids", { description: message`Print only the ids, one per line, for another command.` }),
+  json: jsonOption(),
+});
 
-/** Lists deliveries. */
-export const deliveriesCommand: Command = defineCommand("deliveries", parser, async (args) => {
+/** `relay deliveries [APP]`. */
+export const deliveriesCommand: Command = defineCommand("deliveries", parser, {
+  brief: message`List deliveries by status, receiver, target, key, error or time.`,
+  description: message`Lists deliveries, newest first. All filters must match. A delivery's time is when it was \
+settled or, if it is still owed, when it became owed. No payload is shown. A table on a terminal, JSON elsewhere.`,
+  footer: exampleFooter(
+    ["relay deliveries ./shop/outbox.ts --target acme --status failed", "one customer's failing deliveries"],
+    ["relay deliveries ./shop/outbox.ts --status dead --since 2h", "what died in the last two hours"],
+    ["relay deliveries ./shop/outbox.ts --key order-17", "what happened to one order"],
+    [
+      "relay deliveries --status dead --error timeout --ids | relay requeue --delivery-id -",
+      "requeue the dead deliveries that timed out",
+    ],
+  ),
+}, execute);
+
+async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { target, key, eventId, error, fingerprint, since, until, after, onlyIds, json } = args;
   requireChronological(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
@@ -85,19 +82,19 @@ export const deliveriesCommand: Command = defineCommand("deliveries", parser, as
     const { code } = await warnUnknownIds(app, { eventIds, deliveryIds: deliveryIds ?? [] });
     if (onlyIds) {
       const ids = deliveries.map(({ id }) => id);
-      if (json || ids.length > 0) await printLine(json ? JSON.stringify(ids) : ids.join("\n"));
+      if (json || ids.length > 0) await printLines(json ? JSON.stringify(ids) : ids);
       if (next !== null) printNotice(`relay: more deliveries match; add --after ${next}`);
     } else {
-      const more = next === null ? "" : `\nFor older deliveries, add --after ${next}`;
+      const more = next === null ? [] : [`For older deliveries, add --after ${next}`];
       await printResult(
         json,
         { deliveries, ...next && { next } },
-        (width) => textOf(deliveries, Date.now(), width) + more,
+        (width) => [...textOf(deliveries, Date.now(), width), ...more],
       );
     }
     return code;
   });
-});
+}
 
 /** Reads pages until it has `limit` deliveries or none are left. */
 async function readPages(outbox: Outbox, options: ListDeliveriesOptions, limit: number): Promise<DeliveryPage> {
@@ -117,8 +114,8 @@ async function readPages(outbox: Outbox, options: ListDeliveriesOptions, limit: 
 }
 
 /** The deliveries as a table. */
-export function textOf(deliveries: readonly ListedDelivery[], now: number, width?: number): string {
-  if (deliveries.length === 0) return "No deliveries found.";
+export function textOf(deliveries: readonly ListedDelivery[], now: number, width?: number): string[] {
+  if (deliveries.length === 0) return ["No deliveries found."];
   const errors = deliveries.map(({ lastError }) => lastError);
   return formatTable(
     ["id", "status", "receiver", "target", "key", "tries", "ago"],
@@ -129,7 +126,7 @@ export function textOf(deliveries: readonly ListedDelivery[], now: number, width
       target || "-",
       key ?? "-",
       `${attempts}/${maxAttempts}`,
-      formatAge((now - (completedAt ?? owedSince).getTime()) / 1000),
+      ageOf(completedAt ?? owedSince, now),
     ]),
     {
       width,

@@ -2,71 +2,69 @@ import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import { multiple } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
-import { command, constant, option } from "@optique/core/primitives";
+import { option } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
-import type { Outbox } from "../../core.ts";
-import { erase, type Erased, type EraseOptions } from "../../operations/erase.ts";
-import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
-import { confirm, declined } from "../confirm.ts";
+import { erase, type Erased } from "../../operations/remove/erase.ts";
+import { confirmChange } from "../bulk_change.ts";
+import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { eventIdOption, eventIdsOf } from "../ids.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
-import { ProgressLine } from "../progress.ts";
+
+const parser = object({
+  app: appArgument(),
+  eventIds: eventIdOption(
+    "--event-id",
+    message`This event and its messages; repeatable, and ${text("-")} reads ids from the standard input.`,
+  ),
+  // Parsed as lists, so that a repeated option gets the error below.
+  keys: multiple(option("--key", string({ metavar: "KEY", pattern: /\S/ }), {
+    description: message`All events, messages and ranks with exactly this key.`,
+  })),
+  actors: multiple(option("--actor", string({ metavar: "ACTOR", pattern: /\S/ }), {
+    description: message`All events with exactly this actor, and their messages.`,
+  })),
+  includeCaused: option("--include-caused", {
+    description: message`Also erase the events that these caused, directly or not.`,
+  }),
+  dryRun: dryRunOption(),
+  yes: yesOption(),
+  json: jsonOption(),
+});
 
 /** `relay erase [APP] --key KEY`. */
-const parser = command(
-  "erase",
-  object({
-    command: constant("erase"),
-    app: appArgument(),
-    eventIds: eventIdOption(
-      "--event-id",
-      message`This event and its messages; repeatable, and ${text("-")} reads ids from the standard input.`,
-    ),
-    // Parsed as lists, so that a repeated option gets the error below.
-    keys: multiple(option("--key", string({ metavar: "KEY", pattern: /\S/ }), {
-      description: message`All events, messages and ranks with exactly this key.`,
-    })),
-    actors: multiple(option("--actor", string({ metavar: "ACTOR", pattern: /\S/ }), {
-      description: message`All events with exactly this actor, and their messages.`,
-    })),
-    dryRun: dryRunOption(),
-    yes: yesOption(),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`Erase one person's events and stored messages.`,
-    description: message`Removes payloads, keys, attribution, errors and stored messages, and cancels what is owed. \
+export const eraseCommand: Command = defineCommand("erase", parser, {
+  brief: message`Erase one person's events and stored messages.`,
+  description: message`Removes payloads, keys, attribution, errors and stored messages, and cancels what is owed. \
 This cannot be undone. Exits with 3 if some rows are in use; run it again once they have ended.`,
-    footer: exampleFooter(
-      ["relay erase ./shop/outbox.ts --key user-42 --dry-run", "count what is stored about a user"],
-      ["relay erase ./shop/outbox.ts --actor user:42", "erase what the user did"],
-    ),
-  },
-);
+  footer: exampleFooter(
+    ["relay erase ./shop/outbox.ts --key user-42 --dry-run", "count what is stored about a user"],
+    ["relay erase ./shop/outbox.ts --actor user:42", "erase what the user did"],
+    ["relay erase ./shop/outbox.ts --key user-42 --include-caused", "also erase the events that followed from it"],
+  ),
+}, execute);
 
-/** Erases events and messages. */
-export const eraseCommand: Command = defineCommand("erase", parser, execute);
-
-async function execute({ app, eventIds, keys, actors, dryRun, yes, json }: InferValue<typeof parser>): Promise<number> {
+async function execute(args: InferValue<typeof parser>): Promise<number> {
+  const { app, eventIds, keys, actors, includeCaused, dryRun, json } = args;
   if (Math.min(eventIds.length, 1) + keys.length + actors.length !== 1) {
     throw new UsageError("erase requires either --event-id, one --key or one --actor");
   }
   return await withApp({ app, fallback: "tables" }, async ({ outbox, label }) => {
     const selector = eventIds.length > 0
-      ? { eventIds: await eventIdsOf(eventIds) }
-      : { key: keys[0], actor: actors[0] };
-    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
-      const found = await erase(outbox, { ...selector, ...previewing });
-      if (isEmpty(found)) return null;
-      return `Erase ${rowsOf(found)} in ${label}, and cancel ${deliveries(found.cancelled)}? This cannot be undone.`;
+      ? { eventIds: await eventIdsOf(eventIds), includeCaused }
+      : { key: keys[0], actor: actors[0], includeCaused };
+    const change = await confirmChange<Erased, null>(outbox, args, {
+      run: (more, report) => erase(outbox, { ...selector, ...more, onProgress: (progress) => report(null, progress) }),
+      question(found) {
+        if (isEmpty(found)) return null;
+        return `Erase ${rowsOf(found)} in ${label}, and cancel ${deliveries(found.cancelled)}? This cannot be undone.`;
+      },
+      nothing: null,
+      label: dryRun ? "events counted" : "events erased",
+      runsIfEmpty: true, // to finish an earlier erasure
     });
-    if (answer === "declined") return declined();
-    const erased = await untilStopped<Erased | null>(
-      null,
-      (signal) => withProgress(outbox, { ...selector, ...preview?.options, dryRun, signal }),
-    );
+    const erased = await change();
     if (erased === null) {
       printNotice("relay: stopped before everything was erased; run the command again");
       return exitCodes.failed;
@@ -82,12 +80,7 @@ async function execute({ app, eventIds, keys, actors, dryRun, yes, json }: Infer
   });
 }
 
-async function withProgress(outbox: Outbox, options: EraseOptions): Promise<Erased> {
-  using progress = new ProgressLine(options.dryRun ? "events counted" : "events erased");
-  return await erase(outbox, { ...options, onProgress: ({ done, total }) => progress.at(done, total) });
-}
-
-function summaryOf(erased: Erased, dryRun: boolean): string {
+function summaryOf(erased: Erased, dryRun: boolean): string[] {
   const { cancelled, running, causedEventIds, unreachable } = erased;
   const [erase, cancel] = dryRun ? ["Would erase", "cancel"] : ["Erased", "cancelled"];
   return [
@@ -96,9 +89,9 @@ function summaryOf(erased: Erased, dryRun: boolean): string {
     "",
     "Copies may remain in:",
     ...unreachable.map((place) => `  - ${place}`),
-    ...causedEventIds.length === 0 ? [] : ["", "Caused events, which --event-id erases:"],
+    ...causedEventIds.length === 0 ? [] : ["", "Caused events, which --event-id ID --include-caused erases:"],
     ...causedEventIds.map((id) => `  ${id}`),
-  ].join("\n");
+  ];
 }
 
 function isEmpty(erased: Erased): boolean {

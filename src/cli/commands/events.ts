@@ -1,66 +1,62 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
-import { command, constant } from "@optique/core/primitives";
-import { type ListedEvent, listEvents } from "../../operations/list_events.ts";
+import type { InferValue } from "@optique/core/parser";
+import { type ListedEvent, listEvents } from "../../operations/inspect/list_events.ts";
 import { appArgument, integerOption, jsonOption, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
-import { formatAge } from "../output.ts";
+import { ageOf } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownNames } from "../unknown.ts";
 
-/** `relay events [APP]`. */
-const parser = command(
-  "events",
-  object({
-    command: constant("events"),
-    app: appArgument(),
-    name: wordOption("--name", message`Only events with this name. May be slow for rare events.`),
-    key: wordOption("--key", message`Only events with this key. Faster with a time range.`),
-    correlationId: wordOption("--correlation", message`Only the chain of events with this correlation id.`),
-    period: periodOptions(),
-    limit: integerOption("--limit", { min: 1, max: 1000 }, message`At most N events. Default: 20.`),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`List recent events.`,
-    description: message`Lists the latest events, newest first, with their ids for the other commands. No payload \
-is shown. A table on a terminal, JSON elsewhere.`,
-    footer: exampleFooter(
-      ["relay events ./shop/outbox.ts", "recent events"],
-      ["relay events ./shop/outbox.ts --name orders.placed --limit 100", "the last hundred orders"],
-      ["relay events ./shop/outbox.ts --key order-17 --since 2d", "one order's recent events"],
-      ["relay events ./shop/outbox.ts --limit 1 | jq -r '.events[0].id'", "an id, for relay show"],
-    ),
-  },
-);
+const parser = object({
+  app: appArgument(),
+  name: wordOption("--name", message`Only events with this name. May be slow for rare events.`),
+  key: wordOption("--key", message`Only events with this key. Faster with a time range.`),
+  correlationId: wordOption("--correlation", message`Only the chain of events with this correlation id.`),
+  period: periodOptions(),
+  limit: integerOption("--limit", { min: 1, max: 1000 }, message`At most N events. Default: 20.`),
+  json: jsonOption(),
+});
 
-/** Lists the latest events. */
-export const events: Command = defineCommand("events", parser, async (args) => {
+/** `relay events [APP]`. */
+export const events: Command = defineCommand("events", parser, {
+  brief: message`List recent events.`,
+  description: message`Lists the latest events, newest first, with their ids for the other commands. No payload \
+is shown. A table on a terminal, JSON elsewhere.`,
+  footer: exampleFooter(
+    ["relay events ./shop/outbox.ts", "recent events"],
+    ["relay events ./shop/outbox.ts --name orders.placed --limit 100", "the last hundred orders"],
+    ["relay events ./shop/outbox.ts --key order-17 --since 2d", "one order's recent events"],
+    ["relay events ./shop/outbox.ts --limit 1 | jq -r '.events[0].id'", "an id, for relay show"],
+  ),
+}, execute);
+
+async function execute(args: InferValue<typeof parser>): Promise<void> {
   const { name, key, correlationId, period, limit } = args;
   requireChronological(period);
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { events, next } = await listEvents(app.outbox, { name, key, correlationId, ...period, limit });
     if (events.length === 0) await warnUnknownNames(app, { event: name });
-    const more = next === null ? "" : `\nFor older events, add --after ${next}`;
+    const more = next === null ? [] : [`For older events, add --after ${next}`];
     await printResult(
       args.json,
       { events, ...(next && { next }) },
-      (width) => textOf(events, Date.now(), width) + more,
+      (width) => [...textOf(events, Date.now(), width), ...more],
     );
   });
-});
+}
 
 /** The events as a table. */
-export function textOf(events: readonly ListedEvent[], now: number, width?: number): string {
-  if (events.length === 0) return "No events found.";
+export function textOf(events: readonly ListedEvent[], now: number, width?: number): string[] {
+  if (events.length === 0) return ["No events found."];
   return formatTable(
     ["event", "name", "key", "ago"],
     events.map(({ id, name, key, occurredAt }) => [
       id,
       name,
       key ?? "-",
-      formatAge((now - occurredAt.getTime()) / 1000),
+      ageOf(occurredAt, now),
     ]),
     { width, shrinks: [1, 2] },
   );

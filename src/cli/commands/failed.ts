@@ -1,8 +1,8 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
-import { command, constant } from "@optique/core/primitives";
-import { failedDeliveries, type FailedGroup } from "../../operations/failed.ts";
-import { appArgument, jsonOption, nonEmpty, wordOption } from "../options.ts";
+import type { InferValue } from "@optique/core/parser";
+import { failedDeliveries, type FailedGroup } from "../../operations/inspect/failed.ts";
+import { appArgument, definedOptions, jsonOption, nonEmpty, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
 import { errorLineOf, formatAge } from "../output.ts";
@@ -10,47 +10,39 @@ import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownNames } from "../unknown.ts";
 
-/** `relay failed [APP]`. */
-const parser = command(
-  "failed",
-  object({
-    command: constant("failed"),
-    app: appArgument(),
-    receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`Show deliveries awaiting a retry, by receiver and error.`,
-    description: message`Groups owed deliveries whose last attempt failed, and shows each group's next retry. Prints a \
-table on a terminal, JSON otherwise.`,
-    footer: exampleFooter(
-      ["relay failed ./shop/outbox.ts", "a table"],
-      ["relay failed ./shop/outbox.ts --receiver email.receipt", "what is wrong with one receiver"],
-    ),
-  },
-);
+const parser = object({
+  app: appArgument(),
+  receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
+  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  json: jsonOption(),
+});
 
-/** Shows deliveries awaiting a retry. */
-export const failed: Command = defineCommand("failed", parser, async ({ app, receivers: keys, target, json }) => {
+/** `relay failed [APP]`. */
+export const failed: Command = defineCommand("failed", parser, {
+  brief: message`Show deliveries awaiting a retry, by receiver and error.`,
+  description: message`Groups owed deliveries whose last attempt failed, and shows each group's next retry. Prints a \
+table on a terminal, JSON otherwise.`,
+  footer: exampleFooter(
+    ["relay failed ./shop/outbox.ts", "a table"],
+    ["relay failed ./shop/outbox.ts --receiver email.receipt", "what is wrong with one receiver"],
+  ),
+}, execute);
+
+async function execute({ app, receivers: keys, target, json }: InferValue<typeof parser>): Promise<void> {
   await withApp({ app, fallback: "tables" }, async (app) => {
-    const receivers = nonEmpty(keys);
+    const selection = definedOptions({ receivers: nonEmpty(keys), target });
     using progress = new ProgressLine("deliveries scanned");
-    const groups = await failedDeliveries(app.outbox, {
-      ...(receivers && { receivers }),
-      target,
-      onProgress: ({ done }) => progress.at(done),
-    });
+    const groups = await failedDeliveries(app.outbox, { ...selection, onProgress: ({ done }) => progress.at(done) });
     progress[Symbol.dispose]();
     if (groups.length === 0) await warnUnknownNames(app, { receivers: keys });
     const count = groups.reduce((sum, group) => sum + group.count, 0);
     await printResult(json, { count, groups }, (width) => textOf(groups, Date.now(), width));
   });
-});
+}
 
 /** The groups as a table. */
-export function textOf(groups: readonly FailedGroup[], now: number, width?: number): string {
-  if (groups.length === 0) return "No deliveries are awaiting a retry.";
+export function textOf(groups: readonly FailedGroup[], now: number, width?: number): string[] {
+  if (groups.length === 0) return ["No deliveries are awaiting a retry."];
   const wait = (at: Date) => {
     const seconds = Math.round((at.getTime() - now) / 1000);
     return seconds > 0 ? `in ${formatAge(seconds)}` : "now";

@@ -11,17 +11,24 @@ import {
   discardMessages,
   replayMessages,
   type ReplayMessagesOptions,
-} from "../../operations/dead_messages.ts";
-import { unknownMessageIds } from "../../operations/lookups.ts";
-import { type Gap, reconcileMessages } from "../../operations/reconcile.ts";
+} from "../../operations/recover/dead_messages.ts";
+import { unknownMessageIds } from "../../operations/inspect/lookups.ts";
+import { type Gap, reconcileMessages } from "../../operations/recover/reconcile.ts";
 import { DEAD_REASONS } from "../../storage/inbox.ts";
-import { appArgument, dryRunOption, integerOption, jsonOption, nonEmpty, timeOption, yesOption } from "../options.ts";
-import { type Command, defineCommand, exampleFooter, printResult, untilStopped, withApp } from "../command.ts";
-import { errorLineOf, formatAge, pluralize, printNotice, sanitize } from "../output.ts";
-import { confirm, declined, reportShortfall } from "../confirm.ts";
-import type { Progress } from "../../util/progress.ts";
+import {
+  appArgument,
+  definedOptions,
+  dryRunOption,
+  integerOption,
+  jsonOption,
+  nonEmpty,
+  timeOption,
+  yesOption,
+} from "../options.ts";
+import { confirmChange } from "../bulk_change.ts";
+import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
+import { ageOf, errorLineOf, pluralize, printNotice } from "../output.ts";
 import { exitCodes } from "../exit_codes.ts";
-import { ProgressLine } from "../progress.ts";
 import { printChange } from "../skipped.ts";
 import { formatTable } from "../table.ts";
 
@@ -52,7 +59,7 @@ const all = message`Without ${optionName("--consumer")}, ${optionName("--message
 
 const dead = command(
   "dead",
-  object({ command: constant("messages"), action: constant("dead"), ...which, reasons }),
+  object({ action: constant("dead"), ...which, reasons }),
   {
     brief: message`Show messages that consumers could not process, and why.`,
     description: message`Groups dead messages by consumer, topic and reason; the example is the one that died last. A \
@@ -66,7 +73,7 @@ table on a terminal, JSON elsewhere.`,
 
 const replay = command(
   "replay",
-  object({ command: constant("messages"), action: constant("replay"), ...changing, reasons }),
+  object({ action: constant("replay"), ...changing, reasons }),
   {
     brief: message`Retry dead messages.`,
     description: message`Resets their attempts and makes them due now. ${all}`,
@@ -78,7 +85,7 @@ const replay = command(
 
 const discard = command(
   "discard",
-  object({ command: constant("messages"), action: constant("discard"), ...changing, reasons }),
+  object({ action: constant("discard"), ...changing, reasons }),
   {
     brief: message`Delete dead messages.`,
     description: message`This cannot be undone. The inbox keeps their ids for deduplication. ${all}`,
@@ -90,7 +97,7 @@ const discard = command(
 
 const reconcile = command(
   "reconcile",
-  object({ command: constant("messages"), action: constant("reconcile"), ...changing }),
+  object({ action: constant("reconcile"), ...changing }),
   {
     brief: message`List and retry messages whose external work was interrupted.`,
     description:
@@ -105,28 +112,22 @@ process died before or after doing the work, so check which before retrying. Wit
   },
 );
 
-/** `relay messages dead|replay|discard|reconcile [APP]`. */
-const parser = command("messages", or(dead, replay, discard, reconcile), {
-  brief: message`Manage consumers' dead messages and gaps.`,
-  description: message`Each subcommand has its own help, such as ${commandLine("relay messages dead --help")}.`,
-});
+const parser = or(dead, replay, discard, reconcile);
 
 type Arguments = InferValue<typeof parser>;
 
-/** Manages consumers' dead messages and gaps. */
-export const messages: Command = defineCommand("messages", parser, execute);
+/** `relay messages dead|replay|discard|reconcile [APP]`. */
+export const messages: Command = defineCommand("messages", parser, {
+  brief: message`Manage consumers' dead messages and gaps.`,
+  description: message`Each subcommand has its own help, such as ${commandLine("relay messages dead --help")}.`,
+}, execute);
 
 async function execute(args: Arguments): Promise<number> {
   return await withApp({ app: args.app, fallback: "tables" }, async ({ outbox, label }) => {
     const { consumers, messageIds, since, until } = args;
     const ofReasons = args.action === "reconcile" ? [] : args.reasons;
-    const options: ReplayMessagesOptions = {
-      ...(nonEmpty(consumers) && { consumers }),
-      ...(nonEmpty(messageIds) && { messageIds }),
-      ...(nonEmpty(ofReasons) && { reasons: ofReasons }),
-      ...(since && { since }),
-      ...(until && { until }),
-    };
+    const lists = { consumers: nonEmpty(consumers), messageIds: nonEmpty(messageIds), reasons: nonEmpty(ofReasons) };
+    const options = definedOptions({ ...lists, since, until });
     if (args.action === "dead") {
       const groups = await deadMessages(outbox, options);
       const count = groups.reduce((sum, group) => sum + group.count, 0);
@@ -135,35 +136,33 @@ async function execute(args: Arguments): Promise<number> {
     }
     const { action, dryRun, yes, limit, json } = args;
     const isAll = consumers.length + messageIds.length + ofReasons.length === 0;
-    const change = (more: ReplayMessagesOptions) => changeBy(action, outbox, { ...options, ...more });
-    const limited = limit === undefined ? {} : { limit };
-    const { answer, preview } = await confirm(outbox, !isAll || yes || dryRun, async (previewing) => {
-      const { count } = await change({ ...limited, ...previewing });
-      const what = pluralize(count, KINDS[action][0], KINDS[action][1]);
-      return count === 0 ? null : `${QUESTIONS[action]} ${what} of all consumers in ${label}?`;
+    const { one, many, verb, key, result } = WORDING[action];
+    const limited = definedOptions({ ...options, limit });
+    const change = await confirmChange<Changed>(outbox, { dryRun, yes: yes || !isAll }, {
+      run: (more, report) =>
+        changeBy(action, outbox, {
+          ...limited,
+          ...more,
+          onProgress: ({ done }) => report({ count: done }, { done, total: limit }),
+        }),
+      question: ({ count }) =>
+        count === 0 ? null : `${verb} ${pluralize(count, one, many)} of all consumers in ${label}?`,
+      nothing: { count: 0 },
+      label: "messages",
+      changed: ({ count }) => count,
     });
-    if (answer === "declined") return declined();
     const missing = await unknownMessageIds(
       outbox,
       action === "reconcile" ? "gaps" : "dead",
       messageIds,
       nonEmpty(consumers),
     );
-    using progress = new ProgressLine("messages");
-    const { count, gaps } = await untilStopped<Changed>({ count: 0 }, (signal, report) => {
-      const onProgress = ({ done }: Progress) => {
-        report({ count: done });
-        progress.at(done, limit);
-      };
-      return change({ ...limited, ...preview?.options, signal, dryRun: dryRun || answer === "skipped", onProgress });
-    });
-    progress[Symbol.dispose]();
-    reportShortfall(preview, count);
+    const { count, gaps } = await change();
     const skipped = { notFound: new Set(missing).size };
-    await printChange(json, { [DONE[action]]: count, dryRun, ...(gaps && { gaps }) }, skipped, (width) => {
+    await printChange(json, { [key]: count, dryRun, ...(gaps && { gaps }) }, skipped, (width) => {
       const tense = dryRun ? "would be" : count === 1 ? "is" : "are";
-      const line = `${pluralize(count, KINDS[action][0], KINDS[action][1])} ${tense} ${RESULT_LABELS[action]}.`;
-      return gaps && gaps.length > 0 ? `${gapText(gaps, Date.now(), width)}\n${line}` : line;
+      const line = `${pluralize(count, one, many)} ${tense} ${result}.`;
+      return gaps && gaps.length > 0 ? [...gapText(gaps, Date.now(), width), line] : line;
     });
     // Point at the consumer name only if no other filter or limit explains the empty result.
     const isConsumerUnmatched = count === 0 && limit !== 0 && consumers.length > 0 && Object.keys(options).length === 1;
@@ -171,19 +170,17 @@ async function execute(args: Arguments): Promise<number> {
     const quoted = (names: readonly string[]) => names.map((name) => `"${name}"`).join(", ");
     const whose = consumers.length === 0 ? "" : ` of ${quoted(consumers)}`;
     const ids = missing.length === 0 ? "" : ` with the id ${quoted(missing)}`;
-    printNotice(sanitize(`relay: there is no ${KINDS[action][0]}${whose}${ids}`));
+    printNotice(`relay: there is no ${one}${whose}${ids}`);
     return missing.length > 0 ? exitCodes.negative : exitCodes.ok;
   });
 }
 
-const KINDS = {
-  replay: ["dead message", "dead messages"],
-  discard: ["dead message", "dead messages"],
-  reconcile: ["gap", "gaps"],
+/** `key` names the count in JSON. */
+const WORDING = {
+  replay: { one: "dead message", many: "dead messages", verb: "Try again", result: "tried again", key: "replayed" },
+  discard: { one: "dead message", many: "dead messages", verb: "Delete", result: "deleted", key: "discarded" },
+  reconcile: { one: "gap", many: "gaps", verb: "Try again", result: "tried again", key: "reconciled" },
 } as const;
-const QUESTIONS = { replay: "Try again", discard: "Delete", reconcile: "Try again" } as const;
-const DONE = { replay: "replayed", discard: "discarded", reconcile: "reconciled" } as const;
-const RESULT_LABELS = { replay: "tried again", discard: "deleted", reconcile: "tried again" } as const;
 
 interface Changed {
   readonly count: number;
@@ -194,20 +191,18 @@ interface Changed {
 async function changeBy(
   action: "replay" | "discard" | "reconcile",
   outbox: Outbox,
-  { reasons, ...options }: ReplayMessagesOptions,
+  options: ReplayMessagesOptions,
 ): Promise<Changed> {
   if (action === "reconcile") {
     const { reconciled, gaps } = await reconcileMessages(outbox, options);
     return { count: reconciled, gaps };
   }
-  const all = { ...options, ...(reasons && { reasons }) };
-  return { count: await (action === "replay" ? replayMessages : discardMessages)(outbox, all) };
+  return { count: await (action === "replay" ? replayMessages : discardMessages)(outbox, options) };
 }
 
 /** The groups as a table. */
-export function deadText(groups: readonly DeadMessageGroup[], now: number, width?: number): string {
-  if (groups.length === 0) return "No message is dead.";
-  const ago = (date: Date) => formatAge((now - date.getTime()) / 1000);
+export function deadText(groups: readonly DeadMessageGroup[], now: number, width?: number): string[] {
+  if (groups.length === 0) return ["No message is dead."];
   const sentences = ["error", ...groups.map(({ example }) => errorLineOf(example.error))];
   return formatTable(
     ["consumer", "topic", "reason", "count", "first", "last"],
@@ -216,15 +211,15 @@ export function deadText(groups: readonly DeadMessageGroup[], now: number, width
       topic,
       reason,
       String(count),
-      ago(firstAt),
-      ago(lastAt),
+      ageOf(firstAt, now),
+      ageOf(lastAt, now),
     ]),
     { width, shrinks: [1], sentences },
   );
 }
 
 /** The gaps as a table. */
-export function gapText(gaps: readonly Gap[], now: number, width?: number): string {
+export function gapText(gaps: readonly Gap[], now: number, width?: number): string[] {
   return formatTable(
     ["consumer", "message", "topic", "key", "claimed"],
     gaps.map(({ consumer, messageId, topic, key, claimedAt }) => [
@@ -232,7 +227,7 @@ export function gapText(gaps: readonly Gap[], now: number, width?: number): stri
       messageId,
       topic,
       key ?? "-",
-      `${formatAge((now - claimedAt.getTime()) / 1000)} ago`,
+      `${ageOf(claimedAt, now)} ago`,
     ]),
     { width, shrinks: [2, 3] },
   );

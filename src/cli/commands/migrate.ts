@@ -1,46 +1,44 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
-import { command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { option } from "@optique/core/primitives";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
-import { openApp } from "../open_app.ts";
-import { printLine } from "../output.ts";
+import { type Report, reportOnEach } from "../each_outbox.ts";
+import { type App, openApp } from "../open_app.ts";
+import { printVerbatim } from "../output.ts";
 import { appArgument, integerOption } from "../options.ts";
 
-/** `relay migrate [APP]`. */
-const parser = command(
-  "migrate",
-  object({
-    command: constant("migrate"),
-    app: appArgument(),
-    print: option("--print", {
-      description: message`Print the SQL of all migrations for a database administrator; connect to nothing.`,
-    }),
-    after: integerOption(
-      "--after",
-      { min: 0 },
-      message`With --print: only the migrations after this one, for a database that has it.`,
-    ),
-    roles: option("--roles", {
-      description: message`With --print: print the SQL of two database roles instead, one for processes that only \
-fire and one for relays. Neither may change the schema.`,
-    }),
+const parser = object({
+  app: appArgument(),
+  print: option("--print", {
+    description: message`Print the SQL of all migrations for a database administrator; connect to nothing.`,
   }),
-  {
-    brief: message`Apply pending migrations.`,
-    description: message`Applies pending migrations under a lock, so concurrent runs are safe. \
-Run it before the relay and the application of a new release start; neither migrates a database that you configured.`,
-    footer: exampleFooter(
-      ["relay migrate ./shop/outbox.ts", "before a release"],
-      ["relay migrate ./shop/outbox.ts --print > owed.sql", "SQL for a database administrator"],
-      ["relay migrate ./shop/outbox.ts --print --after 1 > upgrade.sql", "for a database that has migration 1"],
-      ["relay migrate ./shop/outbox.ts --print --roles", "SQL for least-privilege roles"],
-    ),
-  },
-);
+  after: integerOption(
+    "--after",
+    { min: 0 },
+    message`With --print: only the migrations after this one, for a database that has it.`,
+  ),
+  roles: option("--roles", {
+    description: message`With --print: print the SQL of two database roles instead, one for processes that only \
+fire and one for relays. Neither may change the schema.`,
+  }),
+});
 
-/** Applies pending migrations, or prints their SQL. */
-export const migrate: Command = defineCommand("migrate", parser, async ({ app, print, after = 0, roles }) => {
+/** `relay migrate [APP]`. */
+export const migrate: Command = defineCommand("migrate", parser, {
+  brief: message`Apply pending migrations.`,
+  description: message`Applies pending migrations under a lock, so concurrent runs are safe. \
+Run it before the relay and the application of a new release start; neither migrates a database that you configured.`,
+  footer: exampleFooter(
+    ["relay migrate ./shop/outbox.ts", "before a release"],
+    ["relay migrate ./shop/outbox.ts --print > owed.sql", "SQL for a database administrator"],
+    ["relay migrate ./shop/outbox.ts --print --after 1 > upgrade.sql", "for a database that has migration 1"],
+    ["relay migrate ./shop/outbox.ts --print --roles", "SQL for least-privilege roles"],
+  ),
+}, execute);
+
+async function execute({ app, print, after = 0, roles }: InferValue<typeof parser>): Promise<number | void> {
   if (roles && !print) {
     throw new UsageError("Cannot use --roles alone: it prints SQL and changes nothing, so --print is required");
   }
@@ -49,7 +47,8 @@ export const migrate: Command = defineCommand("migrate", parser, async ({ app, p
       "Cannot use --after without --print, or with --roles: it says where the printed migrations begin",
     );
   }
-  const { outbox } = await openApp({ app, fallback: "new tables", isOffline: print });
+  if (!print) return await reportOnEach({ app, fallback: "new tables" }, null, apply);
+  const { outbox } = await openApp({ app, fallback: "new tables", isOffline: true });
   const { storage } = outbox;
   try {
     if (roles) {
@@ -59,21 +58,22 @@ export const migrate: Command = defineCommand("migrate", parser, async ({ app, p
           "Cannot print roles: libSQL has none, so any client that opens the database has full access",
         );
       }
-      return await printLine(script);
+      return await printVerbatim(script);
     }
-    if (print) {
-      const last = storage.migrations.length;
-      if (after >= last) {
-        throw new UsageError(`Cannot print migrations after ${after}: the last one of this release is ${last}`);
-      }
-      return await printLine(storage.migrationScript(after));
+    const last = storage.migrations.length;
+    if (after >= last) {
+      throw new UsageError(`Cannot print migrations after ${after}: the last one of this release is ${last}`);
     }
-    const applied = await storage.migrate();
-    const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
-    await printLine(done.join("\n") || UP_TO_DATE);
+    return await printVerbatim(storage.migrationScript(after));
   } finally {
     await outbox.close();
   }
-});
+}
+
+async function apply({ outbox: { storage } }: App): Promise<Report> {
+  const applied = await storage.migrate();
+  const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
+  return { text: () => done.length > 0 ? done : UP_TO_DATE };
+}
 
 const UP_TO_DATE = "Nothing to apply: the database has every migration.";

@@ -1,7 +1,8 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
-import { command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
 import {
   affects,
@@ -45,53 +46,52 @@ const shared = {
   json: jsonOption(),
 };
 
-const pauseParser = command(
-  "pause",
-  object({
-    command: constant("pause"),
-    ...shared,
-    reason: optional(option("--reason", string({ metavar: "TEXT" }), { description: message`Why; shown by status.` })),
-    actor: wordOption("--actor", message`Who pauses it.`),
-    for: durationOption("--for", message`End the pause after this long.`),
-    until: optional(option("--until", time, { description: message`End the pause at this time; UTC by default.` })),
-  }),
-  {
-    brief: message`Stop delivering to a receiver or lane.`,
-    description: message`Takes effect in all processes within a poll, and survives restarts. Running deliveries \
-finish. The others wait without spending attempts.`,
-    footer: exampleFooter(
-      ['relay pause ./shop/outbox.ts --receiver receipts.email --reason "bad template"', "until resumed"],
-      ["relay pause ./shop/outbox.ts --lane default --for 2h", "a whole lane, for two hours"],
-    ),
-  },
-);
+const pauseParser = object({
+  ...shared,
+  reason: optional(option("--reason", string({ metavar: "TEXT" }), { description: message`Why; shown by status.` })),
+  actor: wordOption("--actor", message`Who pauses it.`),
+  for: durationOption("--for", message`End the pause after this long.`),
+  until: optional(option("--until", time, { description: message`End the pause at this time; UTC by default.` })),
+});
 
-const resumeParser = command("resume", object({ command: constant("resume"), ...shared }), {
+const resumeParser = object(shared);
+
+/** `relay pause [APP]`. */
+export const pauseCommand: Command = defineCommand("pause", pauseParser, {
+  brief: message`Stop delivering to a receiver or lane.`,
+  description: message`Takes effect in all processes within a poll, and survives restarts. Running deliveries \
+finish. The others wait without spending attempts.`,
+  footer: exampleFooter(
+    ['relay pause ./shop/outbox.ts --receiver receipts.email --reason "bad template"', "until resumed"],
+    ["relay pause ./shop/outbox.ts --lane default --for 2h", "a whole lane, for two hours"],
+  ),
+}, executePause);
+
+/** `relay resume [APP]`. */
+export const resumeCommand: Command = defineCommand("resume", resumeParser, {
   brief: message`End the pause of a receiver or lane.`,
   description: message`A receiver that is paused both by itself and with its lane needs both pauses ended.`,
   footer: exampleFooter(["relay resume ./shop/outbox.ts --receiver receipts.email", "deliver its backlog"]),
-});
+}, executeResume);
 
-/** `relay pause [APP]`. */
-export const pauseCommand: Command = defineCommand("pause", pauseParser, async (args) => {
-  const { command: _, app, receiver, target: only, lane, json, ...options } = args;
+async function executePause(args: InferValue<typeof pauseParser>): Promise<void> {
+  const { app, receiver, target: only, lane, json, reason, actor, until, dryRun } = args;
   const target = targetOf("pause", receiver, lane, only);
   const receivers = receiver === undefined ? [] : [receiver];
   // Only the declarations say which lanes exist.
   const fallback = lane === undefined ? "tables" : "example on its own database";
   await withApp({ app, fallback, receivers }, async (opened) => {
     await requireKnown(opened, receivers, "pause");
+    const options = { reason, actor, for: args.for, until, dryRun };
     const paused = await pause(opened.outbox, target, options).catch(rethrowAsUsage);
-    const { dryRun } = options;
     const owed = pluralize(paused.owed, "delivery", "deliveries");
     const claimed = paused.claimed === 0 ? "" : `, ${paused.claimed} claimed; those already running will finish`;
-    const text = `The ${describePause(paused, dryRun ? "would be" : "is")}\n${owed} owed${claimed}.`;
+    const text = [`The ${describePause(paused, dryRun ? "would be" : "is")}`, `${owed} owed${claimed}.`];
     await printResult(json, { ...paused, dryRun }, () => text);
   });
-});
+}
 
-/** `relay resume [APP]`. */
-export const resumeCommand: Command = defineCommand("resume", resumeParser, async (args) => {
+async function executeResume(args: InferValue<typeof resumeParser>): Promise<void> {
   const { app, receiver, lane, dryRun, json } = args;
   const target = targetOf("resume", receiver, lane, args.target);
   await withApp({ app, fallback: "tables" }, async (opened) => {
@@ -101,9 +101,9 @@ export const resumeCommand: Command = defineCommand("resume", resumeParser, asyn
       result.resumed ? `${dryRun ? "Would resume" : "Resumed"} ${subject}.` : `No pause is set on ${subject}.`,
       ...result.remaining.map((other) => `The ${describePause(other, "is still")}`),
     ];
-    await printResult(json, { ...result, dryRun }, () => lines.join("\n"));
+    await printResult(json, { ...result, dryRun }, () => lines);
   });
-});
+}
 
 // A target without a pause is handled here, because `resume` would need the application's declarations to check it.
 async function resumeIn(app: App, target: PauseTarget, dryRun: boolean): Promise<Resumed> {

@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
-import { command, constant, option } from "@optique/core/primitives";
+import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
 import {
@@ -11,14 +11,13 @@ import {
   replayEvents,
   type ReplayEventsOptions,
   type ReplayPreview,
-  type ReplayProgress,
-} from "../../operations/replay.ts";
-import { previewReplayDeliveries, replayDeliveries } from "../../operations/replay_deliveries.ts";
-import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/skipped.ts";
+} from "../../operations/recover/replay.ts";
+import { previewReplayDeliveries, replayDeliveries } from "../../operations/recover/replay_deliveries.ts";
+import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/recover/skipped.ts";
 import { appArgument, dryRunOption, jsonOption, nonEmpty, wordOption, yesOption } from "../options.ts";
-import { type Command, defineCommand, exampleFooter, untilStopped, withApp } from "../command.ts";
+import { confirmChange } from "../bulk_change.ts";
+import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
-import { confirm, declined, reportShortfall } from "../confirm.ts";
 import { UsageError } from "../exit_codes.ts";
 import {
   deliveryIdOption,
@@ -29,53 +28,46 @@ import {
   receiverOption,
 } from "../ids.ts";
 import type { AppRequest } from "../open_app.ts";
-import { ProgressLine } from "../progress.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown, warnUnknownIds } from "../unknown.ts";
 
-/** `relay replay [APP] [EVENT_ID...]`. */
-const parser = command(
-  "replay",
-  object({
-    command: constant("replay"),
-    app: appArgument(isEventIdArgument),
-    eventIds: eventIdArguments(message`The events; ${text("-")} reads their ids from the standard input.`),
-    receivers: receiverOption(
-      message`Replay only to this receiver; repeatable. Default: all of the event's receivers.`,
-    ),
-    target: wordOption("--target", message`Replay only to this fan-out target.`),
-    status: optional(
-      option("--status", choice(["cancelled", "orphaned", "dead", "succeeded"], { caseInsensitive: true }), {
-        description: message`Instead of events, replay the deliveries with this status.`,
-      }),
-    ),
-    deliveryIds: deliveryIdOption(
-      "--delivery-id",
-      message`Instead of events, replay this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
-    ),
-    respectDue: option("--respect-due", {
-      description: message`Keep scheduled receivers' due times. By default, everything is due immediately.`,
+const parser = object({
+  app: appArgument(isEventIdArgument),
+  eventIds: eventIdArguments(message`The events; ${text("-")} reads their ids from the standard input.`),
+  receivers: receiverOption(
+    message`Replay only to this receiver; repeatable. Default: all of the event's receivers.`,
+  ),
+  target: wordOption("--target", message`Replay only to this fan-out target.`),
+  status: optional(
+    option("--status", choice(["cancelled", "orphaned", "dead", "succeeded"], { caseInsensitive: true }), {
+      description: message`Instead of events, replay the deliveries with this status.`,
     }),
-    dryRun: dryRunOption(),
-    yes: yesOption(),
-    json: jsonOption(),
+  ),
+  deliveryIds: deliveryIdOption(
+    "--delivery-id",
+    message`Instead of events, replay this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
+  ),
+  respectDue: option("--respect-due", {
+    description: message`Keep scheduled receivers' due times. By default, everything is due immediately.`,
   }),
-  {
-    brief: message`Deliver stored events again to their current receivers.`,
-    description: message`Reopens settled deliveries and adds missing ones. Fan-out targets \
+  dryRun: dryRunOption(),
+  yes: yesOption(),
+  json: jsonOption(),
+});
+
+/** `relay replay [APP] [EVENT_ID...]`. */
+export const replay: Command = defineCommand("replay", parser, {
+  brief: message`Deliver stored events again to their current receivers.`,
+  description: message`Reopens settled deliveries and adds missing ones. Fan-out targets \
 are recomputed, unless deliveries are selected instead of events. Skips owed deliveries, and undeclared or erased \
 events. Reports unknown ids and then exits with 3. Asks for confirmation.`,
-    footer: exampleFooter(
-      ["relay replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
-      ["relay replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
-      ["relay replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
-      ["psql -Atc '...' | relay replay ./shop/outbox.ts - --yes", "read ids from stdin"],
-    ),
-  },
-);
-
-/** Replays events or selected deliveries. */
-export const replay: Command = defineCommand("replay", parser, execute);
+  footer: exampleFooter(
+    ["relay replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
+    ["relay replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
+    ["relay replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
+    ["psql -Atc '...' | relay replay ./shop/outbox.ts - --yes", "read ids from stdin"],
+  ),
+}, execute);
 
 /** What differs between a replay of events and one of deliveries. */
 interface Selection {
@@ -98,7 +90,7 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
   if (named.length > 0 && byDelivery) {
     throw new UsageError("--status and --delivery-id select deliveries instead of events; leave out the event ids");
   }
-  const { dryRun, json, yes, respectDue, target } = args;
+  const { dryRun, json, respectDue, target } = args;
   const eventIds = [...new Set(await eventIdsOf(named))];
   const request: AppRequest = { app: isId ? undefined : first, fallback: "example on its own database" };
   return await withApp(request, async (app) => {
@@ -112,23 +104,29 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     for (const key of respectDue ? [] : early) {
       printNotice(`relay: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
     }
-    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
-      const found = await withProgress(selection, { ...options, ...previewing });
-      if (found.reopened + found.added === 0) return null;
-      printNotice(textOf(found, true));
-      const what = byDelivery
-        ? pluralize(found.reopened, "delivery", "deliveries")
-        : pluralize(eventIds.length - unknown, "event", "events");
-      const to = receivers?.join(", ") ?? (byDelivery ? "their receivers" : "all that listen");
-      return `Replay ${what} in ${label} to ${to}${target === undefined ? "" : `, target "${target}"`}?`;
+    const change = await confirmChange<Replayed>(outbox, args, {
+      run: (more, report) =>
+        selection.run({
+          ...options,
+          ...more,
+          onProgress: ({ done, total, ...soFar }) => report(soFar, { done, total }),
+        }),
+      question(found) {
+        if (found.reopened + found.added === 0) return null;
+        printNotice(textOf(found, true));
+        const what = byDelivery
+          ? pluralize(found.reopened, "delivery", "deliveries")
+          : pluralize(eventIds.length - unknown, "event", "events");
+        const to = receivers?.join(", ") ?? (byDelivery ? "their receivers" : "all that listen");
+        return `Replay ${what} in ${label} to ${to}${target === undefined ? "" : `, target "${target}"`}?`;
+      },
+      nothing: { reopened: 0, added: 0 },
+      label: "events",
+      previewLabel: "events",
+      changed: ({ reopened, added }) => reopened + added,
     });
-    if (answer === "declined") return declined();
     const owed = await ineligibleDeliveries(outbox, "replay", { ...selection.ids, receiverKeys: receivers, target });
-    const confirmed = { ...options, ...preview?.options };
-    const replayed = answer === "skipped"
-      ? NOTHING
-      : await untilStopped(NOTHING, (signal, report) => withProgress(selection, { ...confirmed, signal }, report));
-    reportShortfall(preview, replayed.reopened + replayed.added);
+    const replayed = await change();
     const { excluded = 0 } = withRemainder(
       { notFound: unknown, ...owed },
       selection.ids.deliveryIds,
@@ -158,21 +156,6 @@ async function ofDeliveries(
     inspect: (options) => previewReplayDeliveries(outbox, { ...options, status, deliveryIds }),
     run: async (options) => ({ ...await replayDeliveries(outbox, { ...options, status, deliveryIds }), added: 0 }),
   };
-}
-
-const NOTHING: Replayed = { reopened: 0, added: 0 };
-
-async function withProgress(
-  selection: Selection,
-  options: ReplayEventsOptions,
-  report?: (replayed: Replayed) => void,
-): Promise<Replayed> {
-  using progress = new ProgressLine("events");
-  const onProgress = ({ done, total, ...replayed }: ReplayProgress) => {
-    report?.(replayed);
-    progress.at(done, total);
-  };
-  return await selection.run({ ...options, onProgress });
 }
 
 function textOf({ reopened, added }: Replayed, dryRun: boolean): string {

@@ -2,105 +2,122 @@ import { object } from "@optique/core/constructs";
 import { message, optionName, text } from "@optique/core/message";
 import { multiple } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
-import { command, constant, option } from "@optique/core/primitives";
+import { option } from "@optique/core/primitives";
 import type { DeliveryCounts } from "../../delivery/completer/completer.ts";
 import { deliverPending } from "../../delivery/deliver_pending.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
 import { type LaneSelection, lanesOf, requireLane, servesLane } from "../../delivery/lanes.ts";
+import { untilAborted } from "../../util/timeout.ts";
 import { workerId as workerIdOf } from "../../util/worker_name.ts";
 import { logger } from "../../util/log.ts";
 import { coreOf, type Outbox } from "../../core.ts";
 import { runRelay } from "../../relay/relay.ts";
-import { appArgument, durationOption, integerOption, jsonOption, nameValue, wordOption } from "../options.ts";
+import { sweepOnce } from "../../relay/run_once.ts";
+import {
+  appArgument,
+  definedOptions,
+  durationOption,
+  integerOption,
+  jsonOption,
+  nameValue,
+  wordOption,
+} from "../options.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
-import { UsageError } from "../exit_codes.ts";
-import { type App, openApp, requireMigrated } from "../open_app.ts";
+import { exitCodes, UsageError } from "../exit_codes.ts";
+import { type App, type Apps, openApps, requireMigrated } from "../open_app.ts";
 import { type HttpSettings, httpSettings, serveHealth } from "../http.ts";
-import { isTerminal, printLine, printNotice } from "../output.ts";
-import { onStop } from "../../relay/signals.ts";
+import { isTerminal, printLines, printNotice } from "../output.ts";
+import { deferHandlers, onStop } from "../../relay/signals.ts";
+import { sumCounts } from "../../relay/several.ts";
+import { reportFailure } from "../report_failure.ts";
+import { withOutboxName } from "../../util/outbox_name.ts";
 import process from "node:process";
 
 const log = logger(["relay"]);
 
-/** `relay [run] [APP]`. */
-const parser = command(
-  "run",
-  object({
-    command: constant("run"),
-    app: appArgument(),
-    once: option("--once", { description: message`Claim until nothing is due, then exit: for a scheduled job.` }),
-    limit: integerOption("--limit", { min: 0, max: 10_000 }, message`Claim once, at most N deliveries, then exit.`),
-    concurrency: integerOption(
-      "--concurrency",
-      { min: 1, max: 1000 },
-      message`Concurrent deliveries. Default: the outbox's setting (10). Use 1 for strict order.`,
-    ),
-    batchSize: integerOption(
-      "--batch-size",
-      { min: 1, max: 1000 },
-      message`Maximum deliveries per claim. Default: the outbox's setting, or 100, which a relay raises to 1000 while receivers keep up. Not with ${
-        optionName("--limit")
-      }.`,
-    ),
-    passes: integerOption("--passes", { min: 1 }, message`Exit after N database polls.`),
-    grace: durationOption(
-      "--grace",
-      message`How long receivers may run after the first signal: seconds, or 30s, 2m. Unfinished deliveries are then released without using an attempt. Default: no limit.`,
-    ),
-    lane: multiple(option("--lane", nameValue(), {
-      description: message`A lane to serve; repeat it for several. Default: ${
-        text("default")
-      }, for receivers without a lane and unknown receivers.`,
-    })),
-    allLanes: option("--all-lanes", { description: message`Serve every lane.` }),
-    workerId: wordOption("--worker-id", message`The name recorded with claims. Default: host and process id.`),
-    port: integerOption(
-      "--port",
-      { min: 0, max: 65_535 },
-      message`Port for probes and metrics; 0 picks a free port. Default: OWED_PORT, or 6933.`,
-    ),
-    host: wordOption("--host", message`Address for probes and metrics. Default: OWED_HOST, or 127.0.0.1.`),
-    noHttp: option("--no-http", { description: message`Disable the HTTP server.` }),
-    dashboard: option("--dashboard", {
-      description: message`Serve the dashboard at /dashboard. Requires OWED_DASHBOARD_TOKEN.`,
-    }),
-    readOnlyDashboard: option("--read-only-dashboard", { description: message`Serve the dashboard without actions.` }),
-    json: jsonOption(),
+const parser = object({
+  app: appArgument(),
+  once: option("--once", { description: message`Claim until nothing is due, then exit: for a scheduled job.` }),
+  limit: integerOption("--limit", { min: 0, max: 10_000 }, message`Claim once, at most N deliveries, then exit.`),
+  concurrency: integerOption(
+    "--concurrency",
+    { min: 1, max: 1000 },
+    message`Concurrent deliveries. Default: the outbox's setting (10). Use 1 for strict order.`,
+  ),
+  batchSize: integerOption(
+    "--batch-size",
+    { min: 1, max: 1000 },
+    message`Maximum deliveries per claim. Default: the outbox's setting, or 100, which a relay raises to 1000 while receivers keep up. Not with ${
+      optionName("--limit")
+    }.`,
+  ),
+  passes: integerOption("--passes", { min: 1 }, message`Exit after N database polls.`),
+  grace: durationOption(
+    "--grace",
+    message`How long receivers may run after the first signal: seconds, or 30s, 2m. Unfinished deliveries are then released without using an attempt. Default: no limit.`,
+  ),
+  lane: multiple(option("--lane", nameValue(), {
+    description: message`A lane to serve; repeat it for several. Default: ${
+      text("default")
+    }, for receivers without a lane and unknown receivers.`,
+  })),
+  allLanes: option("--all-lanes", { description: message`Serve every lane.` }),
+  workerId: wordOption("--worker-id", message`The name recorded with claims. Default: host and process id.`),
+  port: integerOption(
+    "--port",
+    { min: 0, max: 65_535 },
+    message`Port for probes and metrics; 0 picks a free port. Default: OWED_PORT, or 6933.`,
+  ),
+  host: wordOption("--host", message`Address for probes and metrics. Default: OWED_HOST, or 127.0.0.1.`),
+  noHttp: option("--no-http", { description: message`Disable the HTTP server.` }),
+  dashboard: option("--dashboard", {
+    description: message`Serve the dashboard at /dashboard. Requires OWED_DASHBOARD_TOKEN.`,
   }),
-  {
-    brief: message`Deliver events until stopped (the default command).`,
-    description: message`Runs due deliveries and waits for more. The first SIGTERM or SIGINT lets running deliveries \
-finish, releases the rest and exits with 0; a second exits immediately. On exit, prints counts by status (as JSON \
-outside a terminal). Serves /livez, /readyz and /metrics, and \
-POST /deliver when OWED_DELIVER_TOKEN is set.`,
-    footer: exampleFooter(
-      ["relay ./shop/outbox.ts", "deliver until stopped"],
-      ["relay ./shop/outbox.ts --grace 30s", "in a container that is killed after 40 seconds"],
-      ["relay ./shop/outbox.ts --once", "from a scheduler"],
-      ["relay ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
-      ["DATABASE_URL=file:shop.db relay", "the example shop, in a file"],
-    ),
-  },
-);
+  readOnlyDashboard: option("--read-only-dashboard", { description: message`Serve the dashboard without actions.` }),
+  json: jsonOption(),
+});
 
 type RunArguments = InferValue<typeof parser>;
 
-/** Runs deliveries and prints the counts. */
-export const run: Command = defineCommand("run", parser, execute);
+/** `relay [run] [APP]`. */
+export const run: Command = defineCommand("run", parser, {
+  brief: message`Deliver events until stopped (the default command).`,
+  description: message`Runs due deliveries and waits for more. The first SIGTERM or SIGINT lets running deliveries \
+finish, releases the rest and exits with 0; a second exits immediately. On exit, prints counts by status (as JSON \
+outside a terminal). Serves /livez, /readyz and /metrics, and \
+POST /deliver when OWED_DELIVER_TOKEN is set.`,
+  footer: exampleFooter(
+    ["relay ./shop/outbox.ts", "deliver until stopped"],
+    ["relay ./shop/outbox.ts --grace 30s", "in a container that is killed after 40 seconds"],
+    ["relay ./shop/outbox.ts --once", "from a scheduler"],
+    ["relay ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
+    ["relay ./outboxes.ts --outbox eu,us", "serve only some of several outboxes"],
+    ["DATABASE_URL=file:shop.db relay", "the example shop, in a file"],
+  ),
+}, execute);
 
-async function execute(args: RunArguments): Promise<void> {
+async function execute(args: RunArguments): Promise<number> {
   rejectConflictingOptions(args);
   const stopping = new AbortController();
   using _signals = onStop(() => stopping.abort(), reportForcedExit);
-  const stop = stopping.signal;
+  const codes: number[] = [exitCodes.ok];
+  await deferHandlers(() => runUntilStopped(args, stopping.signal, (error) => codes.push(reportFailure(error))));
+  return Math.max(...codes);
+}
+
+/** Reports that one of several outboxes failed. */
+type OnFailure = (error: unknown) => void;
+
+async function runUntilStopped(args: RunArguments, stop: AbortSignal, onFailure: OnFailure): Promise<void> {
   const http = isOneShot(args) ? undefined : httpSettings(args);
-  const app = await unlessStopped(start(args), stop);
-  if (app === undefined) return await printCounts({}, args);
-  const { outbox } = app;
+  // Nothing is claimed during startup, so a stop need not wait for an unresponsive database.
+  const opened = await untilAborted(start(args), stop);
+  if (opened === undefined) return await printCounts({}, args);
   try {
-    await printCounts(await deliver(outbox, args, http, stop), args, stop);
+    const counts = isOneShot(args) ? deliverOnce(opened, args, stop, onFailure) : deliver(opened, args, http, stop);
+    await printCounts(await counts, args, stop);
   } finally {
-    await outbox.close();
+    await Promise.all(opened.apps.map(({ outbox }) => outbox.close()));
   }
 }
 
@@ -135,20 +152,25 @@ function rejectConflictingOptions(args: RunArguments): void {
   );
 }
 
-async function start({ app: name, workerId, ...args }: RunArguments): Promise<App> {
-  const app = await openApp({ app: name, fallback: "example" });
+async function start(args: RunArguments): Promise<Apps> {
+  const opened = await openApps({ app: args.app, fallback: "example" });
+  for (const app of opened.apps) await withOutboxName(app.outboxName, () => startOne(app, opened.isRecord, args));
+  return opened;
+}
+
+async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): Promise<void> {
   const served = servedLanes(app.outbox, args);
-  requireKnownLane(app.outbox, served);
-  await requireMigrated(app);
+  requireKnownLane(app, served);
+  // Several are checked as each starts to deliver, so that none waits for another's database.
+  if (!isOneOfSeveral) await requireMigrated(app);
   await rejectForeignDeliveries(app);
   log.info("worker {worker} is delivering for {app} in {database}", {
-    worker: workerIdOf(workerId),
+    worker: workerIdOf(args.workerId),
     app: app.name,
     database: app.database,
   });
   const others = lanesOf(coreOf(app.outbox, "run a relay")).filter((lane) => !servesLane(served, lane));
   if (others.length > 0) log.info("what is owed in lane {lanes} is left to other relays", { lanes: others.join(", ") });
-  return app;
 }
 
 /**
@@ -176,50 +198,56 @@ function servedLanes(outbox: Outbox, { lane, allLanes }: Pick<RunArguments, "lan
   return lane.flatMap((given) => declared.includes(given) ? given : given.split(",").map((name) => name.trim()));
 }
 
-function requireKnownLane(outbox: Outbox, lane: LaneSelection): void {
+function requireKnownLane({ outbox, outboxName }: App, lane: LaneSelection): void {
   try {
     requireLane(coreOf(outbox, "run a relay"), lane);
   } catch (error) {
-    throw new UsageError((error as Error).message);
-  }
-}
-
-/** Nothing is claimed during startup, so a stop need not wait for an unresponsive database. */
-async function unlessStopped<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
-  const stopped = Promise.withResolvers<undefined>();
-  const resolve = () => stopped.resolve(undefined);
-  stop.addEventListener("abort", resolve);
-  if (stop.aborted) resolve();
-  try {
-    return await Promise.race([work, stopped.promise]);
-  } finally {
-    stop.removeEventListener("abort", resolve);
+    throw new UsageError(`${outboxName === undefined ? "" : `[${outboxName}] `}${(error as Error).message}`);
   }
 }
 
 async function deliver(
-  outbox: Outbox,
+  { apps, isRecord }: Apps,
   args: RunArguments,
   http: HttpSettings | undefined,
   signal: AbortSignal,
 ): Promise<DeliveryCounts> {
-  const { limit, grace, passes, batchSize, workerId } = args;
-  const concurrency = args.concurrency ?? coreOf(outbox, "run a relay").settings.concurrency;
-  const common = { signal, concurrency, lane: servedLanes(outbox, args), ...definedOptions({ batchSize, workerId }) };
-  if (isOneShot(args)) return await deliverPending(outbox, { ...common, ...definedOptions({ limit }) });
-  await using _server = await serveHealth(outbox, http, signal);
-  return await runRelay(outbox, {
-    ...common,
-    ...definedOptions({ grace, passes }),
+  const { concurrency, grace, passes, batchSize, workerId } = args;
+  const { outbox } = apps[0]!;
+  const served = isRecord ? Object.fromEntries(apps.map(({ outboxName, outbox }) => [outboxName!, outbox])) : outbox;
+  await using _server = await serveHealth(served, http, signal);
+  return await runRelay(served, {
+    signal,
+    lane: servedLanes(outbox, args),
+    ...definedOptions({ concurrency, batchSize, workerId, grace, passes }),
     onReady: () => log.info("the relay is ready"),
   });
 }
 
-/** Drops undefined values, as `exactOptionalPropertyTypes` requires. */
-function definedOptions<T extends object>(options: T): { [K in keyof T]?: NonNullable<T[K]> } {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]?: NonNullable<T[K]>;
+async function deliverOnce(
+  { apps, isRecord }: Apps,
+  args: RunArguments,
+  signal: AbortSignal,
+  onFailure: OnFailure,
+): Promise<DeliveryCounts> {
+  const { limit, batchSize, workerId } = args;
+  const deliverIn = async (app: App): Promise<DeliveryCounts> => {
+    const { outbox } = app;
+    const concurrency = args.concurrency ?? coreOf(outbox, "run a relay").settings.concurrency;
+    const options = { signal, concurrency, lane: servedLanes(outbox, args) };
+    try {
+      if (isRecord) await untilAborted(requireMigrated(app), signal);
+      if (signal.aborted) return {};
+      const counts = await deliverPending(outbox, { ...options, ...definedOptions({ batchSize, workerId, limit }) });
+      await sweepOnce(outbox, signal);
+      return counts;
+    } catch (error) {
+      if (!isRecord) throw error;
+      onFailure(error);
+      return {};
+    }
   };
+  return sumCounts(await Promise.all(apps.map((app) => withOutboxName(app.outboxName, () => deliverIn(app)))));
 }
 
 async function printCounts(
@@ -229,9 +257,9 @@ async function printCounts(
 ): Promise<void> {
   const all = { dead: 0, failed: 0, orphaned: 0, pending: 0, succeeded: 0, ...counts };
   // A single line, so that log collectors can parse it.
-  if (json || !isTerminal(process.stdout)) return await printLine(JSON.stringify(all));
+  if (json || !isTerminal(process.stdout)) return await printLines(JSON.stringify(all));
   const parts = Object.entries(all).filter(([, count]) => count > 0)
     .map(([status, count]) => `${count} ${status}`);
   const ranToCompletion = (once || limit !== undefined) && stop?.aborted === false;
-  await printLine(parts.join(", ") || (ranToCompletion ? "Nothing due." : "Nothing delivered."));
+  await printLines(parts.join(", ") || (ranToCompletion ? "Nothing due." : "Nothing delivered."));
 }

@@ -1,15 +1,17 @@
 import { object, or } from "@optique/core/constructs";
 import { commandLine, message } from "@optique/core/message";
-import { argument, command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { argument, option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
 import { isDeliveryId } from "../../storage/shared/keys.ts";
-import { showMessage, type ShownMessage } from "../../operations/attempt_history.ts";
-import { eventIdOfDelivery } from "../../operations/lookups.ts";
-import { showEvent, type ShownEvent } from "../../operations/show.ts";
+import { showMessage, type ShownMessage } from "../../operations/inspect/attempt_history.ts";
+import { eventIdOfDelivery } from "../../operations/inspect/lookups.ts";
+import { showEvent, type ShownEvent } from "../../operations/inspect/show.ts";
 import { appArgument, isUuid, jsonOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { NotFoundError } from "../exit_codes.ts";
 import { formatMessageTimeline, formatTimeline } from "../timeline.ts";
+import { relayCommand } from "../../util/outbox_name.ts";
 
 const id: ValueParser<"sync", string> = {
   mode: "sync",
@@ -27,7 +29,6 @@ const id: ValueParser<"sync", string> = {
 };
 
 const arguments_ = {
-  command: constant("show"),
   id: argument(id, {
     description: message`Id of the event, or of one of its deliveries, as shown in logs.`,
   }),
@@ -36,7 +37,6 @@ const arguments_ = {
 };
 
 const ofMessage = object({
-  command: constant("show"),
   app: appArgument(),
   messageId: option("--message-id", string({ metavar: "ID", pattern: /\S/ }), {
     description: message`Show a message that consumers received, instead of an event.`,
@@ -45,30 +45,27 @@ const ofMessage = object({
   json: jsonOption(),
 });
 
+const parser = or(object(arguments_), object({ app: appArgument(), ...arguments_ }), ofMessage, {
+  errors: {
+    noMatch: message`show requires the id of an event or of a delivery; ${commandLine("relay events")} lists events.`,
+  },
+});
+
 /** `relay show [APP] ID`. APP rejects ids, so a single argument is unambiguous. */
-const parser = command(
-  "show",
-  or(object(arguments_), object({ app: appArgument(), ...arguments_ }), ofMessage, {
-    errors: {
-      noMatch: message`show requires the id of an event or of a delivery; ${commandLine("relay events")} lists events.`,
-    },
-  }),
-  {
-    brief: message`Show an event with its cause, effects and deliveries.`,
-    description: message`Prints a timeline on a terminal, JSON otherwise. Includes the first two and latest eight \
+export const show: Command = defineCommand("show", parser, {
+  brief: message`Show an event with its cause, effects and deliveries.`,
+  description: message`Prints a timeline on a terminal, JSON otherwise. Includes the first two and latest eight \
 failed attempts of each delivery, with stacks and causes. On a terminal, the library's own stack frames are folded; \
 --json has them all. Exits with 3 if the event does not exist.`,
-    footer: exampleFooter(
-      ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
-      ["relay show ./shop/outbox.ts 4711", "by delivery id"],
-      ["relay show ./billing/outbox.ts --message-id evt_1042", "a consumed message"],
-      ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000 --payload", "include the payload"],
-    ),
-  },
-);
+  footer: exampleFooter(
+    ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
+    ["relay show ./shop/outbox.ts 4711", "by delivery id"],
+    ["relay show ./billing/outbox.ts --message-id evt_1042", "a consumed message"],
+    ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000 --payload", "include the payload"],
+  ),
+}, execute);
 
-/** Prints the event or message. */
-export const show: Command = defineCommand("show", parser, async ({ json, ...rest }) => {
+async function execute({ json, ...rest }: InferValue<typeof parser>): Promise<void> {
   await withApp({ app: "app" in rest ? rest.app : undefined, fallback: "tables" }, async ({ outbox, name }) => {
     if ("messageId" in rest) {
       const found = await showMessage(outbox, rest.messageId, { payload: rest.payload });
@@ -81,7 +78,7 @@ export const show: Command = defineCommand("show", parser, async ({ json, ...res
       return await printResult(
         json,
         found.map(documentOf),
-        (width) => found.map((one) => formatMessageTimeline(one, width)).join("\n\n"),
+        (width) => found.flatMap((one) => ["", ...formatMessageTimeline(one, width)]).slice(1),
       );
     }
     const { id, payload } = rest;
@@ -89,11 +86,13 @@ export const show: Command = defineCommand("show", parser, async ({ json, ...res
     const shown = eventId === undefined ? null : await showEvent(outbox, eventId, { payload });
     if (shown === null) {
       const what = isUuid(id) ? "event" : "delivery";
-      throw new NotFoundError(`Cannot show ${what} ${id}: ${name} has none with that id; see relay events`);
+      throw new NotFoundError(
+        `Cannot show ${what} ${id}: ${name} has none with that id; see ${relayCommand("events")}`,
+      );
     }
     await printResult(json, documentOf(shown), (width) => formatTimeline(shown, { width }));
   });
-});
+}
 
 function documentOf({ payload, ...event }: ShownEvent | ShownMessage): object {
   if (payload === undefined) return event;

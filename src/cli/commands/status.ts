@@ -1,42 +1,42 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
-import { command, constant } from "@optique/core/primitives";
-import { type OutboxStatus, outboxStatus, type ReceiverStatus } from "../../operations/status.ts";
+import type { InferValue } from "@optique/core/parser";
+import { type OutboxStatus, outboxStatus, type ReceiverStatus } from "../../operations/monitor/status.ts";
 import { describePause } from "../../operations/pause.ts";
 import { appArgument, jsonOption } from "../options.ts";
-import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
+import { type Command, defineCommand, exampleFooter } from "../command.ts";
+import { reportOnEach } from "../each_outbox.ts";
+import { requireMigrated } from "../open_app.ts";
 import { formatAge } from "../output.ts";
 import { formatTable } from "../table.ts";
 
+const parser = object({
+  app: appArgument(),
+  json: jsonOption(),
+});
+
 /** `relay status [APP]`. */
-const parser = command(
-  "status",
-  object({
-    command: constant("status"),
-    app: appArgument(),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`Show what is owed, failing, paused and dead, by receiver.`,
-    description: message`Counts deliveries that are owed (due or running), failing (owed after a failed attempt), \
+export const status: Command = defineCommand("status", parser, {
+  brief: message`Show what is owed, failing, paused and dead, by receiver.`,
+  description: message`Counts deliveries that are owed (due or running), failing (owed after a failed attempt), \
 scheduled, claimed (under a live lease), \
 lapsed (lease expired), dead (out of attempts) and orphaned (receiver not registered). Also shows pauses, blocked ordering \
 keys and the age of the oldest owed delivery. Prints a table on a terminal, JSON otherwise.`,
-    footer: exampleFooter(
-      ["relay status ./shop/outbox.ts", "a table"],
-      ["relay status ./shop/outbox.ts | jq .oldestOwedAgeSeconds", "a number to alert on"],
-    ),
-  },
-);
+  footer: exampleFooter(
+    ["relay status ./shop/outbox.ts", "a table"],
+    ["relay status ./shop/outbox.ts | jq .oldestOwedAgeSeconds", "a number to alert on"],
+    ["relay status ./outboxes.ts --outbox eu", "one of several outboxes"],
+  ),
+}, execute);
 
-/** Prints the health of the outbox. */
-export const status: Command = defineCommand("status", parser, async ({ app, json }) => {
-  await withApp({ app, fallback: "tables" }, async ({ outbox, kind }) => {
-    const health = await outboxStatus(outbox);
+function execute({ app, json }: InferValue<typeof parser>): Promise<number> {
+  return reportOnEach({ app, fallback: "tables" }, json, async (opened) => {
+    await requireMigrated(opened);
+    const health = await outboxStatus(opened.outbox);
     const now = Date.now();
-    await printResult(json, documentOf(health, now, kind !== "tables"), (width) => textOf(health, now, width));
+    return { document: documentOf(health, now, opened.kind !== "tables"), text: (width) => textOf(health, now, width) };
   });
-});
+}
 
 const COUNTS = ["owed", "failing", "scheduled", "claimed", "lapsed", "dead", "orphaned"] as const;
 
@@ -57,10 +57,10 @@ function documentOf({ receivers, ...all }: OutboxStatus, now: number, declared: 
 }
 
 /** The health as a table, and what is paused or blocked below it. */
-export function textOf({ receivers, ...all }: OutboxStatus, now: number, width?: number): string {
+export function textOf({ receivers, ...all }: OutboxStatus, now: number, width?: number): string[] {
   const notes = [...all.pauses.map((pause) => describePause(pause)), ...receivers.flatMap(blockedIn)];
-  const withNotes = (text: string): string => notes.length === 0 ? text : [text, "", ...notes].join("\n");
-  if (receivers.length === 0) return withNotes("Nothing owed.");
+  const withNotes = (lines: string[]): string[] => notes.length === 0 ? lines : [...lines, "", ...notes];
+  if (receivers.length === 0) return withNotes(["Nothing owed."]);
   const hasBlocked = all.blockedKeys > 0;
   const row = (name: string, health: Totals) => {
     const age = ageIn(health, now);

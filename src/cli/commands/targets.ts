@@ -1,49 +1,51 @@
 import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import { multiple } from "@optique/core/modifiers";
-import { command, constant, option } from "@optique/core/primitives";
+import type { InferValue } from "@optique/core/parser";
+import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
-import { listTargets, TARGET_CONDITIONS, type TargetList, type TargetSummary } from "../../operations/list_targets.ts";
+import {
+  listTargets,
+  TARGET_CONDITIONS,
+  type TargetList,
+  type TargetSummary,
+} from "../../operations/inspect/list_targets.ts";
 import { describePause } from "../../operations/pause.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
 import { appArgument, integerOption, jsonOption, nonEmpty, wordOption } from "../options.ts";
-import { errorLineOf, formatAge } from "../output.ts";
+import { ageOf, errorLineOf } from "../output.ts";
 import { formatTable, wrapLine } from "../table.ts";
 import { warnUnknownNames } from "../unknown.ts";
 
 const DEFAULT_LIMIT = 20;
 
-/** `relay targets [APP]`. */
-const parser = command(
-  "targets",
-  object({
-    command: constant("targets"),
-    app: appArgument(),
-    receivers: receiverOption(message`Only targets of this receiver; repeatable.`),
-    target: wordOption("--target", message`Only this target.`),
-    conditions: multiple(
-      option("--condition", choice(TARGET_CONDITIONS, { metavar: "CONDITION", caseInsensitive: true }), {
-        description: message`Only targets in this condition; repeatable. One of ${text(TARGET_CONDITIONS.join(", "))}.`,
-      }),
-    ),
-    limit: integerOption("--limit", { min: 1 }, message`At most N targets. Default: 20.`),
-    json: jsonOption(),
-  }),
-  {
-    brief: message`Show which fan-out targets are paused, suspended, failing or behind.`,
-    description: message`Lists fan-out targets, worst first, with exact counts. A target whose deliveries all \
-succeeded is listed only while it is paused or suspended. A table on a terminal, JSON elsewhere.`,
-    footer: exampleFooter(
-      ["relay targets ./shop/outbox.ts", "the targets that need attention most"],
-      ["relay targets ./shop/outbox.ts --receiver webhooks --condition failing", "whose webhooks fail"],
-      ["relay targets ./shop/outbox.ts --target acme", "one customer, for every receiver"],
-    ),
-  },
-);
+const parser = object({
+  app: appArgument(),
+  receivers: receiverOption(message`Only targets of this receiver; repeatable.`),
+  target: wordOption("--target", message`Only this target.`),
+  conditions: multiple(
+    option("--condition", choice(TARGET_CONDITIONS, { metavar: "CONDITION", caseInsensitive: true }), {
+      description: message`Only targets in this condition; repeatable. One of ${text(TARGET_CONDITIONS.join(", "))}.`,
+    }),
+  ),
+  limit: integerOption("--limit", { min: 1 }, message`At most N targets. Default: 20.`),
+  json: jsonOption(),
+});
 
-/** Lists fan-out targets. */
-export const targetsCommand: Command = defineCommand("targets", parser, async (args) => {
+/** `relay targets [APP]`. */
+export const targetsCommand: Command = defineCommand("targets", parser, {
+  brief: message`Show which fan-out targets are paused, suspended, failing or behind.`,
+  description: message`Lists fan-out targets, worst first, with exact counts. A target whose deliveries all \
+succeeded is listed only while it is paused or suspended. A table on a terminal, JSON elsewhere.`,
+  footer: exampleFooter(
+    ["relay targets ./shop/outbox.ts", "the targets that need attention most"],
+    ["relay targets ./shop/outbox.ts --receiver webhooks --condition failing", "whose webhooks fail"],
+    ["relay targets ./shop/outbox.ts --target acme", "one customer, for every receiver"],
+  ),
+}, execute);
+
+async function execute(args: InferValue<typeof parser>): Promise<void> {
   const { receivers, target, conditions, limit = DEFAULT_LIMIT } = args;
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const filters = { receivers: nonEmpty(receivers), target, conditions: nonEmpty(conditions) };
@@ -51,17 +53,17 @@ export const targetsCommand: Command = defineCommand("targets", parser, async (a
     if (list.total === 0) await warnUnknownNames(app, { receivers });
     await printResult(args.json, list, (width) => textOf(list, Date.now(), width));
   });
-});
+}
 
 /** The targets as a table, followed by notes on what it omits. */
-export function textOf({ targets, total, areSuspensionsPartial }: TargetList, now: number, width?: number): string {
+export function textOf({ targets, total, areSuspensionsPartial }: TargetList, now: number, width?: number): string[] {
   const notes = [
     ...targets.length < total ? [`Showing ${targets.length} of ${total} targets; raise --limit for more.`] : [],
     ...areSuspensionsPartial
       ? ["Suspensions may be missing: not every receiver has a full report from a live relay."]
       : [],
-  ].map((note) => wrapLine(note, 0, width));
-  if (targets.length === 0) return ["No targets found.", ...notes].join("\n");
+  ].flatMap((note) => wrapLine(note, 0, width));
+  if (targets.length === 0) return ["No targets found.", ...notes];
   const table = formatTable(
     ["target", "receiver", "condition", "owed", "failing", "dead", "oldest"],
     targets.map(({ target, receiverKey, condition, owed, failing, dead, oldestOwedSince }) => [
@@ -69,11 +71,11 @@ export function textOf({ targets, total, areSuspensionsPartial }: TargetList, no
       receiverKey,
       condition,
       ...[owed, failing, dead].map(String),
-      oldestOwedSince === null ? "-" : formatAge((now - oldestOwedSince.getTime()) / 1000),
+      oldestOwedSince === null ? "-" : ageOf(oldestOwedSince, now),
     ]),
     { width, shrinks: [1, 2], sentences: ["detail", ...targets.map(detailOf)] },
   );
-  return [table, ...notes].join("\n");
+  return [...table, ...notes];
 }
 
 function detailOf({ scheduled, orphaned, cancelled, pause, lastError }: TargetSummary): string {

@@ -1,20 +1,19 @@
 import { object, or } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { argument, command, constant } from "@optique/core/primitives";
+import { argument } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
-import { unblockKey } from "../../operations/unblock.ts";
+import { type Unblocked, unblockKey, type UnblockKeyOptions } from "../../operations/recover/unblock.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
-import { pluralize, printNotice, sanitize } from "../output.ts";
-import { confirm, declined, reportShortfall } from "../confirm.ts";
+import { pluralize, printNotice } from "../output.ts";
+import { confirm, reportShortfall } from "../confirm.ts";
 import { exitCodes } from "../exit_codes.ts";
 import type { AppRequest } from "../open_app.ts";
 import { requireOrdered } from "../unknown.ts";
 
 const word = (metavar: "RECEIVER" | "KEY") => string({ metavar, pattern: /\S/ });
 const arguments_ = {
-  command: constant("unblock"),
   receiver: argument(word("RECEIVER"), { description: message`Key of the ordered receiver.` }),
   key: argument(word("KEY"), { description: message`The event's key, or the id of an event that has none.` }),
   dryRun: dryRunOption(),
@@ -22,42 +21,35 @@ const arguments_ = {
   json: jsonOption(),
 };
 
-/** `relay unblock [APP] RECEIVER KEY`. */
-const parser = command(
-  "unblock",
-  or(object({ app: appArgument(), ...arguments_ }), object(arguments_)),
-  {
-    brief: message`Skip the dead deliveries that block an ordering key.`,
-    description: message`Resumes a blocked key. Skipped deliveries stay dead; if requeued later, they run before those \
-still owed. To deliver them in order, use requeue instead. Asks for confirmation.`,
-    footer: exampleFooter(
-      ["relay unblock ./shop/outbox.ts partner.orders order-17", "skip order 17's dead deliveries"],
-      ["relay unblock ./shop/outbox.ts partner.orders order-17 --dry-run", "how many deliveries it would skip"],
-    ),
-  },
-);
+const parser = or(object({ app: appArgument(), ...arguments_ }), object(arguments_));
 
-/** Unblocks a key. */
-export const unblock: Command = defineCommand("unblock", parser, execute);
+/** `relay unblock [APP] RECEIVER KEY`. */
+export const unblock: Command = defineCommand("unblock", parser, {
+  brief: message`Skip the dead deliveries that block an ordering key.`,
+  description: message`Resumes a blocked key. Skipped deliveries stay dead; if requeued later, they run before those \
+still owed. To deliver them in order, use requeue instead. Asks for confirmation.`,
+  footer: exampleFooter(
+    ["relay unblock ./shop/outbox.ts partner.orders order-17", "skip order 17's dead deliveries"],
+    ["relay unblock ./shop/outbox.ts partner.orders order-17 --dry-run", "how many deliveries it would skip"],
+  ),
+}, execute);
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
-  const { receiver, key, dryRun, yes, json } = args;
+  const { receiver, key, dryRun, json } = args;
   // Only the declarations say which receivers are ordered.
   const request: AppRequest = { app: "app" in args ? args.app : undefined, fallback: "example on its own database" };
   return await withApp(request, async (app) => {
     const { outbox, label } = app;
     await requireOrdered(app, receiver, "unblock a key of");
-    const { answer, preview } = await confirm(outbox, yes || dryRun, async (previewing) => {
-      const { passed } = await unblockKey(outbox, receiver, key, previewing);
-      const what = pluralize(passed, "dead delivery", "dead deliveries");
-      return passed === 0 ? null : `Let key ${key} of ${receiver} in ${label} go on past ${what}?`;
-    });
-    if (answer === "declined") return declined();
-    const confirmed = { ...preview?.options, dryRun: dryRun || answer === "skipped" };
-    const { passed } = await unblockKey(outbox, receiver, key, confirmed);
-    const what = pluralize(passed, "dead delivery", "dead deliveries");
-    reportShortfall(preview, passed);
-    if (passed === 0 && !preview?.size) printNotice(sanitize(`relay: key ${key} of ${receiver} is not blocked`));
+    const run = (options: UnblockKeyOptions) => unblockKey(outbox, receiver, key, options);
+    const dead = (count: number) => pluralize(count, "dead delivery", "dead deliveries");
+    const question = ({ passed }: Unblocked) =>
+      passed === 0 ? null : `Let key ${key} of ${receiver} in ${label} go on past ${dead(passed)}?`;
+    const asked = await confirm(outbox, args, run, question);
+    const { passed } = asked?.isEmpty ? asked.found : await run({ ...asked?.preview.options, dryRun });
+    reportShortfall(asked?.preview, passed);
+    if (passed === 0 && !asked?.preview.size) printNotice(`relay: key ${key} of ${receiver} is not blocked`);
+    const what = dead(passed);
     await printResult(json, { passed, dryRun }, () => `The key ${dryRun ? "would go" : "goes"} on past ${what}.`);
     return exitCodes.ok;
   });

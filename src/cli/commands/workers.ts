@@ -1,27 +1,24 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
-import { command, constant } from "@optique/core/primitives";
-import { type ListedWorker, listWorkers } from "../../operations/workers.ts";
+import type { InferValue } from "@optique/core/parser";
+import { type ListedWorker, listWorkers } from "../../operations/monitor/workers.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { appArgument, jsonOption } from "../options.ts";
 import { formatAge, printNotice } from "../output.ts";
 import { formatTable } from "../table.ts";
 
-/** `relay workers [APP]`. */
-const parser = command(
-  "workers",
-  object({ command: constant("workers"), app: appArgument(), json: jsonOption() }),
-  {
-    brief: message`List running and lost relays and consumers.`,
-    description: message`Lists each relay and consumer with its host, release, lanes, slots in use and last heartbeat. \
-One that has sent no heartbeat for 20 seconds is lost, and stays listed for an hour.`,
-    footer: exampleFooter(["relay workers ./shop/outbox.ts", "check that a deployment has replaced every relay"]),
-  },
-);
+const parser = object({ app: appArgument(), json: jsonOption() });
 
-/** Lists the workers. */
-export const workersCommand: Command = defineCommand("workers", parser, async ({ app, json }) => {
+/** `relay workers [APP]`. */
+export const workersCommand: Command = defineCommand("workers", parser, {
+  brief: message`List running and lost relays and consumers.`,
+  description: message`Lists each relay and consumer with its host, release, lanes, slots in use, messages being \
+published and last heartbeat. One that has sent no heartbeat for 20 seconds is lost, and stays listed for an hour.`,
+  footer: exampleFooter(["relay workers ./shop/outbox.ts", "check that a deployment has replaced every relay"]),
+}, execute);
+
+async function execute({ app, json }: InferValue<typeof parser>): Promise<number> {
   return await withApp({ app, fallback: "tables" }, async ({ outbox }) => {
     const workers = await listWorkers(outbox);
     if (workers === null) {
@@ -31,19 +28,20 @@ export const workersCommand: Command = defineCommand("workers", parser, async ({
     await printResult(json, { workers }, (width) => textOf(workers, width));
     return exitCodes.ok;
   });
-});
+}
 
-function textOf(workers: readonly ListedWorker[], width: number | undefined): string {
-  if (workers.length === 0) return "No relay or consumer has sent a heartbeat.";
+function textOf(workers: readonly ListedWorker[], width: number | undefined): string[] {
+  if (workers.length === 0) return ["No relay or consumer has sent a heartbeat."];
   return formatTable(
-    ["worker", "state", "host", "release", "serves", "slots", "heartbeat"],
-    workers.map(({ worker, isLost, host, release, consumer, lanes, busySlots, slots, heartbeatAgeMs }) => [
+    ["worker", "state", "host", "release", "serves", "slots", "publishing", "heartbeat"],
+    workers.map(({ worker, isLost, host, release, consumer, lanes, busySlots, slots, publishing, heartbeatAgeMs }) => [
       worker,
       isLost ? "lost" : "running",
       host,
       release || "-",
       consumer === null ? `lanes ${lanes.join(", ")}` : `consumer ${consumer}`,
       `${busySlots}/${slots}`,
+      String(publishing ?? "-"),
       `${formatAge(heartbeatAgeMs / 1000)} ago`,
     ]),
     { width, shrinks: [4, 2] },

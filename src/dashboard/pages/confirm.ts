@@ -1,6 +1,7 @@
 import { html } from "hono/html";
-import { showMessage } from "../../operations/attempt_history.ts";
-import { Preview } from "../../operations/preview.ts";
+import { showMessage } from "../../operations/inspect/attempt_history.ts";
+import { Preview } from "../../operations/shared/preview.ts";
+import { isSupported } from "../../storage/backend.ts";
 import { type Action, type ActionResult, INPUTS, returnUrl, selectionOf } from "../actions.ts";
 import { invalidMark } from "../filters.ts";
 import { type Fields, href, type PageContext, type RequestError, withUserInput } from "../request.ts";
@@ -8,11 +9,26 @@ import { payloadText } from "../ui/attempts.ts";
 import { code, type Content, facts, type Html, link, note, problem } from "../ui/components.ts";
 import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { causedEvents } from "./erase.ts";
 
 const DURATIONS = [["", "Until resumed"], ["15", "15 minutes"], ["60", "1 hour"], ["240", "4 hours"], [
   "1440",
   "1 day",
 ]];
+
+/** The rows that an action includes only on request, by action. */
+const CHOICES: Readonly<Record<string, { field: string; included: string; excluded: string }>> = {
+  retry: {
+    field: "scheduled",
+    included: "Scheduled deliveries are included, and will run before their time.",
+    excluded: "Deliveries scheduled for later are left out.",
+  },
+  erase: {
+    field: "caused",
+    included: "Events that these caused, directly or not, are included. So are any that a running handler fires later.",
+    excluded: "Events that these caused are left out.",
+  },
+};
 
 /**
  * Previews an action with a dry run, and asks for confirmation. The form carries the preview to any replica.
@@ -35,8 +51,10 @@ export async function confirmPage(
   const label = `${action.verb} ${plural(count, action.noun)}`;
   const selection = selectionOf(action, fields);
   const query = { ...selection, event: fields.event, back: fields.back };
-  const { scheduled, ...selectors } = selection;
+  const { scheduled: _, caused: __, ...selectors } = selection;
   const unaffected = new Set(selection.delivery?.split(",")).size - count;
+  const { name: outbox } = context.core;
+  const previewedIn = outbox && html`<input type="hidden" name="previewedIn" value="${outbox}">`;
   const submit = html`<button class="${action.isDestructive ? "danger" : "primary"}">${label}</button>`;
   return {
     title: count > 0 ? `${label}?` : "Nothing to change",
@@ -44,11 +62,11 @@ export async function confirmPage(
     body: html`
       <form class="card padded stack" method="post" action="${href(name, query)}">
         <input type="hidden" name="count" value="${count}">
-        <input type="hidden" name="preview" value="${preview.encode()}">
+        <input type="hidden" name="preview" value="${preview.encode()}">${previewedIn}
         <p>${count === 0 && "Nothing in this selection qualifies. "}${action.explanation}</p>
         ${facts({ ...selectors, delivery: selection.delivery?.replaceAll(",", ", "), ...countsOf(result) })}
         ${count > 0 && unaffected > 0 && note(`This does not apply to ${formatCount(unaffected)} of those selected.`)}
-        ${name === "retry" && scheduledChoice(query, scheduled === "1")}
+        ${choice(name, query)}
         ${await detailsOf(context, result)}
         ${count > 0 && inputs(action, context.fields, error)}
         ${error && problem(error.message)}
@@ -63,21 +81,22 @@ function countsOf({ counts = {} }: ActionResult): Record<string, string> {
 }
 
 // A link rather than a checkbox, because the choice needs a new preview.
-function scheduledChoice(query: Fields, isIncluded: boolean): Html {
-  const [tone, text, label] = isIncluded
-    ? ["warn", "Scheduled deliveries are included, and will run before their time.", "Leave them out"]
-    : ["quiet", "Deliveries scheduled for later are left out.", "Include them"];
-  const other = link(label, "retry", { ...query, scheduled: isIncluded ? undefined : "1" });
+function choice(name: string, query: Fields): Content {
+  const { field, included, excluded } = CHOICES[name] ?? {};
+  if (field === undefined) return undefined;
+  const isIncluded = query[field] === "1";
+  const [tone, text, label] = isIncluded ? ["warn", included, "Leave them out"] : ["quiet", excluded, "Include them"];
+  const other = link(label, name, { ...query, [field]: isIncluded ? undefined : "1" });
   return html`<div class="banner ${tone}"><p>${text}</p>${other}</div>`;
 }
 
 async function detailsOf(
   context: PageContext,
-  { count, messageIds = [], unreachable }: ActionResult,
+  { count, messageIds = [], unreachable, causedEventIds = [] }: ActionResult,
 ): Promise<Content> {
   const payloads: Content[] = [];
-  // A storage wrapper may lack the history, and must still be able to discard.
-  for (const id of context.core.storage.operations.messageHistory ? messageIds : []) {
+  // A storage wrapper may hide the history, and must still be able to discard.
+  for (const id of isSupported(context.core.storage.operations.messageHistory) ? messageIds : []) {
     const messages = await showMessage(context.outbox, id, { payload: true });
     const { payload } = messages.find(({ consumer }) => consumer === context.fields.consumer) ?? {};
     payloads.push(payload && section(["Message ", link(code(id), "message", { id })], payloadText(payload)));
@@ -87,6 +106,7 @@ async function detailsOf(
     payloads.length > 0 && count > payloads.length &&
     note(`${plural(count - payloads.length, "more message")} not shown.`),
     unreachable && section("Not erased", html`<ul>${unreachable.map((text) => html`<li>${text}</li>`)}</ul>`),
+    causedEventIds.length > 0 && causedEvents(causedEventIds),
   ];
 }
 

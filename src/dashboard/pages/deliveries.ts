@@ -1,8 +1,15 @@
 import { html } from "hono/html";
-import { listDeliveries, type ListedDelivery, type ListedStatus } from "../../operations/list_deliveries.ts";
+import { findWebhook, MAX_SEARCHED_ROWS, readWebhookId } from "../../operations/inspect/find_webhook.ts";
+import {
+  countDeliveries,
+  listDeliveries,
+  type ListedDelivery,
+  type ListedStatus,
+  type StatusCount,
+} from "../../operations/inspect/list_deliveries.ts";
 import { ACTIONS } from "../actions.ts";
 import { choiceOf, type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
-import { currentUrl, type PageContext } from "../request.ts";
+import { currentUrl, type PageContext, RequestError } from "../request.ts";
 import {
   badge,
   card,
@@ -13,15 +20,16 @@ import {
   type Html,
   link,
   muted,
+  note,
   table,
   time,
 } from "../ui/components.ts";
+import { formatCount } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
 const PAGE_SIZE = 50;
 
-const STATUS_CHOICES: Readonly<Record<ListedStatus | "owed", string>> = {
-  owed: "Owed (waiting, running or retrying)",
+const STATUS_LABELS: Readonly<Record<ListedStatus, string>> = {
   scheduled: "Scheduled",
   pending: "Waiting",
   claimed: "Running",
@@ -31,6 +39,8 @@ const STATUS_CHOICES: Readonly<Record<ListedStatus | "owed", string>> = {
   orphaned: "Orphaned",
   cancelled: "Cancelled",
 };
+
+const STATUS_CHOICES = { owed: "Owed (waiting, running or retrying)", ...STATUS_LABELS };
 
 /** Labels by action. */
 const BULK_ACTIONS = { retry: "Retry now", requeue: "Requeue", replayDeliveries: "Replay", cancel: "Cancel" };
@@ -49,9 +59,10 @@ export async function deliveriesPage(context: PageContext): Promise<Page> {
     ...PERIOD_FILTERS,
     { name: "event", label: "Event id" },
     { name: "fingerprint", label: "Fingerprint" },
+    { name: "webhook", label: "Webhook id" },
   ];
-  // A search by error may read every stored row, so it must not repeat by itself.
-  const isLive = [fields.after, fields.error, fields.fingerprint].every((value) => value === undefined);
+  // A search by error or webhook id may read every stored row, so it must not repeat by itself.
+  const isLive = [fields.after, fields.error, fields.fingerprint, fields.webhook].every((value) => value === undefined);
   return {
     title: "Deliveries",
     section: "deliveries",
@@ -65,8 +76,8 @@ async function results(context: PageContext): Promise<Content> {
   const { outbox, fields, readOnly } = context;
   const { receiver, target, key, event, fingerprint, error, after } = fields;
   const status = choiceOf(fields, "status", STATUS_CHOICES);
-  const { deliveries, next } = await listDeliveries(outbox, {
-    statuses: status === "owed" ? ["pending", "claimed", "failed"] : status && [status],
+  const webhookId = webhookIdOf(context);
+  const filters = {
     receivers: receiver === undefined ? undefined : [receiver],
     target,
     key,
@@ -74,20 +85,57 @@ async function results(context: PageContext): Promise<Content> {
     fingerprint: fingerprint?.toLowerCase(),
     error,
     ...periodOf(context),
-    after,
-    limit: PAGE_SIZE,
-  });
+  };
+  const statuses = status === "owed" ? ["pending", "claimed", "failed"] as const : status && [status];
+  const options = { ...filters, statuses, after, limit: PAGE_SIZE };
+  const { deliveries, next } =
+    await (webhookId ? findWebhook(outbox, webhookId, options) : listDeliveries(outbox, options));
+  const counts = !webhookId && await countDeliveries(outbox, filters);
   const rows = deliveries.map((delivery) => rowOf(context, delivery));
   const list = rows.length > 0 ? card("Results", table(COLUMNS, rows), !readOnly && toolbar()) : card(
     "Results",
-    empty("No deliveries found", "Pruned deliveries, and successes with keepSettled: false, are not listed."),
+    next === null
+      ? empty("No deliveries found", "Pruned deliveries, and successes with keepSettled: false, are not listed.")
+      : empty(
+        `Not among these ${formatCount(MAX_SEARCHED_ROWS)} deliveries`,
+        "Continue with older deliveries, or filter by the customer's target.",
+      ),
   );
   const goTo = (label: string, cursor: string | undefined): Html =>
     html`<a class="button" href="${currentUrl(context, { after: cursor })}">${label}</a>`;
   return [
+    counts && statusLinks(context, counts, status),
     html`<form aria-label="Selection"><input type="hidden" name="back" value="${currentUrl(context)}">${list}</form>`,
     html`<div class="row">${after && goTo("Newest", undefined)}${next && goTo("Older deliveries", next)}</div>`,
   ];
+}
+
+function webhookIdOf({ fields: { webhook } }: PageContext): string | undefined {
+  const id = webhook && readWebhookId(webhook);
+  if (webhook === undefined || id) return id;
+  throw new RequestError(400, "That is not a webhook id. Paste the UUID from the webhook-id header.", "webhook");
+}
+
+/** How many deliveries match the other filters in each status. Each count links to its deliveries. */
+function statusLinks(
+  context: PageContext,
+  counts: Record<ListedStatus, StatusCount>,
+  chosen: string | undefined,
+): Html {
+  const item = (status: string | undefined, label: Content): Html =>
+    html`
+      <a href="${currentUrl(context, { status, after: undefined })}" ${status === chosen &&
+        "aria-current=true"}>${label}</a>
+    `;
+  const links = Object.entries(STATUS_LABELS).map(([status, label]) => {
+    const { count, isPartial } = counts[status as ListedStatus];
+    return item(status, html`${label} <strong>${formatCount(count)}${isPartial && "+"}</strong>`);
+  });
+  const caveat = Object.values(counts).some(({ isPartial }) => isPartial) &&
+    note("+ means at least");
+  return html`<div class="row counts" role="group" aria-label="Counts by status">${
+    item(undefined, "All")
+  }${links}${caveat}</div>`;
 }
 
 // Each button opens its action's preview with the selected ids.
@@ -115,7 +163,7 @@ function rowOf(context: PageContext, delivery: ListedDelivery): Content[] {
           <span>${receiver}</span>
           ${target && link(target, "targets", { receiver, target })}
         </div>
-        ${status !== "succeeded" && lastError && html`<p class="note excerpt">${lastError.split("\n", 1)}</p>`}
+        ${status !== "succeeded" && lastError && html`<p class="note excerpt">${lastError.split(/\r?\n/, 1)}</p>`}
       </div>
     </div>
   `;
@@ -129,7 +177,7 @@ function rowOf(context: PageContext, delivery: ListedDelivery): Content[] {
   return [
     subject,
     badge(status),
-    html`<div>${event}</div>${key && muted(code(key))}`,
+    html`<div class="name"><div>${event}</div>${key && muted(code(key))}</div>`,
     `${delivery.attempts} of ${delivery.maxAttempts}`,
     when,
   ];

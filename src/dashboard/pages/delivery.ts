@@ -1,6 +1,6 @@
 import { html } from "hono/html";
-import type { ShownDelivery } from "../../operations/show.ts";
-import { showDelivery } from "../../operations/show_delivery.ts";
+import type { ShownDelivery } from "../../operations/inspect/show.ts";
+import { showDelivery } from "../../operations/inspect/show_delivery.ts";
 import { currentUrl, type Fields, type PageContext, RequestError, required } from "../request.ts";
 import { failureSteps, step } from "../ui/attempts.ts";
 import {

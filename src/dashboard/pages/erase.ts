@@ -1,8 +1,10 @@
 import { html } from "hono/html";
 import { control } from "../filters.ts";
 import type { PageContext, RequestError } from "../request.ts";
-import { problem } from "../ui/components.ts";
+import { type Html, problem } from "../ui/components.ts";
+import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { relayCommand } from "../../util/outbox_name.ts";
 
 const SUBJECTS = [{ name: "key", label: "Event key" }, { name: "actor", label: "Actor" }, {
   name: "event",
@@ -24,4 +26,30 @@ export function erasePage({ fields }: PageContext, error?: RequestError): Page {
       </form>
     `,
   };
+}
+
+/** The result of an erasure that left caused events. */
+export function erasedPage(count: number, causedEventIds: readonly string[], nextUrl: string): Page {
+  return {
+    title: `Erased ${plural(count, "record")}`,
+    kind: "dialog",
+    body: html`
+      <div class="card padded stack">
+        <div class="banner warn"><p>Copy these ids before you continue. The erased key or actor no longer finds them.</p></div>
+        ${causedEvents(causedEventIds)}
+        <div><a class="button" href="${nextUrl}">Continue</a></div>
+      </div>
+    `,
+  };
+}
+
+/** Lists the caused events that an erasure leaves, one id per line so that the command line can read them. */
+export function causedEvents(ids: readonly string[]): Html {
+  return html`
+    <section class="detail">
+      <h2>${plural(ids.length, "caused event")} not erased</h2>
+      <p>Their payloads may hold the same data. <code>${relayCommand("erase")} --event-id -</code> reads this list.</p>
+      <pre>${ids.join("\n")}</pre>
+    </section>
+  `;
 }

@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { type EventSummary, showEvent, type ShownEvent } from "../../operations/show.ts";
+import { type EventSummary, showEvent, type ShownEvent } from "../../operations/inspect/show.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { payloadText } from "../ui/attempts.ts";

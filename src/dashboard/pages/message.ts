@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { showMessage, type ShownMessage } from "../../operations/attempt_history.ts";
+import { showMessage, type ShownMessage } from "../../operations/inspect/attempt_history.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { failureSteps, payloadText } from "../ui/attempts.ts";
 import { actionButton, badge, card, code, type Content, type Html, muted } from "../ui/components.ts";

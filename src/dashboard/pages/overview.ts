@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import { recentActivity } from "../../operations/summaries/activity.ts";
 import { countFailedMessages } from "../../operations/summaries/errors.ts";
 import { summarizeReceivers } from "../../operations/summaries/receivers.ts";
-import { listWorkers } from "../../operations/workers.ts";
+import { listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
 import { backlogStats, countLink, oldestAge, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";

@@ -1,6 +1,5 @@
 import { html } from "hono/html";
-import type { ReceiverPolicy } from "../../declaration/receiver_policy.ts";
-import { listTargets, type TargetCondition } from "../../operations/list_targets.ts";
+import { listTargets, type TargetCondition } from "../../operations/inspect/list_targets.ts";
 import { recentActivity } from "../../operations/summaries/activity.ts";
 import { deliveryErrors } from "../../operations/summaries/errors.ts";
 import {
@@ -10,6 +9,7 @@ import {
   type ReceiverSummary,
   summarizeReceivers,
 } from "../../operations/summaries/receivers.ts";
+import { isSupported } from "../../storage/backend.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { backlogStats, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf } from "../ui/charts.ts";
@@ -23,7 +23,6 @@ import {
   deliveryLink,
   empty,
   eventLink,
-  facts,
   link,
   missingMember,
   muted,
@@ -32,8 +31,9 @@ import {
   tally,
   time,
 } from "../ui/components.ts";
-import { formatCount, formatDuration, plural } from "../ui/format.ts";
+import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { policyFacts } from "../ui/policy.ts";
 import { deliveryGroups } from "./failures.ts";
 
 const MAX_TARGETS = 10;
@@ -66,7 +66,7 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   const side = policy
     ? card(
       "Policy",
-      policyFacts(context, key, policy),
+      policyFacts(core, key, policy),
       !isPaused("lane") && actionButton(context, "Pause lane", "pause", { lane: policy.lane }),
     )
     : card("Policy", empty("Not declared here", "Pause or requeue it from the application that lists it."));
@@ -100,18 +100,24 @@ export async function receiverPage(context: PageContext): Promise<Page> {
   };
 }
 
-async function targetsCard({ outbox, core }: PageContext, receiver: string): Promise<Content> {
+async function targetsCard(context: PageContext, receiver: string): Promise<Content> {
+  const { outbox, core } = context;
   const hasTargets = Boolean(core.registry.receivers.get(receiver)?.policy.targets);
-  if (!core.storage.operations.deliveryLog) return hasTargets && missingMember("targets", "operations.deliveryLog");
+  if (!isSupported(core.storage.operations.deliveryLog.targets)) {
+    return hasTargets && missingMember("targets", "operations.deliveryLog");
+  }
   const { targets, total, areSuspensionsPartial } = await listTargets(outbox, {
     receivers: [receiver],
     conditions: NEEDS_ATTENTION,
     limit: MAX_TARGETS,
   });
   if (total === 0 && !hasTargets) return null;
-  const rows = targets.map(({ target, condition, owed, failing, dead }) => [
+  const rows = targets.map(({ target, condition, owed, failing, dead, suspendedUntil }) => [
     link(target, "targets", { receiver, target }),
-    badge(condition),
+    [
+      badge(condition),
+      condition === "suspended" && suspendedUntil && note(["next try ", time(context, suspendedUntil)]),
+    ],
     tally(owed),
     tally(failing, "warn"),
     tally(dead, "bad"),
@@ -141,26 +147,4 @@ async function queueCard(context: PageContext, { receiverKey, owed, scheduled }:
   const columns = { Delivery: "", Event: "wide", Status: "", Due: "number" };
   const aside = owed + scheduled > rows.length && muted(`the first ${rows.length} of ${formatCount(owed + scheduled)}`);
   return card("Next in line", rows.length > 0 ? table(columns, rows) : empty("Nothing is owed"), aside);
-}
-
-function policyFacts({ core: { registry, settings } }: PageContext, key: string, policy: ReceiverPolicy): Content {
-  const { limits, giveUpAfterMs, timeoutMs = settings.timeoutMs } = policy;
-  const { backoffBaseMs = settings.backoffBaseMs, backoffCapMs = settings.backoffCapMs } = policy;
-  const events = [...registry.events.keys()].filter((name) =>
-    registry.receiversOf(name).some((one) => one.key === key)
-  );
-  return facts({
-    Events: events.map((name, index) => [index > 0 && ", ", link(name, "events", { name })]),
-    Lane: policy.lane,
-    Broker: policy.publishes?.broker,
-    Attempts: policy.maxAttempts ?? settings.maxAttempts,
-    Backoff: `${formatDuration(backoffBaseMs)}, doubling up to ${formatDuration(backoffCapMs)}`,
-    "Gives up after": giveUpAfterMs && formatDuration(giveUpAfterMs),
-    Timeout: timeoutMs === null ? "none" : formatDuration(timeoutMs),
-    Lease: formatDuration(policy.leaseMs ?? settings.leaseMs),
-    Ordering: policy.ordered ? `by key (onDead: ${policy.onDead})` : "none",
-    Concurrency: limits?.concurrency,
-    "Global concurrency": limits?.globalConcurrency,
-    "Rate limit": limits?.rate && `${limits.rate.max} per ${formatDuration(limits.rate.perMs)}`,
-  });
 }

@@ -1,12 +1,13 @@
 import { html } from "hono/html";
-import { showMessage } from "../../operations/attempt_history.ts";
-import { listDeliveries } from "../../operations/list_deliveries.ts";
-import { listEvents } from "../../operations/list_events.ts";
-import { listTargets } from "../../operations/list_targets.ts";
-import { eventIdOfDelivery, unknownIds } from "../../operations/lookups.ts";
+import { showMessage } from "../../operations/inspect/attempt_history.ts";
+import { isDerivedMessageId, readWebhookId, WEBHOOK_ID_LABEL } from "../../operations/inspect/find_webhook.ts";
+import { listDeliveries } from "../../operations/inspect/list_deliveries.ts";
+import { listEvents } from "../../operations/inspect/list_events.ts";
+import { listTargets } from "../../operations/inspect/list_targets.ts";
+import { eventIdOfDelivery, unknownIds } from "../../operations/inspect/lookups.ts";
 import { causationTree } from "../../operations/summaries/causation.ts";
+import { isSupported } from "../../storage/backend.ts";
 import { isDeliveryId } from "../../storage/shared/keys.ts";
-import { isEventId } from "../../util/uuid.ts";
 import { type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
 import { currentUrl, href, type PageContext, readFilter } from "../request.ts";
 import {
@@ -37,9 +38,9 @@ export async function resolveSearch({ outbox, core, fields }: PageContext): Prom
   if (name) return href("events", { name });
   const key = among(core.registry.durableKeys);
   if (key) return href("receiver", { key });
-  if (isEventId(lower) && (await unknownIds(outbox, { eventIds: [lower], deliveryIds: [] })).events.length === 0) {
-    return href("event", { id: lower });
-  }
+  const uuid = readWebhookId(text);
+  const isEvent = uuid && (await unknownIds(outbox, { eventIds: [uuid], deliveryIds: [] })).events.length === 0;
+  if (isEvent && uuid === lower) return href("event", { id: uuid });
   // A bare number may also be a key, such as an order's; the results then offer both.
   const deliveryId = text.startsWith("#") ? text.slice(1) : "";
   if (isDeliveryId(deliveryId) && await eventIdOfDelivery(outbox, deliveryId)) {
@@ -49,11 +50,14 @@ export async function resolveSearch({ outbox, core, fields }: PageContext): Prom
     if ((await causationTree(core, id)).roots.length > 0) return href("flow", { id });
     if ((await showMessage(outbox, id)).length > 0) return href("message", { id });
   }
-  const isTarget = core.storage.operations.deliveryLog && (await listTargets(outbox, { target: text, limit: 1 })).total;
-  if (!isTarget) return href("events", { key: text });
+  const isTarget = isSupported(core.storage.operations.deliveryLog.targets) &&
+    (await listTargets(outbox, { target: text, limit: 1 })).total > 0;
+  const isWebhook = uuid && (isEvent || isDerivedMessageId(uuid) || WEBHOOK_ID_LABEL.test(text));
+  if (!isTarget && !isWebhook) return href("events", { key: text });
   // A customer's id is often both a target and a key.
   const { events } = await listEvents(outbox, { key: text, limit: 1 });
-  return events.length > 0 ? href("events", { key: text, target: text }) : href("targets", { target: text });
+  if (events.length > 0) return href("events", { key: text, target: isTarget ? text : undefined });
+  return isTarget ? href("targets", { target: text }) : href("deliveries", { webhook: uuid });
 }
 
 /** Events that match the filters, newest first. */
@@ -98,7 +102,7 @@ async function otherMeanings(
 ): Promise<Content[]> {
   const isListedTarget = fields.target === key;
   // Finding a target that only has successes reads every delivery, so it is the last resort.
-  const isOtherTarget = !isListedTarget && !hasEvents && core.storage.operations.deliveryLog &&
+  const isOtherTarget = !isListedTarget && !hasEvents && isSupported(core.storage.operations.deliveryLog.targets) &&
     (await listDeliveries(outbox, { target: key, limit: 1 })).deliveries.length > 0;
   return [
     isDeliveryId(key) && await eventIdOfDelivery(outbox, key) && deliveryLink(key, `Go to delivery ${key}`),

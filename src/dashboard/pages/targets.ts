@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { listTargets, type TargetSummary } from "../../operations/list_targets.ts";
+import { listTargets, type TargetSummary } from "../../operations/inspect/list_targets.ts";
 import { choiceOf, type FilterField, withFilters } from "../filters.ts";
 import { currentUrl, type PageContext } from "../request.ts";
 import {
@@ -14,7 +14,7 @@ import {
   note,
   time,
 } from "../ui/components.ts";
-import { formatCount, formatDuration, plural } from "../ui/format.ts";
+import { formatCount, formatDuration, formatTime, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
 const MAX_TARGETS = 100;
@@ -74,7 +74,7 @@ async function results(context: PageContext): Promise<Content> {
 }
 
 function targetItem(context: PageContext, summary: TargetSummary): Html {
-  const { receiverKey: receiver, target, condition, oldestOwedSince, lastError, pause } = summary;
+  const { receiverKey: receiver, target, condition, oldestOwedSince, lastError, pause, suspendedUntil } = summary;
   const count = (value: number, label: string, status?: string): Content =>
     value > 0 && link(`${formatCount(value)} ${label}`, "deliveries", { receiver, target, status });
   const counts = [
@@ -94,6 +94,9 @@ function targetItem(context: PageContext, summary: TargetSummary): Html {
     pause.until && [" and resumes ", time(context, pause.until)],
     pause.reason && `: ${pause.reason}`,
   ];
+  const suspended = suspendedUntil
+    ? [`Suspended until ${formatTime(suspendedUntil)} (`, time(context, suspendedUntil), ")"]
+    : condition === "suspended" && "Suspended until an attempt succeeds";
   return html`
     <article class="item" aria-label="${target}">
       <div class="row spread">
@@ -104,6 +107,7 @@ function targetItem(context: PageContext, summary: TargetSummary): Html {
         <div class="row">${actionsOf(context, summary)}</div>
       </div>
       ${paused && html`<p class="held">${paused}</p>`}
+      ${suspended && html`<p class="held">${suspended}</p>`}
       ${lastError && html`<pre>${lastError}</pre>`}
     </article>
   `;

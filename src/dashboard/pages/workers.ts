@@ -1,6 +1,6 @@
-import { type ListedWorker, listWorkers } from "../../operations/workers.ts";
+import { type ListedWorker, listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
-import { badge, card, code, type Content, empty, missingMember, muted, table, time } from "../ui/components.ts";
+import { badge, card, code, type Content, empty, muted, table, time } from "../ui/components.ts";
 import type { Page } from "../ui/layout.ts";
 
 const COLUMNS = {
@@ -10,16 +10,18 @@ const COLUMNS = {
   Release: "wide",
   Serves: "wide",
   "Slots in use": "number wide",
+  Publishing: "number wide",
   Heartbeat: "number",
 };
 
 /** The relays and consumers that send heartbeats, lost ones first. */
 export async function workersPage(context: PageContext): Promise<Page> {
   const workers = await listWorkers(context.outbox);
-  const body = !context.core.storage.heartbeats
-    ? missingMember("workers", "heartbeats")
-    : workers === null
-    ? empty("The heartbeats cannot be read", "Run the migrations, and grant this role select on the table heartbeats.")
+  const body = workers === null
+    ? empty(
+      "The heartbeats cannot be read",
+      "Run the migrations, and grant this role select on the table heartbeats. A storage wrapper must forward heartbeats.",
+    )
     : workers.length === 0
     ? empty("No heartbeats", "A worker appears five seconds after it starts. Releases up to 0.2.0 never do.")
     : table(COLUMNS, workers.map((worker) => cellsOf(context, worker)));
@@ -41,6 +43,7 @@ function cellsOf(context: PageContext, worker: ListedWorker): Content[] {
     [`${app} ${release} `, muted(`owed ${version}`)],
     consumer === null ? [muted("lanes "), lanes.join(", ")] : [muted("consumer "), `${consumer}: ${topics.join(", ")}`],
     `${worker.busySlots} of ${worker.slots}`,
+    worker.publishing ?? muted("–"),
     time(context, context.nowMs - worker.heartbeatAgeMs),
   ];
 }

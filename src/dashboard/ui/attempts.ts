@@ -1,11 +1,12 @@
 // The parts that the pages of events, deliveries and messages share.
 import { html } from "hono/html";
-import { type FailedAttempt, formatErrorDetail } from "../../operations/attempt_history.ts";
-import type { ShownPayload } from "../../operations/shown_payload.ts";
-import { foldStack } from "../../operations/stack_frames.ts";
+import { type FailedAttempt, formatErrorDetail } from "../../operations/inspect/attempt_history.ts";
+import type { ShownPayload } from "../../operations/inspect/shown_payload.ts";
+import { foldStack } from "../../operations/inspect/stack_frames.ts";
 import type { PageContext } from "../request.ts";
 import { type Content, type Html, muted, note, time, type Tone } from "./components.ts";
 import { formatDuration, plural } from "./format.ts";
+import { relayCommand } from "../../util/outbox_name.ts";
 
 const MAX_PAYLOAD_LENGTH = 50_000;
 
@@ -39,7 +40,7 @@ export function payloadText(payload: ShownPayload): Content {
   const text = JSON.stringify(payload.value ?? null, null, 2);
   return [
     html`<pre>${text.slice(0, MAX_PAYLOAD_LENGTH)}</pre>`,
-    text.length > MAX_PAYLOAD_LENGTH && note('Truncated; "relay show --payload" prints all of it.'),
+    text.length > MAX_PAYLOAD_LENGTH && note(`Truncated; "${relayCommand("show")} --payload" prints all of it.`),
   ];
 }
 

@@ -99,7 +99,7 @@ export function note(content: Content): Html {
   return html`<p class="note">${content}</p>`;
 }
 
-/** Stands in for content whose query is missing from a storage wrapper written for an earlier release. */
+/** Stands in for content whose query a storage wrapper hides. */
 export function missingMember(content: string, member: string): Html {
   return note(`To see ${content}, forward ${member} in your storage wrapper.`);
 }

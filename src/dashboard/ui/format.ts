@@ -12,6 +12,11 @@ export function plural(count: number, noun: string): string {
   return `${text} ${text === "1" ? noun : `${noun.replace(/y$/, "ie")}s`}`;
 }
 
+/** Formats `2026-01-31 14:30:00 UTC`. */
+export function formatTime(at: Date): string {
+  return at.toISOString().replace("T", " ").replace(/\.\d+Z$/, " UTC");
+}
+
 /** Formats a duration in its two largest units, such as `4m 12s`. */
 export function formatDuration(ms: number): string {
   const [major, minor] = UNITS.filter(([, size]) => size <= ms);

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { escapeControls, escapeEachLine } from "../../util/escape.ts";
 import { href } from "../request.ts";
 import { assetUrl } from "./assets.ts";
 import { button, type Content, type Html, muted } from "./components.ts";
@@ -12,8 +13,11 @@ const SECTIONS = {
   workers: "Workers",
 };
 
-/** Text between tags. Escaping keeps `<` and `>` out of both text and attribute values. */
-const TEXT_NODE = />[^<]+/g;
+/**
+ * A form's value, which must be submitted unchanged; preformatted text, which keeps its lines; or a control character
+ * other than the line breaks of the templates, which come before indentation. Users' text has no raw `<` or `"`.
+ */
+const PART = /value="[^"]*"|<pre\b.*?<\/pre>|(?!\n+ )[^ -~]/gsu;
 
 /** A page's content, without the surrounding layout. */
 export interface Page {
@@ -31,19 +35,21 @@ export interface Page {
 /** What the navigation bar shows to an authorized user. */
 export interface Viewer {
   readonly appName: string;
+  /** The chosen outbox, if it has a name. */
+  readonly outbox?: string | undefined;
+  /** The names to choose from. */
+  readonly outboxes?: readonly string[];
   readonly actor: string;
   readonly readOnly: boolean;
   readonly canSignOut: boolean;
 }
 
-/**
- * Renders a whole document. Bidirectional control characters are shown as escapes, so that stored text can neither
- * reorder its surroundings nor pass for other text. Attributes keep them, because forms must submit the exact value.
- */
+/** Renders a whole document, with control characters shown as escapes. */
 export async function layout(page: Page, viewer?: Viewer, notice?: string): Promise<string> {
-  const escape = (control: string): string => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return String(await documentOf(page, viewer, notice))
-    .replaceAll(TEXT_NODE, (text) => text.replaceAll(/\p{Bidi_Control}/gu, escape));
+  return String(await documentOf(page, viewer, notice)).replaceAll(PART, (part) => {
+    if (part.startsWith('value="')) return part;
+    return part.startsWith("<pre") ? escapeEachLine(part) : escapeControls(part);
+  });
 }
 
 function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
@@ -58,7 +64,7 @@ function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
       <head>
         <meta charset="utf-8">
         <meta name="viewport" content="width=device-width, initial-scale=1">
-        <title>${page.title} · owed</title>
+        <title>${[page.title, viewer?.outbox, "owed"].filter(Boolean).join(" · ")}</title>
         <link rel="icon" href="${assetUrl("icon.svg")}">
         <link rel="stylesheet" href="${assetUrl("style.css")}">
         <script type="module" src="${assetUrl("script.js")}"></script>
@@ -73,6 +79,7 @@ function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
           ${viewer && navigation(page, viewer)}
         </header>
         <main class="stack ${!page.status && page.kind}">
+          ${viewer?.outbox && switcher(page, viewer)}
           <div id="stale" class="banner bad" role="alert" hidden>
             <p>This page could not be refreshed and is out of date. Reload it to see why.</p>
           </div>
@@ -110,6 +117,20 @@ function navigation({ section }: Page, { actor, readOnly, canSignOut }: Viewer):
       ${muted(readOnly ? `${actor} (read-only)` : actor)}
       ${canSignOut && signOut}
     </div>
+  `;
+}
+
+/** Leads to the same section of another outbox. Ids and filters stay behind, since they mean other rows there. */
+function switcher({ section = "overview" }: Page, { outbox, outboxes = [] }: Viewer): Html {
+  if (outboxes.length < 2) return html`<div class="row">${muted("Outbox")} <strong>${outbox}</strong></div>`;
+  const options = outboxes.map((name) => html`<option ${name === outbox && "selected"}>${name}</option>`);
+  return html`
+    <form id="switcher" class="row">
+      <input type="hidden" name="page" value="${section}">
+      <label for="outbox">Outbox</label>
+      <div><select id="outbox" name="outbox">${options}</select></div>
+      <button>Switch</button>
+    </form>
   `;
 }
 

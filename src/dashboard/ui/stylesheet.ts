@@ -108,6 +108,9 @@ dt::first-letter { text-transform: uppercase; }
 .card > header .toolbar .button { margin-block: 0; }
 .check { display: none; align-items: center; gap: 8px; margin-right: 6px; font-weight: 400; }
 .script .check { display: flex; }
+.counts a { padding: 5px 11px; border: 1px solid var(--border); border-radius: 16px; background: var(--surface); color: var(--muted); }
+.counts a:hover, .counts [aria-current] { border-color: var(--accent); color: var(--text); text-decoration: none; }
+.counts { gap: 8px; }
 .pick { display: flex; gap: 12px; }
 .pick > input { margin-top: 3px; }
 .excerpt { display: -webkit-box; overflow: hidden; -webkit-box-orient: vertical; -webkit-line-clamp: 2; }
@@ -123,9 +126,15 @@ tr > :first-child { padding-left: 20px; }
 tr > :last-child { padding-right: 20px; }
 tbody tr:hover { background: var(--inset); }
 th, td .badge, .number { white-space: nowrap; }
+/* Without its own minimum width, a name would break anywhere to make room for a long error. */
+.name { display: block; width: max-content; max-width: 20vw; }
 .number { text-align: right; font-variant-numeric: tabular-nums; }
-figure { padding: 16px 20px 10px; }
-figcaption { display: flex; justify-content: space-between; margin-top: 6px; color: var(--muted); font-size: 12px; }
+figure { display: grid; grid-template-columns: auto 1fr; column-gap: 8px; padding: 20px 20px 10px; }
+figure .bars { border-top: 1px solid var(--border); background: linear-gradient(var(--border) 0 0) center / 100% 1px no-repeat; }
+.scale { display: grid; align-content: space-between; margin-block: -6px; color: var(--muted); font-size: 12px; line-height: 1; text-align: right; }
+figcaption { grid-column: 2; display: flex; gap: 8px; justify-content: space-between; margin-top: 6px; color: var(--muted); font-size: 12px; }
+figcaption > :nth-child(odd) { flex: none; }
+figcaption > :nth-child(even) { text-align: center; }
 .bars { display: block; width: 100%; height: 96px; border-bottom: 1px solid var(--border); }
 .bars path { fill: var(--fill); }
 td .bars { width: 160px; height: 22px; margin-left: auto; }

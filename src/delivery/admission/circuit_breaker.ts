@@ -1,8 +1,11 @@
 import type { Receiver } from "../../declaration/receiver.ts";
+import { blameFor, type FailureCause } from "../../util/failure_policy.ts";
 import { MAX_TARGETS } from "./target_shares.ts";
 
 const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;
+/** An ambiguous failure lengthens the wait slowly, so that a run of bad events does not hold up the next good one. */
+const AMBIGUOUS_WEIGHT = 1 / 8;
 /** How long a probe holds back other receivers or targets, which may be faster. */
 const PROBE_PATIENCE_MS = 1_000;
 /** How long a circuit that others are using again waits for a probe. Until then, each claim costs an extra query. */
@@ -16,8 +19,10 @@ interface Suspension {
   probeUntil: number;
   /** The receivers that asked for it. Only they can show that it is over, so the others resume without a probe. */
   readonly causes: Set<string>;
-  /** Consecutive times that the destination was unavailable. */
-  outages: number;
+  /** How many times the wait has doubled. */
+  doublings: number;
+  /** Why the destination was last unavailable; undefined after only deferrals. */
+  outage: FailureCause | undefined;
 }
 
 /** The single delivery that is let through after a suspension. */
@@ -26,6 +31,15 @@ export interface Probe {
   readonly circuit: string;
   /** The end of the suspension that it follows. */
   readonly until: number;
+}
+
+/** A delivery's failure to reach its destination. */
+export interface Unavailability {
+  readonly receiverKey?: string;
+  /** Without a cause, it is an outage. */
+  readonly cause?: FailureCause | undefined;
+  /** Whether the delivery has failed before. */
+  readonly isRetry?: boolean;
 }
 
 /** Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver. */
@@ -70,20 +84,28 @@ export class CircuitBreaker {
   }
 
   /**
-   * Suspends a circuit whose destination is unavailable, for longer after each consecutive outage.
+   * Suspends a circuit whose destination is unavailable, for longer after each consecutive outage. A retry that fails
+   * ambiguously says nothing new about the destination: it opens no circuit, and delays the next probe only briefly.
    *
-   * @returns the length in milliseconds, or undefined if the circuit was already suspended
+   * @returns the length in milliseconds, or undefined if no new wait began
    */
-  trip(
-    circuit: string,
-    lengthMs: (outages: number) => number = outageWaitMs,
-    receiverKey?: string,
-  ): number | undefined {
+  trip(circuit: string, { receiverKey, cause, isRetry = false }: Unavailability = {}): number | undefined {
+    const isAmbiguous = cause !== undefined && blameFor(cause) === "either";
+    const isInconclusive = isAmbiguous && isRetry;
+    if (isInconclusive && !this.#suspensions.has(circuit)) return undefined;
     const suspension = this.#open(circuit, receiverKey);
+    suspension.outage = cause ?? "unknown";
     if (suspension.until > this.#now()) return undefined;
-    const ms = lengthMs(++suspension.outages);
+    const ms = outageWaitMs(isInconclusive ? 0 : suspension.doublings);
+    if (!isInconclusive) suspension.doublings += isAmbiguous ? AMBIGUOUS_WEIGHT : 1;
     suspension.until = this.#now() + ms;
     return ms;
+  }
+
+  /** Why the receiver's destination is unavailable; undefined once it has recovered. */
+  outageOf(circuit: string, receiverKey: string): FailureCause | undefined {
+    const suspension = this.#suspensions.get(circuit);
+    return suspension?.causes.has(receiverKey) ? suspension.outage : undefined;
   }
 
   /** Milliseconds until a delivery may start: 0 if one may now, Infinity if a probe must end first. */
@@ -93,9 +115,10 @@ export class CircuitBreaker {
     return Math.max(0, Math.max(suspension.until, suspension.probe ? suspension.probeUntil : -Infinity) - this.#now());
   }
 
-  /** Whether no delivery may start. */
-  isSuspended(circuit: string, receiverKey?: string): boolean {
-    return this.remainingMs(circuit, receiverKey) > 0;
+  /** Whether a delivery may not start. One of its `probes` exempts it, unless the suspension was extended since. */
+  isSuspended(circuit: string, receiverKey?: string, probes?: readonly Probe[]): boolean {
+    if (this.remainingMs(circuit, receiverKey) === 0) return false;
+    return probes?.find(({ breaker }) => breaker === this)?.until !== this.#suspensions.get(circuit)!.until;
   }
 
   /** The circuits on which no delivery may start. */
@@ -148,7 +171,16 @@ export class CircuitBreaker {
 
   #open(circuit: string, receiverKey: string | undefined): Suspension {
     const suspension = this.#suspensions.get(circuit) ??
-      { until: -Infinity, probe: undefined, probeUntil: Infinity, causes: new Set<string>(), outages: 0 };
+      {
+        until: -Infinity,
+        probe: undefined,
+        probeUntil: Infinity,
+        causes: new Set<string>(),
+        doublings: 0,
+        outage: undefined,
+      };
+    // A probe that began before this failure cannot show that it is over, so nothing waits for it.
+    suspension.probe = undefined;
     if (receiverKey !== undefined) suspension.causes.add(receiverKey);
     this.#suspensions.delete(circuit);
     this.#suspensions.set(circuit, suspension);
@@ -159,6 +191,6 @@ export class CircuitBreaker {
 }
 
 /** Doubles with each outage, with jitter so that relays do not probe together. */
-function outageWaitMs(outages: number): number {
-  return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** (outages - 1), MAX_OUTAGE_WAIT_MS) * (0.75 + Math.random() / 4);
+function outageWaitMs(doublings: number): number {
+  return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** doublings, MAX_OUTAGE_WAIT_MS) * (0.75 + Math.random() / 4);
 }

@@ -3,6 +3,38 @@ import { type CircuitBreaker, circuitOf } from "./circuit_breaker.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 
+/** A receiver's recent service. */
+export interface Turn {
+  /** The number of its latest start among all starts. */
+  lastStart: number;
+  /** Whether its latest claim found rows. */
+  hadRows: boolean;
+}
+
+/** Numbers the starts of deliveries. It belongs to the outbox, so that turns continue across `deliverPending` calls. */
+export class Rotation {
+  readonly #turns = new Map<string, Turn>();
+  #last = 0;
+
+  next(): number {
+    return ++this.#last;
+  }
+
+  turnOf(receiverKey: string): Turn {
+    let turn = this.#turns.get(receiverKey);
+    if (turn === undefined) this.#turns.set(receiverKey, turn = { lastStart: 0, hadRows: false });
+    return turn;
+  }
+}
+
+/** What the states of all receivers share. */
+export interface ReceiverInputs {
+  readonly fairLanes: ReadonlySet<string>;
+  readonly rotation: Rotation;
+  /** Monotonic milliseconds. */
+  now(): number;
+}
+
 /** What admission tracks for one receiver. */
 export class ReceiverState extends Share {
   readonly key: string;
@@ -10,6 +42,8 @@ export class ReceiverState extends Share {
   readonly receiver: Receiver | undefined;
   readonly circuit: string | undefined;
   readonly pool: SlotPool;
+  readonly turn: Turn;
+  readonly isInFairLane: boolean;
   /** A batch receiver fills a slot with a whole batch. */
   readonly rowsPerSlot: number;
   readonly targets: TargetShares | undefined;
@@ -24,20 +58,25 @@ export class ReceiverState extends Share {
    * as start in time, so that its rows do not wait here while another relay could run them.
    */
   prefetch = Infinity;
-  /** The number of its latest start among all receivers' starts. */
-  lastStart = 0;
   /** The pool's `released` when its rows last waited too long. */
   releasedAtExpiry = 0;
   /** Whether a target was refused for lack of a slot since the last claim. */
   hasRefusedTarget = false;
 
-  constructor(key: string, receiver: Receiver | undefined, pool: SlotPool, now: () => number) {
+  constructor(
+    key: string,
+    receiver: Receiver | undefined,
+    pool: SlotPool,
+    { rotation, fairLanes, now }: ReceiverInputs,
+  ) {
     const { limits, targets, batch } = receiver?.policy ?? {};
     super(Math.min(limits?.concurrency ?? Infinity, limits?.globalConcurrency ?? Infinity), targets !== undefined);
     this.key = key;
     this.receiver = receiver;
     this.circuit = receiver && circuitOf(receiver);
     this.pool = pool;
+    this.turn = rotation.turnOf(key);
+    this.isInFairLane = receiver !== undefined && fairLanes.has(receiver.policy.lane);
     this.rowsPerSlot = batch?.max ?? 1;
     this.targets = targets && new TargetShares(pool, this, now, limits?.perTarget?.concurrency);
   }
@@ -45,6 +84,10 @@ export class ReceiverState extends Share {
   /** The row's circuit in `targetBreaker`. Old rows may have a target although the receiver no longer has any. */
   targetOf({ target }: { readonly target: string }): string {
     return this.hasTargets ? target : "";
+  }
+
+  get lastStart(): number {
+    return this.turn.lastStart;
   }
 
   /** How many more slots it may take now. */

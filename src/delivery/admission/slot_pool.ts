@@ -27,6 +27,11 @@ export class SlotPool {
     return this.#free;
   }
 
+  /** Changes the number of owners for which slots are reserved. */
+  addOwners(count: number): void {
+    this.#idle += count;
+  }
+
   /** How many more slots the owner may take now. */
   availableTo(share: Share): number {
     if (this.#free === 0) return 0;

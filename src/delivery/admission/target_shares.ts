@@ -6,7 +6,7 @@ const SLOW_MS = 1_000;
 const RECHECK_MS = 50;
 /** Rows are claimed ahead only if they are likely to start within this time. */
 const LOOKAHEAD_MS = 100;
-const MAX_PREFETCH = 1_000;
+const MAX_PREFETCH = 2_000;
 /** With fewer slots, a batch for a single target would cost too much of the receiver's throughput. */
 const MIN_SLOTS_FOR_TRIAL = 5;
 /** The handler may be slow for every target, so the pause after slow trials grows to this many times their length. */
@@ -22,6 +22,8 @@ export class Target {
   queued = 0;
   /** How many slots' worth of rows may be claimed ahead. */
   prefetch = 0;
+  /** The number of its latest start among all starts. A new target takes the next number, and so goes last. */
+  lastStart = 0;
   speed: "unknown" | "fast" | "slow" = "unknown";
   /** Whether its last attempt timed out. */
   hasTimedOut = false;
@@ -110,10 +112,10 @@ export class TargetShares {
   }
 
   /** Notes which targets have due rows. Many new ones at once may all hang, so they do not get the last slot. */
-  discover(names: readonly string[]): void {
+  discover(names: readonly string[], nextTurn: () => number): void {
     const unseen = names.filter((name) => !this.#targets.has(name));
     const crowd = unseen.length > this.#room().part ? { unproven: 0 } : undefined;
-    for (const name of unseen) this.get(name).crowd = crowd;
+    for (const name of unseen) Object.assign(this.get(name), { crowd, lastStart: nextTurn() });
   }
 
   /** Orders by the receiver's slots, then by the target's. Slow targets do not count against one that is not. */
@@ -148,16 +150,31 @@ export class TargetShares {
     let slow = 0;
     return (target, granted) => {
       const own = target.queued + granted;
+      if (own >= rowsIn(this.#cap - target.running)) return false;
+      const cost = this.costOf(target, granted, rowsPerSlot);
+      if (cost === 0) return true;
       const leavesLast = this.#leavesLastSlot(target, room);
       if (leavesLast && target.crowd && this.#slowSlots >= room.part - 1) return false;
       if (total >= rowsIn(room.first - (leavesLast ? 1 : 0)) + ahead) return false;
-      if (own >= rowsIn(this.#cap - target.running)) return false;
       const ownSlots = (target.running === 0 ? 1 : 0) + (ahead > 0 ? target.prefetch : 0);
       if (own >= rowsIn(ownSlots) && total >= rowsIn(room.further)) return false;
-      if (target.speed === "slow" && slow++ >= rowsIn(room.slow)) return false;
-      total++;
+      if (target.speed === "slow") {
+        if (slow >= rowsIn(room.slow)) return false;
+        slow += cost;
+      }
+      total += cost;
       return true;
     };
+  }
+
+  /** How many rows' room the target's next row takes. A batch that other targets cannot join takes a whole slot's. */
+  costOf(target: Target, granted: number, rowsPerSlot: number): number {
+    if (!this.#runsAlone(target)) return 1;
+    return granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
+  }
+
+  #runsAlone({ hasTimedOut }: Target): boolean {
+    return hasTimedOut || this.#cap < Infinity;
   }
 
   /** Whether any row may be claimed. */
@@ -177,7 +194,7 @@ export class TargetShares {
 
   /** Returns the target's batch group: the target itself if it must run alone, otherwise "slow" or "others". */
   batchGroupOf(target: Target): BatchGroup {
-    if (target.hasTimedOut || this.#cap < Infinity) return target;
+    if (this.#runsAlone(target)) return target;
     if (target.speed !== "slow") return "others";
     return this.#trial?.targets[0] === target || this.#mayBeginTrial(target) ? target : "slow";
   }
@@ -244,7 +261,7 @@ export class TargetShares {
     if (pool.reserved === 0) return { first: available, further: available, slow: Infinity, part };
     const now = this.#now();
     if (now - this.#checkedAt >= RECHECK_MS) this.#markSlow(now);
-    const reserve = part < 2 ? 0 : Math.max(1, Math.round(part / 5));
+    const reserve = reserveForTargets(part);
     const slowPart = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(part / 2) : part - reserve;
     // Slow targets may hold the receiver's whole part, if it shrank after they started.
     const borrows = available === 0 && this.#slowSlots === this.#slots.length && pool.mayBorrow(this.#share);
@@ -280,6 +297,11 @@ export class TargetShares {
       }
     }
   }
+}
+
+/** How many of a receiver's slots are kept for its idle targets: a fifth, and at least one of two. */
+export function reserveForTargets(slots: number): number {
+  return slots < 2 ? 0 : Math.max(1, Math.round(slots / 5));
 }
 
 /** Grows by one with each attempt, up to what the slots finish within the lookahead. */

@@ -10,10 +10,11 @@ const OUTCOMES = { retryAt: "failed", deferredUntil: "deferred", dead: "dead" } 
 /** One mask per batch, because its error may quote any member's payload. */
 const masks = new WeakMap<readonly Attempt[], Mask>();
 
-/** Adds a history entry to the settlement of an attempt that threw, and masks private values. */
+/** Adds a history entry to the settlement of an attempt that failed, and masks private values. */
 export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settlement): Masked<Settlement> {
   const { outcome, startedAt } = attempt;
   if (outcome?.kind !== "failed" && outcome?.kind !== "undecodable") return settlement;
+  if (settlement.kind === "cancelled") return withMask(settlement, maskFor(core, attempt));
   if (settlement.kind !== "retryAt" && settlement.kind !== "deferredUntil" && settlement.kind !== "dead") {
     return settlement;
   }
@@ -24,9 +25,13 @@ export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settl
     worker: attempt.delivery.fence.claimedBy,
     error: errorDetail(outcome.error),
   };
+  return withMask({ ...settlement, failure }, maskFor(core, attempt));
+}
+
+function maskFor(core: Core, attempt: Attempt): Mask {
   const attempts = attempt.batch?.running.includes(attempt) ? attempt.batch.running : [attempt];
   if (!masks.has(attempts)) masks.set(attempts, maskOf(attempts.flatMap((one) => privateValuesIn(core, one))));
-  return withMask({ ...settlement, failure }, masks.get(attempts)!);
+  return masks.get(attempts)!;
 }
 
 function privateValuesIn({ registry }: Core, { delivery: { event } }: Attempt): string[] {

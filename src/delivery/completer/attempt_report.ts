@@ -1,9 +1,9 @@
-import type { Attempt, Timing } from "../attempt.ts";
+import type { Attempt } from "../attempt.ts";
 import type { AttemptOutcome, AttemptReport } from "../../util/observers.ts";
 
 /** Builds the metrics report of a completed attempt. */
-export function reportOf(attempt: Attempt, { claimedAt, endedAt }: Timing): AttemptReport {
-  const { startedAt } = attempt;
+export function reportOf(attempt: Attempt): AttemptReport {
+  const { claimedAt, startedAt, endedAt } = attempt;
   const { receiverKey, claimedNow, availableAt } = attempt.delivery;
   // Lag adds a database-clock interval (due to claim) to a local one (claim to start), so clock skew has no effect.
   const dueMs = Number(claimedNow - availableAt) / 1000;

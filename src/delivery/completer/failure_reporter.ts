@@ -1,6 +1,7 @@
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
+import { relayCommand } from "../../util/outbox_name.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import { type Attempt, retryContextOf } from "../attempt.ts";
 import { errorClass, formatErrorDetail, withCause } from "../../retry/error_text.ts";
@@ -9,7 +10,6 @@ import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isDestinationUnavailable, type RetryContext } from "../../retry/decide_settlement.ts";
 import type { Core } from "../../core.ts";
-import { deliveryStateOf } from "../state.ts";
 
 const log = logger(["delivery"]);
 
@@ -25,8 +25,15 @@ const NOT_RUN: Partial<Record<Outcome["kind"], string>> = {
 /**
  * Logs a recorded failure and calls `onFailure`, or logs why the outcome was not recorded. Warnings that an outage
  * causes for many attempts are throttled.
+ *
+ * @param warnedOfDeferral receivers already warned about deferring without `giveUpAfter`
  */
-export async function reportFailure(core: Core, attempt: Attempt, logThrottle: LogThrottle): Promise<void> {
+export async function reportFailure(
+  core: Core,
+  attempt: Attempt,
+  logThrottle: LogThrottle,
+  warnedOfDeferral: Set<string>,
+): Promise<void> {
   const { answer, outcome, delivery } = attempt;
   const names = {
     receiver: delivery.receiverKey,
@@ -37,7 +44,7 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
   if (outcome?.kind === "unrecorded") {
     log[logThrottle.level("lost connection", "warn")](
       "receiver {receiver} lost the connection of delivery {delivery} ({error}); its lease will lapse",
-      { ...names, error: errorClass(outcome.error) },
+      { ...names, error: errorType(outcome.error) },
     );
     return;
   }
@@ -48,11 +55,10 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
     );
     return;
   }
-  if (outcome?.kind === "notOpened") {
-    log[logThrottle.level("not opened", "warn")](
-      "receiver {receiver} could not open its transaction for delivery {delivery}: the database did not answer; " +
-        "the attempt does not count",
-      names,
+  if (outcome?.kind === "databaseOutage") {
+    log[logThrottle.level("outage", "warn")](
+      "receiver {receiver} could not use its transaction for delivery {delivery} ({error}); the attempt does not count",
+      { ...names, error: errorType(outcome.error) },
     );
   }
   if (answer !== "applied" && answer !== "already") return;
@@ -71,9 +77,10 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
     );
     return status === "dead" ? await callOnFailure(attempt, status, stored!) : undefined;
   }
+  if (status === "cancelled") return log.debug("receiver {receiver} cancelled delivery {delivery}", names);
   if (status !== "failed" && status !== "dead") return;
   const retry = retryContextOf(core, attempt);
-  warnOfWait(attempt, retry, deliveryStateOf(core).warnedOfDeferral);
+  warnOfWait(attempt, retry, warnedOfDeferral);
   const thrown = thrownBy(outcome!);
   const settlement = attempt.settlement!;
   const failure = "failure" in settlement && settlement.failure;
@@ -87,9 +94,20 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
     attempt: attempt.number,
     error: errorType(thrown),
     status,
+    hint: hintFor(status, names.delivery),
     ...detail && { detail },
   });
   await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
+}
+
+function hintFor(status: "failed" | "dead", delivery: string): string {
+  const owed = (command: string): string => `"${relayCommand(command, "owed")}"`;
+  const show = `See the error with ${owed(`show ${delivery}`)}, or log it with the setting logErrorDetails`;
+  // Repeats are not all printed, so this line may stand for many dead deliveries.
+  return status === "failed"
+    ? `It will be retried. ${show}`
+    : `It will not be retried. ${show}. List all dead deliveries with ${owed("dead")}, and after a fix run ` +
+      owed("requeue");
 }
 
 function thrownBy(outcome: Outcome): unknown {

@@ -1,12 +1,11 @@
 import { setImmediate } from "node:timers";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
+import { retryDelayMs, type WriteOutage } from "../../util/write_outage.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../../storage/settlement.ts";
 import { rejectionScope } from "../../storage/shared/errors.ts";
 
 const log = logger(["delivery"]);
 const MAX_GROUP = 1000;
-const FIRST_WAIT_MS = 100;
-const LONGEST_WAIT_MS = 5000;
 // Delay before retrying a locked row. If a hung connection holds the lock, the server's timeout ends it.
 const BUSY_WAIT_MS = 100;
 
@@ -19,6 +18,10 @@ export interface SettlementBatcherOptions {
   readonly settleTimeoutMs?: number;
   /** Until this aborts, outcomes wait for a missing table, column or privilege. Default: they do not wait. */
   readonly awaitRepairUntil?: AbortSignal;
+  /** Lasts from a failed write until every waiting outcome is recorded. */
+  readonly outage?: WriteOutage;
+  /** Called each time a write has failed for a reason that may pass. */
+  readonly onRetry?: () => void;
 }
 
 /** A class rather than an object literal: see "Memory" in docs/internals/delivery.md. */
@@ -41,8 +44,6 @@ class PendingSettlement implements FencedSettlement {
  * is given up, and its lease lapses.
  */
 export class SettlementBatcher {
-  /** The error that rejects every write, until one succeeds again. No more deliveries should be claimed meanwhile. */
-  blockedBy: unknown;
   /** The first permanent error for which a settlement was given up. */
   firstRejection: unknown;
   readonly #send: (group: readonly FencedSettlement[]) => Promise<Answer[]>;
@@ -71,13 +72,10 @@ export class SettlementBatcher {
 
   /** Records a settlement. Resolves to the database's result, or `lost` if retrying was stopped. */
   settle(fence: Fence, settlement: Settlement): Promise<WriteResult> {
-    return new Promise((answer) => this.send(fence, settlement, answer));
-  }
-
-  /** `settle` with a callback, to avoid allocating a promise. */
-  send(fence: Fence, settlement: Settlement, answer: (answer: WriteResult) => void): void {
-    this.#waiting.push(new PendingSettlement(fence, settlement, answer));
+    const { promise, resolve } = Promise.withResolvers<WriteResult>();
+    this.#waiting.push(new PendingSettlement(fence, settlement, resolve));
     this.#schedule();
+    return promise;
   }
 
   /** Stops retrying, at the end of a shutdown. The affected leases lapse. */
@@ -109,19 +107,18 @@ export class SettlementBatcher {
       }
     }
     this.#flushing = false;
+    this.#options.outage?.clear(this);
   }
 
   async #sendWithRetry(group: readonly FencedSettlement[], isRetry = false): Promise<WriteResult[]> {
-    const { settleTimeoutMs = Infinity, awaitRepairUntil } = this.#options;
+    const { settleTimeoutMs = Infinity, awaitRepairUntil, outage, onRetry } = this.#options;
     const until = performance.now() + settleTimeoutMs;
-    for (let wait = FIRST_WAIT_MS;; wait = Math.min(wait * 2, LONGEST_WAIT_MS), isRetry = true) {
+    for (let failures = 0;; failures++, isRetry = true) {
       try {
         const answers = await this.#send(group);
-        this.blockedBy = undefined;
-        return isRetry ? answers.map((answer, i) => resultOfRetry(answer, group[i]!)) : answers;
+        return isRetry ? answers.map((answer, i) => resultOfRetry(answer, group[i]!.settlement)) : answers;
       } catch (error) {
         const scope = rejectionScope(error);
-        this.blockedBy = scope === "statement" ? error : undefined;
         if (scope === "row" && group.length > 1) return await this.#sendEach(group);
         if (scope === "row" || scope === "statement" && awaitRepairUntil?.aborted !== false) {
           return this.#reject(group, error);
@@ -134,7 +131,9 @@ export class SettlementBatcher {
           next: this.#givenUp ? "their leases will lapse" : "they are sent again",
         });
         if (this.#givenUp) return [];
-        await this.#sleep(wait);
+        outage?.report(this, error);
+        if (scope === undefined) onRetry?.();
+        await this.#sleep(retryDelayMs(failures));
       }
     }
   }
@@ -148,7 +147,7 @@ export class SettlementBatcher {
 
   #reject(group: readonly FencedSettlement[], error: unknown): WriteResult[] {
     this.firstRejection ??= error;
-    if (this.blockedBy) this.#failure.abort(error);
+    if (rejectionScope(error) === "statement") this.#failure.abort(error);
     log[this.#logThrottle.level("rejected", "error")](
       "the database rejected {count} outcomes ({error}), starting with delivery {delivery}; their leases will lapse. " +
         'Run "relay check", and look for triggers or constraints added to the outbox\'s tables',
@@ -158,7 +157,7 @@ export class SettlementBatcher {
   }
 }
 
-// An owed row is deleted only after a success, so the earlier write very likely committed and its reply was lost.
-function resultOfRetry(answer: Answer, { settlement }: FencedSettlement): Answer {
+/** An owed row is deleted only after a success, so the earlier write very likely committed and its reply was lost. */
+export function resultOfRetry(answer: WriteResult, settlement: Settlement): WriteResult {
   return answer === "gone" && settlement.kind === "succeeded" ? "already" : answer;
 }

@@ -2,40 +2,38 @@ import { ReceiverTimeout } from "../../errors.ts";
 import type { Attempt } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 
-/** Keeps an attempt that was paused just before its deadline from spinning the timer. */
-const MIN_RECHECK_MS = 50;
-
-/** Stops counting time toward the attempt's timeout. */
-export function pauseTimeout(attempt: Attempt): void {
-  attempt.pausedAt = performance.now();
-}
-
-/** Extends the attempt's deadline by the time since `pauseTimeout`. */
-export function resumeTimeout(attempt: Attempt): void {
-  attempt.endsAt += performance.now() - attempt.pausedAt!;
-  attempt.pausedAt = undefined;
-}
-
 /**
  * Ends attempts that outlive their timeout. One timer for all, set to the earliest deadline: a timer per delivery
- * would cost more than a short receiver does.
+ * would cost more than a short receiver does, and would not end the members of a batch at the same moment.
  */
 export class AttemptTimeouts {
   readonly #running = new AttemptSet("timeoutIndex");
   #timer: ReturnType<typeof setTimeout> | undefined;
   #armedFor = Infinity;
 
-  /** Starts the attempt's timeout at the monotonic time `now`. */
-  add(attempt: Attempt, now: number): void {
+  /** Counts the attempt's timeout from the monotonic time `from`. */
+  add(attempt: Attempt, from: number): void {
     if (attempt.timeoutMs === null) return;
-    attempt.endsAt = now + attempt.timeoutMs;
+    attempt.timedFrom = from;
     this.#running.add(attempt);
-    if (attempt.endsAt < this.#armedFor) this.#arm(attempt.endsAt);
+    if (from + attempt.timeoutMs < this.#armedFor) this.#arm(from + attempt.timeoutMs);
   }
 
   /** Cancels the attempt's timeout. The timer stays armed for later attempts. */
   delete(attempt: Attempt): void {
     this.#running.delete(attempt);
+  }
+
+  /** Awaits something whose time does not count toward the attempts' timeouts. */
+  async excluding<R>(attempts: readonly Attempt[], wait: Promise<R>): Promise<R> {
+    const pausedAt = performance.now();
+    for (const attempt of attempts) this.delete(attempt);
+    try {
+      return await wait;
+    } finally {
+      const pausedMs = performance.now() - pausedAt;
+      for (const attempt of attempts) if (!attempt.outcome) this.add(attempt, attempt.timedFrom + pausedMs);
+    }
   }
 
   /** Stops the timer. */
@@ -56,19 +54,16 @@ export class AttemptTimeouts {
     const now = performance.now();
     let next = Infinity;
     for (const attempt of this.#running) {
-      if (attempt.pausedAt !== undefined) {
-        next = Math.min(next, now + Math.max(attempt.endsAt - attempt.pausedAt, MIN_RECHECK_MS));
-        continue;
-      }
+      const endsAt = attempt.timedFrom + attempt.timeoutMs!;
       // Timers may fire a fraction of a millisecond early.
-      if (attempt.endsAt > now + 1) {
-        next = Math.min(next, attempt.endsAt);
+      if (endsAt > now + 1) {
+        next = Math.min(next, endsAt);
         continue;
       }
       this.#running.delete(attempt);
       const reason = new ReceiverTimeout(attempt.delivery.receiverKey, attempt.timeoutMs!);
       attempt.interrupt({ kind: "timeout", reason });
     }
-    if (next < Infinity) this.#arm(next);
+    if (next < this.#armedFor) this.#arm(next);
   }
 }

@@ -1,11 +1,8 @@
 import type { BatchContext } from "../../declaration/batch.ts";
-import { LeaseLost } from "../../errors.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
-import type { AcknowledgementLimits, StorageTransaction } from "../../storage/storage.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
-import type { Attempt, AttemptBatch, AttemptContext, ReceiverTransaction } from "../attempt.ts";
+import type { Attempt, AttemptBatch } from "../attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
-import { openTransaction } from "./open_transaction.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 type BatchHandler = (payloads: unknown[], ctx: BatchContext) => unknown;
@@ -15,8 +12,6 @@ type BatchHandler = (payloads: unknown[], ctx: BatchContext) => unknown;
  * for each other at the point where a single attempt would call its handler.
  */
 export class Batch implements AttemptBatch {
-  /** The commit of the shared transaction, once the completer has started it. */
-  committing: Promise<void> | undefined;
   /** The slot that its members share, if the receiver has targets. */
   slot: TargetSlot | undefined;
   readonly #timeouts: AttemptTimeouts;
@@ -31,8 +26,6 @@ export class Batch implements AttemptBatch {
   #lingering: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
   #running: readonly Attempt[] = [];
-  #transaction: Promise<ReceiverTransaction> | undefined;
-  #isOpening = false;
 
   constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: (members: Iterable<Attempt>) => void) {
     this.#timeouts = timeouts;
@@ -98,28 +91,6 @@ export class Batch implements AttemptBatch {
     return this.#running;
   }
 
-  /** The shared transaction, if the receiver has requested one. */
-  get transaction(): Promise<ReceiverTransaction> | undefined {
-    return this.#transaction;
-  }
-
-  /** Whether that transaction is still being opened. */
-  get isOpening(): boolean {
-    return this.#isOpening;
-  }
-
-  /** Opens the shared transaction on behalf of the first member to request it. */
-  async openTransaction(
-    by: AttemptContext,
-    limits: AcknowledgementLimits,
-    within?: StorageTransaction,
-  ): Promise<ReceiverTransaction> {
-    this.#isOpening = true;
-    this.#transaction = this.#open(limits, within).finally(() => this.#isOpening = false);
-    for (const { context } of this.#running) if (context !== by) context!.share(this.#transaction);
-    return await this.#transaction;
-  }
-
   #checkGathered(): void {
     if (this.#isClosed && this.#results.size === this.#members.size) this.#gathered.resolve();
   }
@@ -152,25 +123,5 @@ export class Batch implements AttemptBatch {
       context.end();
       for (const result of results) result.reject(error);
     }
-  }
-
-  async #open(limits: AcknowledgementLimits, within: StorageTransaction | undefined): Promise<ReceiverTransaction> {
-    const attempts = this.#running;
-    const { context, delivery } = attempts[0]!;
-    const { core, ambient } = context!;
-    // The handler's work covers all members. Committing it after one was lost or interrupted would let the next claim
-    // repeat that member's work.
-    const isWhole = () => attempts.every(({ outcome }) => outcome === undefined);
-    const fences = attempts.map((attempt) => attempt.delivery.fence);
-    const acknowledge = () => isWhole() ? core.storage.acknowledgeAll(fences, limits, within) : null;
-    const transaction = await openTransaction(attempts, within, acknowledge);
-    if (transaction !== null) {
-      ambient.transaction.open = true;
-      return transaction;
-    }
-    const reason = new LeaseLost(delivery.receiverKey, `${delivery.fence.id} or another one of its batch`);
-    // Releasing a lost claim is harmless: the fence prevents the write.
-    for (const attempt of attempts) attempt.interrupt({ kind: "released", reason });
-    throw reason;
   }
 }

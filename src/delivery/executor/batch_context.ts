@@ -17,6 +17,10 @@ export class DurableBatchContext implements BatchContext {
     this.#attempts = attempts;
   }
 
+  get outboxName(): string | undefined {
+    return this.#attempts[0]!.context!.outboxName;
+  }
+
   get receiverKey(): string {
     return this.#attempts[0]!.delivery.receiverKey;
   }

@@ -1,8 +1,7 @@
 import { type Logger, logger } from "../../util/log.ts";
 import { type Core, inside } from "../../core.ts";
 import type { Tx } from "../../declaration/context.ts";
-import { UNLIMITED_MS } from "../../util/duration.ts";
-import { DatabaseUnreachable, LeaseLost } from "../../errors.ts";
+import { LeaseLost } from "../../errors.ts";
 import {
   type Ambient,
   ambient,
@@ -16,42 +15,37 @@ import { Tracker } from "../../firing/tracker.ts";
 import { type FiringSource, TxScope } from "../../firing/transaction.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { ClaimedDelivery, EventRecord } from "../../storage/records.ts";
-import type { AcknowledgementLimits, StorageTransaction } from "../../storage/storage.ts";
-import type { Attempt, AttemptContext, ReceiverTransaction } from "../attempt.ts";
+import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
-import { openTransaction } from "./open_transaction.ts";
-import { deliveryStateOf } from "../state.ts";
+import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver_transaction.ts";
 
 const log = logger(["receiver"]);
 
-/** The `ctx` of a durable receiver. Owns the transaction that commits its work and acknowledgement together. */
+/** The `ctx` of a durable receiver. It rejects further work once the attempt has an outcome. */
 export class DurableContext implements AttemptContext, FiringSource {
   readonly core: Core;
   readonly ambient: ReceiverAmbient;
   readonly #attempt: Attempt;
-  readonly #within: StorageTransaction | undefined;
+  readonly #options: ReceiverTransactionOptions;
   #tracker: Tracker | undefined;
-  #opening: Promise<ReceiverTransaction> | undefined;
-  #held: ReceiverTransaction | undefined;
-  #isOpening = false;
-  #isShared = false;
-  #acknowledging: Promise<void> | undefined;
+  #hasAcknowledged = false;
   /** The driver's handle of the transaction passed to `acknowledge`. */
   #acknowledgedIn: unknown;
   #abort: AbortController | undefined;
-  #returned = false;
-  #unreachable = false;
 
-  constructor(core: Core, attempt: Attempt, within: StorageTransaction | undefined) {
+  constructor(core: Core, attempt: Attempt, options: ReceiverTransactionOptions) {
     this.core = core;
     this.#attempt = attempt;
-    this.#within = within;
-    this.ambient = new ReceiverAmbient(core, attempt.delivery, within !== undefined);
+    this.#options = options;
+    this.ambient = new ReceiverAmbient(core, attempt.delivery, options.within !== undefined);
   }
 
   /** The event as it was stored, for a publisher. */
   get event(): EventRecord {
     return this.#attempt.delivery.event;
+  }
+  get outboxName(): string | undefined {
+    return this.core.name;
   }
   get eventId(): string {
     return this.#attempt.delivery.event.id;
@@ -129,29 +123,30 @@ export class DurableContext implements AttemptContext, FiringSource {
   }
 
   transaction(): Promise<Tx> {
-    return this.#track(async () => (await this.#open()).scope);
+    return this.#track(async () => await this.#transaction().opened);
   }
 
   fireIn<R>(work: (scope: TxScope) => Promise<R>, callsBack?: boolean): Promise<R> {
     return this.#track(async () => {
+      const transaction = this.#transaction();
       // Avoid awaiting an open transaction: a savepoint may follow immediately, and must see this fire to wait for it.
-      const held = this.#returned ? undefined : this.#held;
-      const { scope } = held ?? await this.#open();
+      const scope = transaction.scope ?? await transaction.opened;
       return await scope.fireIn(work, callsBack);
     });
   }
 
   acknowledge(client: unknown): Promise<void> {
-    if (this.#returned) return Promise.reject(this.#tooLate());
-    if (this.#opening) {
+    if (this.#attempt.outcome) return Promise.reject(this.#tooLate());
+    if (this.#attempt.transaction) {
       return Promise.reject(
         new TypeError(
           `Cannot acknowledge delivery ${this.deliveryId} in another transaction: ctx.transaction() carries it already`,
         ),
       );
     }
+    this.#hasAcknowledged = true;
     // Not cached: the caller may have rolled back and be retrying its transaction.
-    return this.#track(() => this.#acknowledging = this.#acknowledge(client));
+    return this.#track(() => this.#acknowledge(client));
   }
 
   /** Aborts `ctx.signal`. */
@@ -159,112 +154,39 @@ export class DurableContext implements AttemptContext, FiringSource {
     this.#abort?.abort(reason);
   }
 
-  /** Whether the delivery has a transaction, whose row lock then protects the claim. */
-  get hasTransaction(): boolean {
-    return this.#opening !== undefined || this.#acknowledging !== undefined;
-  }
-
   /** Whether the receiver has acknowledged in a transaction of its own. */
   get acknowledgedElsewhere(): boolean {
-    return this.#acknowledging !== undefined;
-  }
-
-  /** Whether opening the transaction failed because the database was unreachable. */
-  get unreachable(): boolean {
-    return this.#unreachable;
-  }
-
-  /** Whether the transaction is still being opened. */
-  get isOpening(): boolean {
-    return this.#attempt.batch?.isOpening ?? this.#isOpening;
+    return this.#hasAcknowledged;
   }
 
   /** Whether an operation started through this context is pending or has failed. */
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#tracker?.open ?? false;
   }
 
-  /** Whether the context needs `close` rather than `end`. */
-  get used(): boolean {
-    return this.#opening !== undefined || this.#acknowledging !== undefined || this.busy;
-  }
-
-  /** Adopts the transaction of another batch member, which remains responsible for abandoning it. */
-  share(opening: Promise<ReceiverTransaction>): void {
-    this.#opening = opening;
-    this.#isShared = true;
-  }
-
-  /** Closes a context that was not used. */
-  end(): void {
-    this.#returned = true;
-  }
-
   /**
-   * Rejects further use and waits for pending operations.
+   * Waits for pending operations.
    *
-   * @returns the receiver's transaction, if any
-   * @throws the error of a `transaction()` or `fire()` call that was not awaited
+   * @throws the error of one that was not awaited
    */
-  async close(): Promise<ReceiverTransaction | undefined> {
-    this.#returned = true;
+  async finish(): Promise<void> {
     await this.#tracker?.finish();
-    return await this.#opening?.catch(() => undefined);
-  }
-
-  /** Like `close`, but ignores errors of pending operations. */
-  async closeAfterFailure(): Promise<ReceiverTransaction | undefined> {
-    this.#returned = true;
-    await this.#tracker?.quiet();
-    return await this.#opening?.catch(() => undefined);
-  }
-
-  /** Abandons an open or opening transaction without waiting, because an interrupted handler may still be using it. */
-  abandon(): void {
-    this.#returned = true;
-    if (this.#isShared) return;
-    void this.#opening?.then(async (held) => {
-      void held.scope.fail();
-      await held.acknowledgement.abandon();
-      this.ambient.transaction.open = false;
-    }).catch(() => {});
   }
 
   #track<R>(work: () => Promise<R>): Promise<R> {
     return (this.#tracker ??= new Tracker()).track(work);
   }
 
-  #open(): Promise<ReceiverTransaction> {
-    if (this.#returned) return Promise.reject(this.#tooLate());
-    if (this.#attempt.batch?.isForming) return Promise.reject(this.#tooEarly());
-    this.#opening ??= this.#begin();
-    return this.#opening;
-  }
-
-  async #begin(): Promise<ReceiverTransaction> {
-    if (!this.#within) rejectSelfDeadlock(this.core, "open the receiver's transaction");
-    const { timeoutMs, batch } = this.#attempt;
-    const limits = { timeoutMs: timeoutMs ?? UNLIMITED_MS };
-    this.#isOpening = true;
-    const held = await (batch?.openTransaction(this, limits, this.#within) ?? this.#hold(limits))
-      .catch((error) => {
-        this.#unreachable = error instanceof DatabaseUnreachable;
-        throw error;
-      })
-      .finally(() => this.#isOpening = false);
-    if (held === null) throw this.#attempt.interruption?.reason ?? this.#lost();
-    this.ambient.transaction.open = true;
-    return this.#held = held;
-  }
-
-  async #hold({ timeoutMs }: AcknowledgementLimits): Promise<ReceiverTransaction | null> {
-    const { receiver, delivery: { fence } } = this.#attempt;
-    // Ordered receivers cannot write the success first: within the transaction it would unblock the key's next row.
-    const writesSuccessFirst = !receiver?.policy.ordered &&
-      !deliveryStateOf(this.core).longTransactions.has(this.receiverKey);
-    const limits = { timeoutMs, ...writesSuccessFirst && { success: successSettlement(this.core.settings) } };
-    const acknowledge = () => this.core.storage.acknowledge(fence, limits, this.#within);
-    return await openTransaction([this.#attempt], this.#within, acknowledge);
+  /** Starts to open the transaction on the first call, for all members if the attempt is in a batch. */
+  #transaction(): AttemptTransaction {
+    const { outcome, batch, transaction } = this.#attempt;
+    if (outcome) throw this.#tooLate();
+    if (transaction) return transaction;
+    if (batch?.isForming) throw this.#tooEarly();
+    if (!this.#options.within) rejectSelfDeadlock(this.core, "open the receiver's transaction");
+    const opening = new ReceiverTransaction(this.core, batch?.running ?? [this.#attempt], this.#options);
+    for (const attempt of opening.attempts) attempt.transaction = opening;
+    return opening;
   }
 
   async #acknowledge(client: unknown): Promise<void> {
@@ -276,16 +198,11 @@ export class DurableContext implements AttemptContext, FiringSource {
     const isOurs = answer === "gone" && this.#acknowledgedIn === scope.storageTx.client;
     if (answer === "applied") this.#acknowledgedIn = scope.storageTx.client;
     if (answer === "applied" || answer === "already" || isOurs) return;
-    const reason = this.#lost();
+    const reason = new LeaseLost(this.receiverKey, this.deliveryId);
+    this.#attempt.interrupt({ kind: "lost", reason });
     // Force a rollback even if the receiver catches the error; otherwise the row's new owner would repeat the work.
     await scope.doom(reason);
     throw reason;
-  }
-
-  #lost(): LeaseLost {
-    const reason = new LeaseLost(this.receiverKey, this.deliveryId);
-    this.#attempt.interrupt({ kind: "lost", reason });
-    return reason;
   }
 
   #tooEarly(): TypeError {

@@ -1,7 +1,9 @@
 import type { Core } from "../../core.ts";
-import type { TaskBackend } from "../../declaration/task.ts";
+import type { TaskMessage } from "../../declaration/task.ts";
+import type { Outcome } from "../../retry/outcome.ts";
 import { errorType, logger } from "../../util/log.ts";
-import type { Attempt, Interruption } from "../attempt.ts";
+import { completesWithin } from "../../util/timeout.ts";
+import type { Attempt } from "../attempt.ts";
 import type { LeaseRenewer } from "../lease_renewer.ts";
 
 const log = logger(["delivery"]);
@@ -18,51 +20,42 @@ export async function enqueueTask(
   attempt: Attempt,
   leases: LeaseRenewer,
   uncommitted: boolean,
-): Promise<void> {
+): Promise<Outcome> {
   const { fence, receiverKey } = attempt.delivery;
-  if (uncommitted) {
-    attempt.outcome = { kind: "notHandedOver" };
-    return;
-  }
+  if (uncommitted) return { kind: "notHandedOver" };
   try {
-    if (!await leases.park(attempt)) {
-      attempt.outcome = { kind: "lost" };
-      return;
-    }
+    if (!await leases.park(attempt)) return { kind: "lost" };
     // An interrupted attempt gives up its claim, so it must not be enqueued.
     if (attempt.interruption) throw attempt.interruption.reason;
-    await enqueue(core.tasks!, attempt);
-    attempt.outcome = { kind: "handedOver" };
+    await enqueue(core, attempt);
+    return { kind: "handedOver" };
   } catch (error) {
     log.warn("could not hand delivery {delivery} of receiver {receiver} to the task backend ({error}); trying again", {
       delivery: fence.id,
       receiver: receiverKey,
       error: errorType(error),
     });
-    attempt.outcome = { kind: "notHandedOver" };
+    return { kind: "notHandedOver" };
   }
 }
 
 // A backend may ignore the signal, or respond only when the task is done (HTTP). A lost claim therefore counts as
 // success: a worker has taken the row over.
-function enqueue(tasks: TaskBackend, attempt: Attempt): Promise<void> {
-  const { id, claimedBy, claimedAt } = attempt.delivery.fence;
-  const ending = new AbortController();
-  const { signal } = ending;
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  return new Promise<void>((resolve, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason));
-    const onInterrupt = ({ kind, reason }: Interruption) => kind === "lost" ? resolve() : ending.abort(reason);
-    // An inline function here would retain the delivery; see "Memory" in docs/internals/delivery.md.
-    attempt.onInterrupt = onInterrupt;
-    const late = () => ending.abort(new Error("The task backend did not answer within the lease"));
-    timer = setTimeout(late, attempt.leaseMs);
-    const message = { v: 1, deliveryId: id, claimedBy, claimedAt: claimedAt.toString() } as const;
-    const enqueued = (async () => await tasks.enqueue(message, { signal }))();
-    enqueued.then(resolve, reject);
-  }).finally(() => {
-    // The request may still be running, and must not be aborted once a worker has the row.
-    clearTimeout(timer);
-    attempt.onInterrupt = undefined;
-  });
+async function enqueue({ tasks, name }: Core, attempt: Attempt): Promise<void> {
+  const { id, claimedBy, claimedAt } = attempt.fence;
+  const message: TaskMessage = {
+    v: 1,
+    deliveryId: id,
+    claimedBy,
+    claimedAt: `${claimedAt}`,
+    ...name && { outbox: name },
+  };
+  const request = new AbortController();
+  const enqueued = tasks!.enqueue(message, { signal: request.signal });
+  const isInTime = await completesWithin(Promise.race([enqueued, attempt.ended]), attempt.leaseMs);
+  const { interruption } = attempt;
+  // The request may still be running, and must not be aborted once a worker has the row.
+  if (interruption ? interruption.kind === "lost" : isInTime) return;
+  request.abort(interruption?.reason ?? new Error("The task backend did not answer within the lease"));
+  throw request.signal.reason;
 }

@@ -1,8 +1,7 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
 import { errorType, logger } from "../../util/log.ts";
-import type { Attempt, Interruption } from "../attempt.ts";
+import type { Attempt } from "../attempt.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import { outcomeOf } from "./run_handler.ts";
 
 const log = logger(["delivery"]);
 
@@ -19,21 +18,13 @@ export async function runMiddleware(
   runAndComplete: () => Promise<void>,
   rejectDeadlock: () => void,
 ): Promise<void> {
-  const context = attempt.context!;
   let recorded: Promise<void> | undefined;
-  const proceed = () => {
-    attempt.onInterrupt = undefined;
-    return recorded = runAndComplete();
-  };
-
-  const entered = Promise.withResolvers<"entered">();
   let called = false;
   const enter = async () => {
     if (recorded) throw called ? calledTwice(attempt) : tooLate(attempt);
     rejectDeadlock();
     called = true;
-    entered.resolve("entered");
-    await proceed();
+    await (recorded = runAndComplete());
     const error = errorOf(attempt);
     if (error) throw error.thrown;
   };
@@ -44,26 +35,20 @@ export async function runMiddleware(
     return settled;
   };
 
+  const returned = (async () => await hook(attempt.context!, next))().then(
+    () => {
+      if (!called) attempt.end({ kind: "failed", error: neverCalled() });
+    },
+    (thrown: unknown) => {
+      if (!called) attempt.end({ kind: "failed", error: thrown });
+      return { thrown };
+    },
+  );
   // Middleware that hangs before next() is interrupted like a handler, through ctx.signal.
-  const interrupted = new Promise<Interruption>((resolve) => {
-    const onInterrupt = (interruption: Interruption) => {
-      resolve(interruption);
-      context.abort(interruption.reason);
-    };
-    // An inline function here would retain the delivery; see "Memory" in docs/internals/delivery.md.
-    attempt.onInterrupt = onInterrupt;
-  });
-  const ended = (async () => await hook(context, next))().then(() => undefined, (thrown: unknown) => ({ thrown }));
-  const first = await Promise.race([entered.promise, ended, interrupted]);
-  if (!recorded) {
-    attempt.outcome = typeof first === "object" && "kind" in first
-      ? outcomeOf(first)
-      : { kind: "failed", error: typeof first === "object" ? first.thrown : neverCalled() };
-    proceed();
-  }
-  await recorded;
+  await attempt.ended;
+  await (recorded ??= runAndComplete());
 
-  const logged = ended.then((error) => error && logLateError(attempt, error.thrown));
+  const logged = returned.then((error) => error && logLateError(attempt, error.thrown));
   // Do not wait for middleware that never called next(): it may hang forever.
   if (!called || await completesWithin(logged, attempt.timeoutMs)) return;
   log.error("aroundDelivery still runs {timeout} ms after delivery {delivery} was recorded; no longer waiting for it", {

@@ -5,13 +5,14 @@ import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 /** A pipeline's batches that still accept deliveries. */
 export class OpenBatches {
-  /** Called for each member of a batch that stops accepting others. */
-  onClosed: ((attempt: Attempt) => void) | undefined;
   readonly #timeouts: AttemptTimeouts;
+  readonly #onClosed: (attempt: Attempt) => void;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
 
-  constructor(timeouts: AttemptTimeouts) {
+  /** @param onClosed is called for each member of a batch that stops accepting others */
+  constructor(timeouts: AttemptTimeouts, onClosed: (attempt: Attempt) => void) {
     this.#timeouts = timeouts;
+    this.#onClosed = onClosed;
   }
 
   /** Whether the attempt would join an open batch. */
@@ -39,7 +40,7 @@ export class OpenBatches {
     const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
       this.#open.delete(key);
-      if (this.onClosed) { for (const member of members) this.onClosed(member); }
+      for (const member of members) this.#onClosed(member);
     });
     if (open === undefined) this.#open.set(key, { batch, receiverKey: attempt.delivery.receiverKey, max });
     batch.join(attempt);

@@ -1,25 +1,27 @@
 import type { Core } from "../../core.ts";
-import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
-import { orderKeyOf } from "../../storage/shared/keys.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/intake.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { Fence } from "../../storage/settlement.ts";
+import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
-import type { ClaimedReceiver, ClaimOnlyRequest, Position, StorageTransaction } from "../../storage/storage.ts";
-import type { Instant } from "../../util/instant.ts";
-import type { TargetGate } from "../admission/target_gate.ts";
+import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/storage.ts";
+import { errorType, logger } from "../../util/log.ts";
+import { Rest } from "../../util/rest.ts";
+import { type Claim, kindOf } from "../admission/policy.ts";
 import { type Attempt, leaseOf } from "../attempt.ts";
-import { laneOf } from "../lanes.ts";
-import { Limiter, type LimiterHooks } from "../limits/limiter.ts";
-import { PauseCache } from "../pauses/pause_cache.ts";
+import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
+import { reachedLimits } from "../limits/reached_limits.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
-import { LeaseRenewer } from "../lease_renewer.ts";
-import { nextDue } from "./next_due.ts";
-import { claimHeads, orderedOf, partitionOrdered } from "./ordered_claims.ts";
-import { type Partition, TargetClaims } from "./target_claims.ts";
-import { deliveryStateOf } from "../state.ts";
+import type { KeyCursor } from "./key_cursor.ts";
+import { claimHeads, orderedOf } from "./ordered_claims.ts";
+import { TargetClaims, type TargetClaimsDependencies } from "./target_claims.ts";
+
+const log = logger(["delivery"]);
 
 /** Bounds the memory that one claim takes when payloads are large. */
-const MAX_CLAIM_BYTES = 4 * 1024 * 1024;
+export const MAX_CLAIM_BYTES = 4 * 1024 * 1024;
+/** For fewer idle receivers, a lookup would save little over their empty claims. */
+const MIN_LOOKUP = 3;
 
 /** Rows leased to this worker. */
 export interface ClaimResult {
@@ -28,22 +30,10 @@ export interface ClaimResult {
   readonly sentAt: number;
 }
 
-/** Whose rows may be claimed, and how many. */
-export interface Capacity {
-  readonly receivers: readonly string[];
-  /** The maximum number of rows across `receivers`. */
-  readonly limit: number;
-  /** Groups that are claimed by themselves: slow receivers, and those whose suspension has just ended. */
-  readonly separate: readonly Omit<Capacity, "separate">[];
-}
-
 /** Options of {@linkcode Fetcher}. */
 export interface FetcherOptions {
   /** The name under which rows are leased. */
   readonly worker: string;
-  readonly within?: StorageTransaction | undefined;
-  /** The time that decides what is due, for tests. Default: the outbox's clock. */
-  readonly claimNow?: Instant | undefined;
   /** How long a row may wait for a process that can run it, in milliseconds. Default: the setting `orphanAfter`. */
   readonly graceMs?: number;
   /** Claims failed rows before their retry time, and ignores rate limits. */
@@ -52,95 +42,159 @@ export interface FetcherOptions {
   readonly thorough?: boolean;
   /** The payload bytes at which a claim stops. Default: 4 MiB. */
   readonly maxBytes?: number;
-  /** Runs receivers with `site: "task"` in this process instead of enqueuing them. */
-  readonly runsTasks?: boolean;
   /** Where scans resume. Default: at the start of each queue. */
   readonly cursors?: ClaimCursors;
 }
 
-/** Claims deliveries and keeps their leases alive. */
-export class Fetcher {
-  readonly leases: LeaseRenewer;
-  /** Undefined if no receiver has limits. */
-  readonly limiter: Limiter | undefined;
-  readonly pauses: PauseCache;
-  readonly #core: Core;
-  readonly #options: FetcherOptions;
-  readonly #targets: TargetClaims;
+/** The collaborators of {@linkcode Fetcher}. */
+export interface FetcherDependencies extends TargetClaimsDependencies {
+  readonly keyCursor: KeyCursor;
+}
 
-  constructor(core: Core, options: FetcherOptions, hooks: LimiterHooks & { readonly targets: TargetGate }) {
+/** Sends claims to the storage. It decides nothing about whose turn it is. */
+export class Fetcher {
+  readonly #core: Core;
+  readonly #options: FetcherOptions & FetcherDependencies;
+  readonly #targets: TargetClaims;
+  /** The lookup of idle receivers ignores the claim cursors, so an open snapshot can make it slow. */
+  readonly #lookups: Rest;
+
+  constructor(core: Core, options: FetcherOptions & FetcherDependencies) {
     this.#core = core;
     this.#options = options;
-    // A transaction may see outdated pauses, which must not reach other pipelines.
-    this.pauses = options.within ? new PauseCache(core, options.within) : deliveryStateOf(core).pauses;
-    this.#targets = new TargetClaims(core, {
-      ...options,
-      gate: hooks.targets,
-      pauses: this.pauses,
-      now: () => this.#now,
-    });
-    this.leases = new LeaseRenewer((renewals) => core.storage.renew(renewals, core.clock.now()));
-    this.limiter = !core.registry.hasLimits ? undefined : new Limiter(core, {
-      ...hooks,
-      within: options.within,
-      ignoresRate: options.ignoreBackoff ?? false,
-      runsTasks: options.runsTasks ?? false,
-      now: () => this.#now,
-      claimDue: (key, limit) => this.#claim([key], this.#sizeOf(limit)),
-      claimByIds: (key, deliveryIds) => this.#claimOnly([key], { deliveryIds }),
-    });
+    this.#targets = new TargetClaims(core, options);
+    this.#lookups = new Rest(core.clock, { ratio: 20, slowMs: 30 });
   }
 
-  /** Claims due rows, oldest first; receivers of fair lanes get equal shares. */
-  async fetch({ receivers, limit, separate }: Capacity): Promise<ClaimResult> {
+  /**
+   * Runs the claims in order, until they have `limit` rows. Each gets an equal share of what is left, and those that fill
+   * theirs share what the others did not use.
+   *
+   * @returns the rows in the order in which they should start, and the receivers that were not passed over
+   */
+  async fetch(plan: readonly Claim[], limit: number): Promise<ClaimResult & { readonly asked: Set<string> }> {
     const { clock } = this.#core;
-    const refreshing = this.pauses.refreshForClaim();
-    if (refreshing) await refreshing;
+    const { cursors, limiter, thorough } = this.#options;
     const sentAt = performance.now();
     const began = clock.monotonic();
-    this.#options.cursors?.begin(began);
+    const results = new Map<Claim, ClaimedDelivery[]>();
+    cursors?.begin(began);
     try {
-      const rows = await this.#claimWithinLimits(receivers, limit);
-      for (const group of separate) rows.push(...await this.#claimWithinLimits(group.receivers, group.limit));
-      return { rows: this.limiter ? await this.limiter.admit(rows) : rows, sentAt };
+      const claims = await this.#targets.withWork(await this.#withoutIdle(plan));
+      const allowances = await limiter?.allowances(claims.map(({ receivers }) => receivers[0]!));
+      const used = new Map<unknown, number>();
+      let left = this.#sizeOf(limit);
+      for (let round = claims; round.length > 0;) {
+        const filled: Claim[] = [];
+        for (const [i, claim] of round.entries()) {
+          const budget = claim.budget ?? claim;
+          const room = claim.limit - (used.get(budget) ?? 0);
+          if (room <= 0 || left.limit <= 0 || left.maxBytes <= 0) continue;
+          const share = shareOf(left, round.length - i);
+          const size = { ...share, limit: Math.min(share.limit, room) };
+          const taken = results.get(claim) ?? [];
+          const rows = await this.#run(claim, size, taken, allowances?.get(claim.receivers[0]!));
+          results.set(claim, taken.concat(rows));
+          used.set(budget, (used.get(budget) ?? 0) + rows.length);
+          left = remainingAfter(left, rows);
+          // A relay's policy does not know of these rows yet, so it would give their targets the same slots again.
+          if ((thorough || claim.kind !== "targets") && isFilled(size, rows)) filled.push(claim);
+        }
+        round = filled;
+      }
+      const asked = new Set(plan.flatMap(({ receivers }) => receivers));
+      for (const claim of claims) if (!results.has(claim)) claim.receivers.forEach((key) => asked.delete(key));
+      return { rows: this.#interleave([...results.values()]), sentAt, asked };
+    } catch (error) {
+      await this.tryRelease([...results.values()].flat());
+      throw error;
     } finally {
-      this.#options.cursors?.end(began, clock.monotonic());
+      cursors?.end(began, clock.monotonic());
     }
   }
 
-  /** Claims ahead of need. Omits limited receivers and separate groups, which are claimed when the result is used. */
-  prefetch(capacity: Capacity): Promise<ClaimResult> {
-    const receivers = capacity.receivers.filter((key) => !this.limiter?.applies(key));
-    return this.fetch({ ...capacity, receivers, separate: [] });
+  /** Each limited receiver has a claim of its own. Those that had no rows last time share one lookup first. */
+  async #withoutIdle(claims: readonly Claim[]): Promise<readonly Claim[]> {
+    const { admission, limiter, within, ignoreBackoff, now } = this.#options;
+    // The lookup sees neither a caller's transaction nor the rows in backoff that `drainOutbox` claims.
+    if (!limiter || within || ignoreBackoff || !this.#lookups.isOver) return claims;
+    const idle = claims.map(({ receivers }) => receivers[0]!)
+      .filter((key) => limiter.applies(key) && !admission.stateOf(key).turn.hadRows);
+    if (idle.length < MIN_LOOKUP) return claims;
+    const due = await this.#lookups.after(() => this.#core.storage.firstDue(idle, now(), true));
+    return claims.filter(({ receivers: [key] }) => due.has(key!) || !idle.includes(key!));
   }
 
-  /** Adds the rows that `prefetch` omits. */
-  async completePrefetch(claim: ClaimResult, { receivers, limit, separate }: Capacity): Promise<ClaimResult> {
-    const { limiter } = this;
-    if (!limiter && separate.length === 0) return claim;
-    const limited = this.#unpaused(receivers).filter((key) => limiter?.applies(key));
-    const rows = await limiter?.claimLimited(limited, limit) ?? [];
-    for (const group of separate) rows.push(...await this.#claimWithinLimits(group.receivers, group.limit));
-    return { ...claim, rows: [...await limiter?.admit(rows) ?? rows, ...claim.rows] };
+  async #run(
+    claim: Claim,
+    size: ClaimSize,
+    taken: ClaimedDelivery[],
+    allowance?: Allowance,
+  ): Promise<ClaimedDelivery[]> {
+    if (allowance === undefined) return await this.#query(claim, size, taken);
+    const most = Math.min(size.limit, allowance.rows);
+    const rows: ClaimedDelivery[] = [];
+    // A lapsed row that its transaction still locks is skipped, and must not hide the others.
+    while (allowance.lapsed.length > 0 && rows.length < most) {
+      const deliveryIds = allowance.lapsed.splice(0, most - rows.length);
+      rows.push(...await this.#claimOnly(claim.receivers, { deliveryIds }));
+    }
+    const limit = Math.min(most - rows.length, allowance.freeSlots);
+    const due = limit > 0 ? await this.#query(claim, { ...size, limit }, taken) : [];
+    allowance.freeSlots -= due.length;
+    allowance.rows -= rows.push(...due);
+    return rows;
+  }
+
+  async #query(
+    { kind, receivers: keys }: Claim,
+    size: ClaimSize,
+    taken: ClaimedDelivery[],
+  ): Promise<ClaimedDelivery[]> {
+    const { worker, ignoreBackoff = false, thorough = false, cursors, keyCursor: cursor, within } = this.#options;
+    if (kind === "targets") return await this.#targets.claim(keys[0]!, size, taken);
+    const request = { worker, ...size, ignoreBackoff, now: this.#options.now() };
+    if (kind === "ordered") return await claimHeads(this.#core, keys, { ...request, cursor, thorough }, within);
+    const receivers = this.#receivers(keys, cursors?.positions);
+    const rows = await this.#core.storage.claim({ ...request, receivers }, within);
+    cursors?.advance(keys, isFilled(size, rows), rows);
+    return rows;
+  }
+
+  /** Takes one row from each claim in turn. In a fair lane, each receiver has a turn of its own. */
+  #interleave(results: readonly ClaimedDelivery[][]): ClaimedDelivery[] {
+    if (results.length === 1 && this.#core.fairLanes.size === 0) return results[0]!;
+    const rounds: ClaimedDelivery[][] = [];
+    const counts = new Map<unknown, number>();
+    for (const rows of results) {
+      for (const row of rows) {
+        const owner = this.#options.admission.stateOf(row.receiverKey).isInFairLane ? row.receiverKey : rows;
+        const round = counts.get(owner) ?? 0;
+        counts.set(owner, round + 1);
+        (rounds[round] ??= []).push(row);
+      }
+    }
+    return rounds.flat();
   }
 
   /** Claims specific deliveries, or those of specific events, regardless of their position in the queue. */
   async fetchOnly(keys: readonly string[], only: ClaimOnlyRequest["only"]): Promise<ClaimResult> {
-    await this.pauses.refreshForClaim();
-    const unpaused = this.#unpaused(keys);
+    const { pauses, now } = this.#options;
+    await pauses.refreshForClaim();
+    const unpaused = pauses.unpaused(keys, now());
     const sentAt = performance.now();
-    const rows = unpaused.length === 0 ? [] : await this.#claimOnly(unpaused, only);
-    return { rows: this.limiter ? await this.limiter.admit(rows) : rows, sentAt };
+    return { rows: unpaused.length === 0 ? [] : await this.#claimOnly(unpaused, only), sentAt };
   }
 
   /** Takes over the claim under which a relay enqueued a task. The result is empty if that claim has ended. */
   async takeOver(fence: Fence, receiverKey: string): Promise<ClaimResult> {
     const { storage, registry } = this.#core;
+    const { worker, pauses, now } = this.#options;
     const leaseMs = leaseOf(this.#core, registry.receivers.get(receiverKey));
     // A paused row is taken too: the scheduler releases it, so that it need not wait for its lease to lapse.
-    await this.pauses.refreshForClaim();
+    await pauses.refreshForClaim();
     const sentAt = performance.now();
-    const row = await storage.take({ fence, worker: this.#options.worker, leaseMs, now: this.#now });
+    const row = await storage.take({ fence, worker, leaseMs, now: now() });
     return { rows: row ? [row] : [], sentAt };
   }
 
@@ -150,116 +204,91 @@ export class Fetcher {
    */
   async fetchOrphans(limit: number): Promise<ClaimResult> {
     const { storage, registry, settings } = this.#core;
-    const { worker, graceMs = settings.orphanAfterMs } = this.#options;
+    const { worker, graceMs = settings.orphanAfterMs, pauses, now } = this.#options;
     const sentAt = performance.now();
     // After an outage no process has announced. Only one that has announced throughout knows the others could have.
     if (this.#core.announcingForMs() < graceMs) return { rows: [], sentAt };
-    await this.pauses.refreshForClaim();
-    const keys = this.#unpaused(await storage.strangers(registry.durableKeys, graceMs, this.#now))
-      .filter((key) => !this.pauses.hasPausedTarget(key));
+    await pauses.refreshForClaim();
+    const strangers = await storage.strangers(registry.durableKeys, graceMs, now());
+    // Events fired from SQL are never orphaned: they have no other delivery, and wait for a release that accepts them.
+    if (strangers.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
+    const keys = pauses.unpaused(strangers, now()).filter((key) => key !== INTAKE_KEY && !pauses.hasPausedTarget(key));
     if (keys.length === 0) return { rows: [], sentAt };
     const receivers = keys.map((key) => ({ key, leaseMs: settings.leaseMs }));
-    const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: graceMs, now: this.#now };
+    const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: graceMs, now: now() };
     return { rows: await storage.claim(request), sentAt };
   }
 
-  /** Milliseconds until a row within the capacity is due; null when none is owed. */
-  nextDue({ receivers, separate }: Capacity): Promise<number | null> {
-    return nextDue(
-      this.#core,
-      this.#targets,
-      [...receivers, ...separate.flatMap((group) => group.receivers)],
-      this.#now,
-      this.#options.cursors?.positions,
+  /**
+   * Milliseconds until a row of these receivers is due, unpaused and within its limits: 0 when one is, null when none is
+   * owed or all wait for `resume`.
+   */
+  async nextDue(keys: readonly string[]): Promise<number | null> {
+    const { pauses, limiter, now } = this.#options;
+    const waits = new Map<string, number>();
+    for (const [key, reason] of limiter ? await reachedLimits(this.#core, keys, now()) : []) {
+      waits.set(key, reason.limit === "rateLimit" ? reason.waitMs : SLOT_POLL_MS);
+    }
+    for (const key of keys) {
+      const pausedMs = pauses.remainingMs(key, now());
+      if (pausedMs > (waits.get(key) ?? 0)) waits.set(key, pausedMs);
+    }
+    let nearest = await this.#nextDueIgnoringLimits(keys.filter((key) => !waits.has(key)));
+    for (const [key, waitMs] of waits) {
+      if (nearest > waitMs) nearest = Math.min(nearest, Math.max(await this.#nextDueIgnoringLimits([key]), waitMs));
+    }
+    return nearest === Infinity ? null : nearest;
+  }
+
+  async #nextDueIgnoringLimits(keys: readonly string[]): Promise<number> {
+    const { storage } = this.#core;
+    const { admission, cursors, now } = this.#options;
+    const claims = keys.map((key) => ({ kind: kindOf(admission, admission.stateOf(key)), receivers: [key] }));
+    const supported = await this.#targets.supported(claims);
+    const keysOf = (wanted: Claim["kind"]): string[] =>
+      supported.flatMap(({ kind, receivers }) => kind === wanted ? receivers : []);
+    const [oldest, ordered] = [keysOf("oldest"), orderedOf(this.#core, keysOf("ordered"))];
+    return Math.min(
+      (oldest.length === 0 ? null : await storage.nextDue(oldest, now(), cursors?.positions)) ?? Infinity,
+      (ordered.length === 0 ? null : await storage.nextDueInOrder(ordered, now())) ?? Infinity,
+      await this.#targets.nextDue(keysOf("targets")),
     );
   }
 
   /** Returns whether the attempt's settlement may have made a row claimable sooner than expected. */
-  onSettled({ settlement, receiver, delivery }: Attempt): boolean {
+  onSettled({ settlement, receiver, delivery, handOver }: Attempt): boolean {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
-    if (!receiver?.policy.ordered) return false;
-    deliveryStateOf(this.#core).keyCursor.hint(delivery.receiverKey, orderKeyOf(delivery.event, delivery.target));
-    this.#targets.onKeyFreed(delivery);
+    if (!receiver?.policy.ordered || handOver === "done") return false;
+    this.#targets.remember(delivery);
     return true;
   }
 
-  /** Rewinds the receiver's cursor to a row that is claimable again. */
+  /** Rewinds the receiver's cursors to a row that is claimable again. */
   onReleased(row: ClaimedDelivery): void {
     this.#options.cursors?.rewind(row.receiverKey, row.availableAt);
-    this.#targets.onReleased(row);
+    this.#options.keyCursor.rewind(row);
+    this.#targets.remember(row);
   }
 
-  /** Whether the receiver or its target was paused when the pauses were last read. */
-  isPaused(key: string, target?: string): boolean {
-    return this.pauses.remainingMs(key, this.#now, target) > 0;
-  }
-
-  #unpaused(keys: readonly string[]): readonly string[] {
-    return this.pauses.unpaused(keys, this.#now);
+  /** Without this, an error that persists would let the rows lapse until they are dead. One try: it may be an outage. */
+  async tryRelease(rows: readonly ClaimedDelivery[]): Promise<void> {
+    if (rows.length === 0) return;
+    const { now, within } = this.#options;
+    for (const row of rows) this.onReleased(row);
+    const releases = rows.map(({ fence }) => ({ fence, settlement: { kind: "released" } as const }));
+    await this.#core.storage.settle(releases, now(), within).catch((error) =>
+      log.debug("could not release claims ({error})", { error: errorType(error) })
+    );
   }
 
   #claimOnly(keys: readonly string[], only: ClaimOnlyRequest["only"]): Promise<ClaimedDelivery[]> {
-    const { worker, within } = this.#options;
+    const { worker, within, now } = this.#options;
     const request = { worker, receivers: this.#receivers(keys), ordered: orderedOf(this.#core, keys), only };
-    return this.#core.storage.claimOnly({ ...request, now: this.#now }, within);
-  }
-
-  #claimWithinLimits(receivers: readonly string[], limit: number): Promise<ClaimedDelivery[]> {
-    const keys = this.#unpaused(receivers);
-    if (keys.length === 0) return Promise.resolve([]);
-    if (!this.limiter) return this.#claimFairly(keys, this.#sizeOf(limit));
-    return this.limiter.claim(keys, limit, (others, rest) => this.#claimFairly(others, this.#sizeOf(rest)));
+    return this.#core.storage.claimOnly({ ...request, now: now() }, within);
   }
 
   #sizeOf(limit: number): ClaimSize {
     return { limit, maxBytes: this.#options.maxBytes ?? MAX_CLAIM_BYTES };
-  }
-
-  #claimFairly(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const core = this.#core;
-    if (core.fairLanes.size === 0) return this.#claim(keys, size);
-    const isFair = (key: string): boolean => core.fairLanes.has(laneOf(core, key));
-    return deliveryStateOf(core).fairShare.claim(keys, size, isFair, (group, share) => this.#claim(group, share));
-  }
-
-  async #claim(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const targets = this.#targets;
-    if (!targets.isInUse) return await this.#claimKinds({ whole: keys, byTarget: [] }, size);
-    const { whole, byTarget } = await targets.partition(keys);
-    const rows = await this.#claimKinds({ whole, byTarget: await targets.find(byTarget) }, size);
-    targets.onClaimedWhole(whole, rows);
-    return rows.length > 0 ? rows : await targets.claim(await targets.findAgain(byTarget), size);
-  }
-
-  /** The kinds of claim take turns in getting the first share, so none waits behind another's backlog. */
-  async #claimKinds({ whole, byTarget }: Partition, size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const { ordered, others: unordered } = partitionOrdered(this.#core, whole);
-    const keysOf = { ordered, unordered, byTarget };
-    const turns = deliveryStateOf(this.#core).claimKinds;
-    const kinds = turns.filter((kind) => keysOf[kind].length > 0);
-    if (kinds.length > 1) turns.push(...turns.splice(turns.indexOf(kinds[0]!), 1));
-    const rows: ClaimedDelivery[] = [];
-    for (const [i, kind] of kinds.entries()) {
-      if (isFilled(size, rows)) break;
-      const share = shareOf(remainingAfter(size, rows), kinds.length - i);
-      if (kind === "byTarget") rows.push(...await this.#targets.claim(byTarget, share));
-      else if (kind === "ordered") rows.push(...await this.#claimOrdered(ordered, share));
-      else rows.push(...await this.#claimUnordered(unordered, share));
-    }
-    return rows;
-  }
-
-  async #claimUnordered(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const { worker, ignoreBackoff = false, cursors, within } = this.#options;
-    const receivers = this.#receivers(keys, cursors?.positions);
-    const rows = await this.#core.storage.claim({ worker, receivers, ...size, ignoreBackoff, now: this.#now }, within);
-    cursors?.advance(keys, isFilled(size, rows), rows);
-    return rows;
-  }
-
-  #claimOrdered(keys: readonly string[], size: ClaimSize): Promise<ClaimedDelivery[]> {
-    const { worker, ignoreBackoff = false, thorough = false, within } = this.#options;
-    return claimHeads(this.#core, keys, { worker, ...size, ignoreBackoff, thorough, now: this.#now }, within);
   }
 
   #receivers(keys: readonly string[], positions?: ReadonlyMap<string, Position>): ClaimedReceiver[] {
@@ -267,9 +296,5 @@ export class Fetcher {
       const from = positions?.get(key);
       return { key, leaseMs: leaseOf(this.#core, this.#core.registry.receivers.get(key)), ...from && { from } };
     });
-  }
-
-  get #now(): Instant | undefined {
-    return this.#options.claimNow ?? this.#core.clock.now();
   }
 }

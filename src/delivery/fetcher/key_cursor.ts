@@ -1,27 +1,43 @@
-/** Hints per receiver. The scan finds any further keys. */
-const MAX_HINTS = 1000;
-/** How many claims in a row hinted and recently due keys may fill before the scan gets one. */
-const MAX_STALLS = 3;
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import { orderKeyOf } from "../../storage/shared/keys.ts";
 
-/**
- * Where the scan over each receiver's ordering keys resumes, plus hints: keys that were just settled and are tried first.
- * Both affect only latency.
- */
+/** How many claims in a row revisited and recently due keys may fill before the scan gets one. */
+const MAX_STALLS = 3;
+const MAX_REVISITED = 32;
+
+/** Where the scan over each receiver's ordering keys resumes. Affects only latency. */
 export class KeyCursor {
   readonly positions: Map<string, string> = new Map();
-  readonly #hints = new Map<string, Set<string>>();
   /** Claims since each receiver's scan last advanced. */
   readonly #stalls = new Map<string, number>();
-  readonly #lastServed = new Map<string, number>();
-  #served = 0;
+  /** Each receiver's latest claim that found rows: where its scan began, and their keys. */
+  readonly #served = new Map<string, { readonly from: string; readonly keys: readonly string[] }>();
 
-  /** Sorts receivers so that the one served longest ago is first. A storage may fill a claim in that order. */
-  inTurn(receiverKeys: readonly string[]): string[] {
-    return receiverKeys.toSorted((a, b) => (this.#lastServed.get(a) ?? 0) - (this.#lastServed.get(b) ?? 0));
+  /** Called with a claim's rows, before `moveTo`. */
+  onServed(rows: readonly ClaimedDelivery[]): void {
+    for (const [receiverKey, own] of Map.groupBy(rows, (row) => row.receiverKey)) {
+      const keys = own.map(({ event, target }) => orderKeyOf(event, target));
+      this.#served.set(receiverKey, { from: this.positions.get(receiverKey) ?? "", keys });
+    }
   }
 
-  onServed(receiverKey: string): void {
-    this.#lastServed.set(receiverKey, ++this.#served);
+  /** Moves the scan back to a row that it passed, so that a release does not cost the key its turn. */
+  rewind({ receiverKey, event, target }: ClaimedDelivery): void {
+    const served = this.#served.get(receiverKey);
+    if (served === undefined) return;
+    const key = orderKeyOf(event, target);
+    const position = this.positions.get(receiverKey) ?? key;
+    if (key <= served.from || key > position || !served.keys.includes(key)) return;
+    this.positions.set(receiverKey, served.keys.reduce((at, one) => at < one && one < key ? one : at, served.from));
+    this.#stalls.set(receiverKey, MAX_STALLS);
+  }
+
+  /**
+   * The keys that a scan in progress checks again. Otherwise a key that is not handed over would advance by one row per
+   * scan of all keys, which takes several polls if thousands are waiting.
+   */
+  revisited(receiverKey: string): readonly string[] {
+    return this.positions.has(receiverKey) && this.#served.get(receiverKey)?.keys.slice(0, MAX_REVISITED) || [];
   }
 
   /** Whether the next claim must go to the scan, so that busy keys do not starve the others. */
@@ -35,22 +51,5 @@ export class KeyCursor {
     this.#stalls.set(receiverKey, hasMoved ? 0 : (this.#stalls.get(receiverKey) ?? 0) + 1);
     if (position === undefined) this.positions.delete(receiverKey);
     else this.positions.set(receiverKey, position);
-  }
-
-  hint(receiverKey: string, orderKey: string): void {
-    let hints = this.#hints.get(receiverKey);
-    if (hints === undefined) this.#hints.set(receiverKey, hints = new Set());
-    if (hints.size < MAX_HINTS) hints.add(orderKey);
-  }
-
-  takeHints(receiverKeys: readonly string[]): Map<string, string[]> {
-    const taken = new Map<string, string[]>();
-    for (const key of receiverKeys) {
-      const hints = this.#hints.get(key);
-      if (hints === undefined) continue;
-      taken.set(key, [...hints]);
-      this.#hints.delete(key);
-    }
-    return taken;
   }
 }

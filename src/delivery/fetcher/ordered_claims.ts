@@ -6,6 +6,7 @@ import type { ClaimSize } from "../../storage/shared/claimed.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import { leaseOf } from "../attempt.ts";
 import { deliveryStateOf } from "../state.ts";
+import type { KeyCursor } from "./key_cursor.ts";
 
 /** The minimum number of keys that a claim scans per receiver. */
 const WINDOW = 128;
@@ -35,6 +36,7 @@ export function partitionOrdered(
 /** Options of {@linkcode claimHeads}. */
 export interface HeadsClaim extends ClaimSize {
   readonly worker: string;
+  readonly cursor: KeyCursor;
   readonly ignoreBackoff: boolean;
   /** Scans every key before returning an empty claim, however long that takes. */
   readonly thorough: boolean;
@@ -42,36 +44,33 @@ export interface HeadsClaim extends ClaimSize {
 }
 
 /**
- * Claims the first owed delivery (the head) of ordering keys. Tries recently settled keys first, then resumes the
- * previous scan so that no key starves.
+ * Claims the first owed delivery (the head) of ordering keys. Resumes the previous scan, so that no key starves.
+ * A storage may fill the claim in the order of `keys`.
  */
 export async function claimHeads(
   core: Core,
   keys: readonly string[],
-  { worker, limit, maxBytes, ignoreBackoff, thorough, now }: HeadsClaim,
+  { worker, cursor, limit, maxBytes, ignoreBackoff, thorough, now }: HeadsClaim,
   within?: StorageTransaction,
 ): Promise<ClaimedDelivery[]> {
   if (keys.length === 0 || limit < 1) return [];
-  const cursor = deliveryStateOf(core).keyCursor;
-  const hints = cursor.takeHints(keys.filter((key) => !cursor.isStalled(key)));
   const window = Math.max(WINDOW, limit);
   const startedAt = performance.now();
   // Each scan runs to the last key, wraps around, and stops where it started.
-  let scans = cursor.inTurn(keys).map((key) => ({ key, from: cursor.positions.get(key), hasWrapped: false }));
+  let scans = keys.map((key) => ({ key, from: cursor.positions.get(key), hasWrapped: false }));
   while (true) {
     const receivers = orderedOf(core, scans.map(({ key }) => key)).map((one) => ({
       ...one,
       leaseMs: leaseOf(core, core.registry.receivers.get(one.key)),
       after: cursor.positions.get(one.key),
-      keys: hints.get(one.key) ?? [],
+      keys: cursor.revisited(one.key),
       scanOnly: cursor.isStalled(one.key),
     }));
     const { rows, next } = await core.storage.claimOrdered(
       { worker, receivers, limit, maxBytes, window, ignoreBackoff, now },
       within,
     );
-    hints.clear();
-    for (const { receiverKey } of rows) cursor.onServed(receiverKey);
+    cursor.onServed(rows);
     scans = scans.flatMap((one) => {
       const position = next.get(one.key) ?? undefined;
       const isUnchanged = position === cursor.positions.get(one.key);
@@ -82,15 +81,6 @@ export async function claimHeads(
     if (rows.length > 0 || scans.length === 0) return rows;
     if (!thorough && performance.now() - startedAt > SCAN_BUDGET_MS) return rows;
   }
-}
-
-/**
- * Whether a claim found only a few heads, so that another would probably be empty until one of them is settled. Ordered
- * receivers may be given just half of the limit.
- */
-export function dependsOnSettlement({ registry }: Core, rows: readonly ClaimedDelivery[], limit: number): boolean {
-  return rows.length < limit / 2 &&
-    rows.every(({ receiverKey }) => registry.receivers.get(receiverKey)?.policy.ordered);
 }
 
 /**

@@ -7,7 +7,6 @@ import { trackInBackground } from "../../util/background.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import { SpreadQueue } from "./spread_queue.ts";
 import { TargetSet } from "./target_set.ts";
 
 const log = logger(["delivery"]);
@@ -48,10 +47,9 @@ export function targetedOf({ registry }: Core, key: string): TargetedReceiver {
 export class TargetFinder {
   readonly receiver: TargetedReceiver;
   readonly set: TargetSet = new TargetSet();
-  readonly spread: SpreadQueue = new SpreadQueue();
-  /** When the recent rows were last read, and how many claims and sleeps have relied on that read. */
+  /** When the recent rows were last read, and whether the relay has not slept since. */
   readAt = -Infinity;
-  uses = Infinity;
+  isFresh = false;
   /** The rows of that read that are leased or not due yet. */
   upcoming: readonly RecentDelivery[] = [];
   /** When rows beyond `upcoming` may become due. Those that it lists may all belong to held targets. */
@@ -83,7 +81,7 @@ export class TargetFinder {
       ...finder.receiver,
       lookbackMs: began < finder.#nextFullReadAt ? Math.ceil(began - finder.readAt) + LOOKBACK_MS : undefined,
     }));
-    const rows = await core.storage.targets!.recent(receivers, RECENT_ROWS, now(), within);
+    const rows = await core.storage.targets.recent(receivers, RECENT_ROWS, now(), within);
     const byReceiver = Map.groupBy(rows, ({ receiverKey }) => receiverKey);
     finders.forEach((finder, i) => finder.#onRead(byReceiver.get(finder.receiver.key) ?? [], began, revisions[i]!));
   }
@@ -98,7 +96,7 @@ export class TargetFinder {
       for (const row of own) this.set.add(target, { ...row, isFirst: !this.hasBacklog, isOnly: own.length === 1 });
     }
     this.readAt = this.#monotonic;
-    this.uses = 0;
+    this.isFresh = true;
     this.upcoming = rows.filter(({ waitMs }) => waitMs !== null && waitMs > 0);
     const futureMs = this.upcoming.filter(({ isDue }) => !isDue).map(({ waitMs }) => waitMs!);
     const isCut = futureMs.length > 0 && rows.length - due.length >= UPCOMING_ROWS;
@@ -145,7 +143,7 @@ export class TargetFinder {
       if (this.#monotonic >= this.#nextUntargetedAt) await this.#findUntargeted();
     }
     const began = this.#monotonic;
-    const { targets, next } = await storage.targets!.sweep(
+    const { targets, next } = await storage.targets.sweep(
       this.receiver,
       this.#sweepCursor ?? "",
       SWEEP_WINDOW,
@@ -154,7 +152,6 @@ export class TargetFinder {
     );
     const found = targets.filter(({ target }) => !this.set.candidates.has(target) && !isHeld(target));
     this.#sweepCursor = next;
-    this.spread.onSwept(targets);
     // A step that finds this much work pays for itself.
     this.#nextStepAt = found.length >= SWEEP_WINDOW / PAUSE_RATIO ? -Infinity : this.#pauseEnd(began);
     for (const { target, availableAt, hasMore } of targets.toSorted((a, b) => Number(a.availableAt - b.availableAt))) {
@@ -167,7 +164,7 @@ export class TargetFinder {
     const { core: { storage, settings, background }, now, within, thorough } = this.#context;
     const began = this.#monotonic;
     this.#nextUntargetedAt = Infinity;
-    const finding = storage.targets!.firstUntargeted(this.receiver.key, now(), within).then((availableAt) => {
+    const finding = storage.targets.firstUntargeted(this.receiver.key, now(), within).then((availableAt) => {
       if (availableAt !== null) this.set.add("", { availableAt, isFirst: true, isSwept: true });
     }).finally(() => {
       this.#nextUntargetedAt = began + Math.max(settings.pollMs, UNTARGETED_PAUSE_RATIO * (this.#monotonic - began));

@@ -36,15 +36,13 @@ export class Candidate {
   /** Monotonic time until which such scans are put off. */
   restsUntil = -Infinity;
   hasOneRow = true;
-  /** Whether a row of its last turn was released. It then goes first, or it could lose every turn. */
-  hasLostTurn = false;
   /** How it came to wait for its next turn. */
   origin: "sweep" | "hint" | "claim" = "hint";
   /** The set's revision when it was last sighted. */
   revision = 0;
 }
 
-/** One receiver's candidates, in the order of their turns. Only a hint: a missing target is delayed, never lost. */
+/** One receiver's candidates, those claimed longest ago first. Only a hint: a missing target is delayed, never lost. */
 export class TargetSet {
   readonly candidates: Map<string, Candidate> = new Map();
   /** Increases with each sighting, so that a query's result does not undo what was learned while it ran. */
@@ -65,13 +63,6 @@ export class TargetSet {
     candidate.needsRescan = candidate.after !== "";
     candidate.hasOneRow &&= isOnly;
     candidate.revision = ++this.revision;
-  }
-
-  /** The candidates, in the order of their turns. */
-  inTurn(): string[] {
-    const [first, rest]: [string[], string[]] = [[], []];
-    for (const [target, { hasLostTurn }] of this.candidates) (hasLostTurn ? first : rest).push(target);
-    return first.concat(rest);
   }
 
   /** Removes the targets that have not been sighted since `revision`. */
@@ -127,7 +118,6 @@ export class TargetSet {
       if (!isSighted && (!mayHaveMore || (candidate.hasOneRow && own.length === 1))) continue;
       this.candidates.set(target, candidate);
       candidate.origin = "claim";
-      candidate.hasLostTurn = false;
       candidate.emptyScans = first || after === undefined ? 0 : candidate.emptyScans + 1;
       candidate.isScanNext = after === candidate.after;
       candidate.needsRescan = after !== undefined && (candidate.needsRescan || isSighted);

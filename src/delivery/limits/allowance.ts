@@ -34,19 +34,36 @@ export function reachedLimit(limits: ReceiverLimits, usage: LimitUsage): Reached
   return isFull ? { limit: "globalConcurrency" } : undefined;
 }
 
-/** Returns how many of the claimed deliveries may start, counted from the first, and the record that includes them. */
+/** A receiver's global slots that are kept for targets that hold none. */
+export interface Reserve {
+  readonly slots: number;
+  /** How many of the deliveries, counted from the first, are such a target's first. */
+  readonly firsts: number;
+}
+
+/** How many of `free` global slots may be taken. */
+export function beyondReserve(free: number, { slots, firsts }: Reserve): number {
+  return Math.min(free, Math.max(firsts, free - slots));
+}
+
+/**
+ * Returns how many of the claimed deliveries may start, counted from the first, the record that includes them, and
+ * whether that reaches a limit.
+ */
 export function charge(
   limits: ReceiverLimits,
   usage: LimitUsage,
   ids: readonly string[],
-): { count: number; record: LimitRecord } {
+  reserve: Reserve = { slots: 0, firsts: 0 },
+): { count: number; record: LimitRecord; isReached: boolean } {
   const claimed = new Set(ids);
   // A delivery that is claimed again takes over its own slot.
   const others = usage.holders.filter((id) => !claimed.has(id));
-  const count = Math.min(ids.length, freeSlots(limits, others), freeStarts(limits, usage));
+  const room = Math.min(beyondReserve(freeSlots(limits, others), reserve), freeStarts(limits, usage));
+  const count = Math.min(ids.length, room);
   const holders = limits.globalConcurrency === undefined ? others : [...others, ...ids.slice(0, count)];
   const starts = limits.rate ? withStarts(limits.rate, usage, count) : usage.starts;
-  return { count, record: { ...usage, holders, starts } };
+  return { count, record: { ...usage, holders, starts }, isReached: count === room };
 }
 
 /** Removes a start that was charged at `chargedAtMs`. Returns undefined if it has expired anyway. */

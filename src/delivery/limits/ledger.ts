@@ -7,7 +7,7 @@ import type { StorageTransaction } from "../../storage/storage.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { charge, type Rate, refund, withStarts } from "./allowance.ts";
+import { charge, type Rate, refund, type Reserve, withStarts } from "./allowance.ts";
 
 const log = logger(["delivery"]);
 
@@ -21,8 +21,18 @@ interface Charge {
   readonly key: string;
   readonly rate: Rate;
   /** By the database's clock. */
-  readonly atMs: number;
+  atMs: number;
   readonly monotonicAt: number;
+}
+
+/** The result of {@linkcode Ledger.charge}. */
+export interface Charged {
+  /** The rows that fit. */
+  readonly rows: readonly ClaimedDelivery[];
+  /** Those of them that are the first to hold a slot of their record. */
+  readonly firsts: readonly ClaimedDelivery[];
+  /** Whether a limit allows no more now. */
+  readonly isReached: boolean;
 }
 
 /** Writes the stored usage of receivers, or of targets. Each write is a compare-and-set, so no lock is held. */
@@ -34,7 +44,8 @@ export class Ledger {
   readonly #now: () => Instant | undefined;
   readonly #within: StorageTransaction | undefined;
   readonly #charges = new WeakMap<ClaimedDelivery, Charge>();
-  readonly #corrections: (Charge & { readonly hasStarted: boolean })[] = [];
+  /** Whether each is moved to the present, or else refunded. */
+  readonly #corrections = new Map<Charge, boolean>();
 
   constructor(core: Core, scope: "receiver" | "target", now: () => Instant | undefined, within?: StorageTransaction) {
     this.#core = core;
@@ -43,29 +54,37 @@ export class Ledger {
     this.#within = within;
   }
 
-  /** Adds one receiver's rows to the usage, and returns those that fit. */
-  async charge(limits: ReceiverLimits | undefined, rows: ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
-    if (limits === undefined || !isGlobal(limits)) return rows;
+  /** Adds as many of one receiver's rows to the usage as fit. */
+  async charge(
+    limits: ReceiverLimits | undefined,
+    rows: readonly ClaimedDelivery[],
+    reserve?: Reserve,
+  ): Promise<Charged> {
+    if (limits === undefined || !isGlobal(limits)) return { rows, firsts: [], isReached: false };
     const { rate } = limits;
     const byKey = Map.groupBy(
       rows,
       ({ receiverKey, target }) => this.#scope === "target" ? targetKey(receiverKey, target) : receiverKey,
     );
-    const counts = new Map<string, number>();
+    const results = new Map<string, ReturnType<typeof charge>>();
     const replaced = await this.#update([...byKey.keys()], (usage) => {
-      const { count, record } = charge(limits, usage, byKey.get(usage.receiverKey)!.map(({ fence }) => fence.id));
-      counts.set(usage.receiverKey, count);
-      return count === 0 ? undefined : { ...record, expiresAtMs: usage.nowMs + (rate?.perMs ?? 0) };
+      const result = charge(limits, usage, byKey.get(usage.receiverKey)!.map(({ fence }) => fence.id), reserve);
+      results.set(usage.receiverKey, result);
+      return result.count === 0 ? undefined : { ...result.record, expiresAtMs: usage.nowMs + (rate?.perMs ?? 0) };
     });
     const monotonicAt = this.#core.clock.monotonic();
     const admitted = new Set<ClaimedDelivery>();
+    const firsts: ClaimedDelivery[] = [];
     for (const { receiverKey: key, nowMs: atMs } of replaced) {
-      for (const row of byKey.get(key)!.slice(0, counts.get(key))) {
+      const { count, record } = results.get(key)!;
+      if (record.holders.length === count) firsts.push(byKey.get(key)![0]!);
+      for (const row of byKey.get(key)!.slice(0, count)) {
         admitted.add(row);
         if (rate) this.#charges.set(row, { key, rate, atMs, monotonicAt });
       }
     }
-    return rows.filter((row) => admitted.has(row));
+    const isReached = [...results.values()].some((result) => result.isReached);
+    return { rows: rows.filter((row) => admitted.has(row)), firsts, isReached };
   }
 
   /** Refunds the row's start, or moves it to the present if it started late. Corrections share statements. */
@@ -74,21 +93,23 @@ export class Ledger {
     if (charged === undefined) return;
     // A caller's transaction is about to run the handler's statements.
     if (hasStarted && (this.#within || this.#core.clock.monotonic() - charged.monotonicAt < LATE_START_MS)) return;
-    if (this.#corrections.push({ ...charged, hasStarted }) > 1) return;
+    if (this.#corrections.set(charged, hasStarted).size > 1) return;
     this.flushed = this.flushed.then(() => this.#flush())
       .catch((error) => log.debug("could not correct a rate limit ({error})", { error: errorType(error) }));
   }
 
   async #flush(): Promise<void> {
-    const byKey = Map.groupBy(this.#corrections.splice(0), ({ key }) => key);
-    await this.#update([...byKey.keys()], (usage) => {
+    const byKey = Map.groupBy(this.#corrections, ([{ key }]) => key);
+    this.#corrections.clear();
+    const replaced = await this.#update([...byKey.keys()], (usage) => {
       const corrections = byKey.get(usage.receiverKey)!;
-      const { rate } = corrections[0]!;
-      const refunded = corrections.reduce((left, { atMs }) => refund(left, rate, atMs) ?? left, usage);
-      const late = corrections.filter(({ hasStarted }) => hasStarted).length;
+      const [{ rate }] = corrections[0]!;
+      const refunded = corrections.reduce((left, [{ atMs }]) => refund(left, rate, atMs) ?? left, usage);
+      const late = corrections.filter(([, hasStarted]) => hasStarted).length;
       const starts = late > 0 ? withStarts(rate, refunded, late) : refunded.starts;
       return starts === usage.starts ? undefined : { ...usage, starts, expiresAtMs: usage.nowMs + rate.perMs };
     });
+    for (const { receiverKey, nowMs } of replaced) for (const [moved] of byKey.get(receiverKey)!) moved.atMs = nowMs;
   }
 
   /** Changes each record atomically. Returns the usages that it replaced. */
@@ -96,7 +117,7 @@ export class Ledger {
     const replaced: LimitUsage[] = [];
     for (let write = 0; write < MAX_WRITES && keys.length > 0; write++) {
       if (write > 0) await realSleep(write);
-      const usages = await this.#core.storage.limits!.read(keys, this.#now(), this.#within);
+      const usages = await this.#core.storage.limits.read(keys, this.#now(), this.#within);
       const records = usages.flatMap((usage) => change(usage) ?? []);
       const written = await this.#write(records);
       replaced.push(...usages.filter(({ receiverKey }) => written.has(receiverKey)));
@@ -106,8 +127,8 @@ export class Ledger {
   }
 
   async #write(records: readonly LimitRecord[]): Promise<Set<string>> {
-    const storage = this.#core.storage.limits!;
-    if (this.#scope === "target" && storage.compareAndSetAll && records.length > 0) {
+    const storage = this.#core.storage.limits;
+    if (this.#scope === "target" && records.length > 0) {
       return await storage.compareAndSetAll(records, this.#within);
     }
     const written = new Set<string>();

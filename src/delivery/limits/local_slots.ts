@@ -1,4 +1,5 @@
 import type { Receiver } from "../../declaration/receiver.ts";
+import { beyondReserve } from "./allowance.ts";
 
 /**
  * Enforces the `concurrency` of receivers and targets across the pipelines of one outbox: relays, eager deliveries and
@@ -6,7 +7,7 @@ import type { Receiver } from "../../declaration/receiver.ts";
  */
 export class LocalSlots {
   readonly #used = new Map<Receiver, number>();
-  /** Only targets that have a limit and a running delivery. */
+  /** Only targets that have a running delivery. */
   readonly #usedByTarget = new Map<Receiver, Map<string, number>>();
   readonly #waiters = new Set<() => void>();
 
@@ -16,11 +17,14 @@ export class LocalSlots {
     return batch ? Infinity : (limits?.concurrency ?? Infinity) - (this.#used.get(receiver) ?? 0);
   }
 
-  /** How many more of the target's deliveries its own limit allows. */
-  freeForTarget(receiver: Receiver, target: string): number {
+  /** How many more of the target's deliveries may run, if `reserve` of the receiver's slots are kept for idle targets. */
+  freeForTarget(receiver: Receiver, target: string, reserve: number = 0): number {
     const { limits, batch } = receiver.policy;
     if (batch) return Infinity;
-    return (limits?.perTarget?.concurrency ?? Infinity) - (this.#usedByTarget.get(receiver)?.get(target) ?? 0);
+    const used = this.#usedByTarget.get(receiver)?.get(target) ?? 0;
+    const own = (limits?.perTarget?.concurrency ?? Infinity) - used;
+    if (reserve === 0 || used === 0) return own;
+    return Math.min(own, beyondReserve(this.free(receiver), { slots: reserve, firsts: 0 }));
   }
 
   /** The targets that have reached their limit. */
@@ -33,9 +37,9 @@ export class LocalSlots {
   }
 
   /** Takes a slot if one is free. */
-  tryAcquire(receiver: Receiver, target: string): boolean {
+  tryAcquire(receiver: Receiver, target: string, reserve: number = 0): boolean {
     if (this.free(receiver) <= 0) return false;
-    if (this.freeForTarget(receiver, target) <= 0) return false;
+    if (this.freeForTarget(receiver, target, reserve) <= 0) return false;
     this.#count(receiver, target, 1);
     return true;
   }
@@ -58,11 +62,16 @@ export class LocalSlots {
   release(receiver: Receiver, target: string): void {
     this.#count(receiver, target, -1);
     for (const wake of this.#waiters) wake();
+    this.#waiters.clear();
+  }
+
+  /** Calls `wake` once, when any slot is next freed. */
+  onNextRelease(wake: () => void): void {
+    this.#waiters.add(wake);
   }
 
   #count(receiver: Receiver, target: string, change: 1 | -1): void {
     this.#used.set(receiver, (this.#used.get(receiver) ?? 0) + change);
-    if (receiver.policy.limits?.perTarget?.concurrency === undefined) return;
     const byTarget = this.#usedByTarget.get(receiver) ?? new Map<string, number>();
     this.#usedByTarget.set(receiver, byTarget);
     const used = (byTarget.get(target) ?? 0) + change;

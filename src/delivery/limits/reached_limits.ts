@@ -14,7 +14,7 @@ export async function readUsage(
   within?: StorageTransaction,
 ): Promise<Map<string, LimitUsage>> {
   const global = keys.filter((key) => isGlobal(registry.receivers.get(key)?.policy.limits));
-  const usages = global.length === 0 ? [] : await storage.limits!.read(global, now, within);
+  const usages = global.length === 0 ? [] : await storage.limits.read(global, now, within);
   return new Map(usages.map((usage) => [usage.receiverKey, usage]));
 }
 

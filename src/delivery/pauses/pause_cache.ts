@@ -1,8 +1,9 @@
 import type { Registry } from "../../declaration/registry.ts";
+import type { Backend } from "../../storage/backend.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { waitingSince } from "../../storage/shared/claimed.ts";
-import type { Storage, StorageTransaction } from "../../storage/storage.ts";
+import type { StorageTransaction } from "../../storage/storage.ts";
 import type { Clock } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { covers, indexByTarget, isActive, pausedBetween } from "./periods.ts";
@@ -12,7 +13,7 @@ const MAX_AGE_MS = 1_000;
 
 /** The parts of an outbox that the cache uses. */
 export interface PauseSource {
-  readonly storage: Storage;
+  readonly storage: Backend;
   readonly registry: Registry;
   readonly clock: Clock;
   readonly settings: { readonly pollMs: number };
@@ -47,7 +48,7 @@ export class PauseCache {
     const { storage, clock } = this.#source;
     const read = ++this.#readsSent;
     this.#mayBeResumed = false;
-    const snapshot = await storage.pauses?.read(clock.now(), this.#within) ?? this.#snapshot;
+    const snapshot = await storage.pauses.read(clock.now(), this.#within);
     if (read < this.#latestRead) return;
     this.#latestRead = read;
     this.#snapshot = snapshot;

@@ -1,15 +1,12 @@
 import type { Core } from "../../core.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { errorType, logger } from "../../util/log.ts";
+import { Rest } from "../../util/rest.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
 import { MAX_TARGETS } from "../admission/target_shares.ts";
 
 const log = logger(["delivery"]);
 
-/** A check is followed by a rest of this many times its duration, within bounds, because claims may be frequent. */
-const REST_RATIO = 20;
-const MIN_REST_MS = 100;
-const MAX_REST_MS = 3_000;
 /** A deferral that ends this soon is no longer watched, because its row may have become due by itself. */
 const MARGIN_MS = 1_000;
 const IDS_PER_QUERY = 1_000;
@@ -30,12 +27,14 @@ export class DeferralWatcher {
   readonly #onEnded: () => void;
   /** By delivery id, oldest first. */
   readonly #deferrals = new Map<string, Deferral>();
-  #nextCheckAt = -Infinity;
+  /** Claims may be frequent, and each may start a check. */
+  readonly #rest: Rest;
 
   /** `onEnded` is called when a probe may start. */
   constructor(core: Core, onEnded: () => void) {
     this.#core = core;
     this.#onEnded = onEnded;
+    this.#rest = new Rest(core.clock, { ratio: 20, minMs: 100, maxMs: 3_000 });
   }
 
   /** Called when a recorded deferral has suspended the circuit for `ms`. */
@@ -47,18 +46,11 @@ export class DeferralWatcher {
 
   /** Starts a check in the background if one is due. */
   checkIfDue(): void {
-    const { clock, storage, background } = this.#core;
-    if (this.#deferrals.size === 0 || !storage.operations.retryable || clock.monotonic() < this.#nextCheckAt) return;
-    const began = clock.monotonic();
-    this.#nextCheckAt = Infinity;
-    const checking = this.#check()
+    if (this.#deferrals.size === 0 || !this.#rest.isOver) return;
+    const checking = this.#rest.after(() => this.#check())
       // The claim loop reports outages.
-      .catch((error) => log.debug("could not check deferred deliveries ({error})", { error: errorType(error) }))
-      .finally(() => {
-        const now = clock.monotonic();
-        this.#nextCheckAt = now + Math.min(Math.max((now - began) * REST_RATIO, MIN_REST_MS), MAX_REST_MS);
-      });
-    trackInBackground(background, checking);
+      .catch((error) => log.debug("could not check deferred deliveries ({error})", { error: errorType(error) }));
+    trackInBackground(this.#core.background, checking);
   }
 
   async #check(): Promise<void> {
@@ -68,7 +60,7 @@ export class DeferralWatcher {
     for (const unchecked = [...this.#deferrals]; unchecked.length > 0;) {
       const batch = unchecked.splice(0, IDS_PER_QUERY);
       const filter = { deliveryIds: batch.map(([id]) => id), includeScheduled: true, limit: batch.length };
-      const waiting = new Set((await storage.operations.retryable!(filter, clock.now())).map(({ id }) => id));
+      const waiting = new Set((await storage.operations.retryable(filter, clock.now())).map(({ id }) => id));
       const stopped = batch.filter(([id]) => !waiting.has(id));
       if (stopped.length === 0) continue;
       const deliveryIds = stopped.map(([id]) => id);

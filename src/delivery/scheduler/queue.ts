@@ -42,6 +42,17 @@ export class AttemptQueue {
     this.target = target;
   }
 
+  /** The first entry's place in the order of arrival. */
+  get sequence(): number {
+    return this.entries[0]!.sequence;
+  }
+
+  /** Counts entries that are added or removed. */
+  count(change: number): void {
+    this.state.queued += change;
+    if (this.target) this.target.queued += change;
+  }
+
   /** Undefined unless the receiver has both batches and targets. */
   get batchGroup(): BatchGroup | undefined {
     const { state, target } = this;

@@ -1,36 +1,39 @@
 import type { Core } from "../../core.ts";
-import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isCrashSuspect } from "../../retry/crash_suspect.ts";
-import { isDestinationUnavailable, suspensionMs } from "../../retry/decide_settlement.ts";
-import { errorClass } from "../../retry/error_text.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
+import { byClaimOrder } from "../../storage/shared/claimed.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
-import { logger, LogThrottle } from "../../util/log.ts";
-import type { Admission, AdmissionOptions } from "../admission/admission.ts";
-import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
-import type { Hold } from "../admission/hold.ts";
-import { type Attempt, retryContextOf } from "../attempt.ts";
+import { completesWithin } from "../../util/timeout.ts";
+import type { Admission } from "../admission/admission.ts";
+import { mayHandOver, nextToStart, refusalOf } from "../admission/policy.ts";
+import type { Attempt } from "../attempt.ts";
 import { AttemptSet } from "../attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
-import type { Capacity, Fetcher } from "../fetcher/fetcher.ts";
-import { DeferralWatcher } from "./deferral_watcher.ts";
+import type { Limiter } from "../limits/limiter.ts";
+import type { PauseCache } from "../pauses/pause_cache.ts";
+import type { OrderingKeyGuard } from "./ordering_key_guard.ts";
 import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
-import { completesWithin } from "../../util/timeout.ts";
-import { deliveryStateOf } from "../state.ts";
-
-const log = logger(["delivery"]);
 
 /** Bounds the wait for a release to be written, so that an outage does not stall the caller. */
 const RELEASE_WAIT_MS = 1000;
+/** Bounds how often a waiting crash suspect's place in a rate limit is renewed. */
+const RATE_RENEWAL_MS = { min: 25, max: 60_000 };
 
-/** Where attempts go when they leave the queue. Either call must lead to `onFinished`. */
-export interface SchedulerOutput {
-  readonly batches: OpenBatches;
-  start(attempt: Attempt): void;
-  /** Gives up the claim; the row is claimable again after `delayMs`. */
-  release(attempt: Attempt, delayMs: number): Promise<void>;
-  /** Called when a target that was left out of claims may have a slot, or a suspension has ended early. */
-  wake(): void;
+/** The collaborators of {@linkcode Scheduler}. */
+export interface SchedulerDependencies {
+  readonly admission: Admission;
+  readonly pauses: PauseCache;
+  readonly orderingKeys: OrderingKeyGuard;
+  readonly limiter: Limiter | undefined;
+  /** Takes the attempts that leave the queue. Either call must lead to `onFinished`. */
+  readonly runner: {
+    readonly batches: OpenBatches;
+    start(attempt: Attempt): void;
+    /** Gives up the claim; the row is claimable again after `delayMs`. */
+    release(attempt: Attempt, delayMs: number): Promise<void>;
+  };
+  /** Called when a target that was left out of claims may have a slot. */
+  onClaimable(): void;
 }
 
 /** When queued attempts stop waiting for a slot and are released to other workers. */
@@ -38,46 +41,31 @@ export interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
   /** In milliseconds. Default: no limit. */
   readonly slotWaitTimeoutMs?: number;
+  /** Nothing starts before this resolves, unless earlier attempts are still queued. */
+  readonly startsAfter?: Promise<void> | undefined;
   /** Called with each row that is released after that time. */
   readonly onExpired?: (row: ClaimedDelivery) => void;
 }
 
-/** Queues claimed attempts, starts each when `Admission` allows it, and tells `Admission` how they end. */
+/** Queues claimed attempts, and starts them in the order that the policy chooses. */
 export class Scheduler {
-  readonly deferrals: DeferralWatcher;
   readonly #core: Core;
-  readonly #options: AdmissionOptions;
   readonly #admission: Admission;
-  readonly #output: SchedulerOutput;
-  readonly #fetcher: Fetcher;
+  readonly #runner: SchedulerDependencies["runner"];
+  readonly #dependencies: SchedulerDependencies;
   readonly #running = new AttemptSet("runningIndex");
   readonly #unfinished = new AttemptSet("unfinishedIndex");
-  /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
-  readonly #suspending = new Map<Attempt, readonly [CircuitBreaker, string]>();
   readonly #waiters: (() => void)[] = [];
-  readonly #logThrottle = new LogThrottle();
-  /** The queues that are not empty. */
+  /** The queues that are not empty, ordered by `sequence`. */
   #queued: AttemptQueue[] = [];
   #sequence = 0;
   #isDispatching = false;
 
-  constructor(core: Core, options: AdmissionOptions, admission: Admission, fetcher: Fetcher, output: SchedulerOutput) {
+  constructor(core: Core, dependencies: SchedulerDependencies) {
     this.#core = core;
-    this.#options = options;
-    this.#admission = admission;
-    this.#fetcher = fetcher;
-    this.#output = output;
-    this.deferrals = new DeferralWatcher(core, () => output.wake());
-  }
-
-  /** Shared slots that are not in use. */
-  get freeSlots(): number {
-    return this.#admission.slots.free;
-  }
-
-  /** How many attempts have started. */
-  get started(): number {
-    return this.#admission.started;
+    this.#admission = dependencies.admission;
+    this.#runner = dependencies.runner;
+    this.#dependencies = dependencies;
   }
 
   /** How many attempts are queued, running or being recorded. */
@@ -85,18 +73,14 @@ export class Scheduler {
     return this.#unfinished.size;
   }
 
-  /** The targets that are suspended or at a limit. */
-  *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
-    for (const held of this.#admission.suspendedTargets()) yield { ...held, hold: "suspended" };
-    yield* this.#fetcher.limiter?.heldTargets() ?? [];
-  }
-
-  /** Called after each claim. Slots that were kept for a receiver without rows go to the others. */
-  onClaimed(capacity: Capacity, rows: readonly ClaimedDelivery[]): void {
-    const { backlogged } = this.#admission.slots;
-    const before = backlogged.size;
-    this.#admission.onClaimed(capacity, rows);
-    if (backlogged.size < before) this.#onSlotAvailable();
+  /** Whether the policy lets the attempt's success claim the next row of its ordering key. */
+  mayHandOver({ delivery: { receiverKey, target }, startedAt }: Attempt): boolean {
+    return mayHandOver(this.#admission, this.#admission.stateOf(receiverKey), {
+      target,
+      tookMs: performance.now() - startedAt!,
+      hasQueue: this.#queued.length > 0,
+      recording: this.#unfinished.size - this.#running.size,
+    });
   }
 
   /** Whether the delivery may have crashed a process before, and must therefore run alone. */
@@ -118,12 +102,14 @@ export class Scheduler {
       return await this.#enqueue(attempts, limits);
     }
     // If one of these crashes the process again, every claim held here lapses with it. So hold few, and a suspect alone.
-    const { concurrency } = this.#options;
+    const { concurrency } = this.#admission.options;
     const suspect = attempts.find(({ delivery }) => this.isSuspect(delivery));
     // A claim is made of several queries, so younger rows may precede the suspect. They must not take its turn.
     const ahead = suspect === undefined
       ? attempts
-      : attempts.slice(0, attempts.indexOf(suspect)).filter(({ delivery }) => isOlder(delivery, suspect.delivery));
+      : attempts.slice(0, attempts.indexOf(suspect)).filter(({ delivery }) =>
+        byClaimOrder(delivery, suspect.delivery) < 0
+      );
     const kept = ahead.length > 0 ? ahead.slice(0, concurrency) : [suspect!];
     this.#admission.recoveryLimit = suspect ? 1 : concurrency;
     // The relay may move on during the release, and its shutdown must wait for these too. It always awaits a suspect.
@@ -132,15 +118,21 @@ export class Scheduler {
     if (ahead.length > 0) return await this.#enqueue(kept, limits);
 
     const { signal } = limits;
+    const { rate, perTarget } = suspect!.receiver?.policy.limits ?? {};
+    const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
+    const renewalMs = Math.min(Math.max(periodMs / 2, RATE_RENEWAL_MS.min), RATE_RENEWAL_MS.max);
     this.#admission.hasSuspect = true;
-    await this.idle(signal);
+    // The suspect keeps its place in a rate limit, as it keeps a global slot, or others would use it during the wait.
+    const drained = this.idle(signal);
+    while (!await completesWithin(drained, renewalMs)) this.#dependencies.limiter?.onStarted(suspect!.delivery);
     const started = await this.#enqueue(kept, { signal });
     await this.idle(signal);
     this.#admission.hasSuspect = false;
     return started;
   }
 
-  async #enqueue(attempts: readonly Attempt[], { signal, slotWaitTimeoutMs, onExpired }: WaitLimits): Promise<number> {
+  async #enqueue(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
+    const { signal, slotWaitTimeoutMs, onExpired } = limits;
     if (attempts.length === 0 || signal?.aborted) {
       await this.#releaseAll(attempts);
       return 0;
@@ -156,13 +148,13 @@ export class Scheduler {
         queues.set(target ?? state, queue);
       }
       queue.entries.push(new QueueEntry(attempt, submission, this.#sequence++));
-      this.#admission.onQueued(state, target, 1);
+      queue.count(1);
       this.#unfinished.add(attempt);
     }
     const withdraw = (): void => void this.#withdraw(submission);
     signal?.addEventListener("abort", withdraw);
-    if (this.#isDispatching) this.#notify();
-    else void this.#dispatch();
+    if (this.#isDispatching) this.notify();
+    else void this.#dispatch(limits.startsAfter);
     const timer = slotWaitTimeoutMs === undefined || submission.remaining === 0
       ? undefined
       : this.#expireAfter(submission, slotWaitTimeoutMs, onExpired);
@@ -183,83 +175,59 @@ export class Scheduler {
   }
 
   // A loop of its own, so that an attempt does not inherit the async context of the one whose slot it gets.
-  async #dispatch(): Promise<void> {
+  async #dispatch(startsAfter: WaitLimits["startsAfter"]): Promise<void> {
     this.#isDispatching = true;
+    if (startsAfter) await startsAfter;
     let isRefreshed = false;
     while (this.#queued.length > 0) {
       const yielding = yieldIfDue();
       if (yielding) await yielding;
-      const queue = this.#nextEligible();
+      const queue = nextToStart(this.#admission, this.#queued, this.#joinsBatch);
       if (queue !== undefined) {
         // The row may have been claimed long ago, before a pause.
-        const refreshing: Promise<void> | undefined = isRefreshed ? undefined : this.#fetcher.pauses.refreshForStart();
+        const refreshing: Promise<void> | undefined = isRefreshed
+          ? undefined
+          : this.#dependencies.pauses.refreshForStart();
         isRefreshed = refreshing !== undefined;
         if (refreshing) await refreshing;
         else this.#startNext(queue);
       } else {
-        for (const { state, target } of this.#queued) this.#admission.onWaiting(state, target);
-        this.#output.batches.close();
+        for (const { state, target } of this.#queued) if (target) state.targets!.onWaiting(target);
+        this.#runner.batches.close();
         await this.#nextChange();
         isRefreshed = false;
       }
     }
-    this.#output.batches.linger();
+    this.#runner.batches.linger();
     this.#isDispatching = false;
   }
 
-  /** The queue with the lowest rank that may start, and among equals the oldest. */
-  #nextEligible(): AttemptQueue | undefined {
-    let next: AttemptQueue | undefined;
-    let lowest = Infinity;
-    let oldest = Infinity;
-    for (const queue of this.#queued) {
-      const { state, target } = queue;
-      const { attempt, sequence } = queue.entries[0]!;
-      const rank = this.#admission.rankOf(state, target);
-      if (rank > lowest || (rank === lowest && sequence > oldest) || this.#isSuspending(queue)) continue;
-      const needsSlot = this.#admission.slotHoldOf(state, target) !== undefined;
-      if (needsSlot && !this.#output.batches.hasRoomFor(attempt, queue.batchGroup)) continue;
-      next = queue;
-      lowest = rank;
-      oldest = sequence;
-    }
-    return next;
-  }
-
-  #isSuspending({ state, entries }: AttemptQueue): boolean {
-    if (this.#suspending.size === 0) return false;
-    const target = state.targetOf(entries[0]!.attempt.delivery);
-    return [...this.#suspending.values()].some(([breaker, circuit]) =>
-      breaker === this.#options.breaker
-        ? circuit === state.circuit
-        : breaker === state.targetBreaker && circuit === target
-    );
-  }
+  readonly #joinsBatch = ({ entries, batchGroup }: AttemptQueue): boolean =>
+    this.#runner.batches.hasRoomFor(entries[0]!.attempt, batchGroup);
 
   #startNext(queue: AttemptQueue): void {
     const { state, target, entries, batchGroup } = queue;
     const { attempt, submission } = entries.shift()!;
-    this.#admission.onQueued(state, target, -1);
+    queue.count(-1);
     submission.started++;
     if (--submission.remaining === 0) submission.done.resolve();
-    if (entries.length === 0) {
-      this.#queued.splice(this.#queued.indexOf(queue), 1);
-      this.#notify();
-    }
+    this.#queued.splice(this.#queued.indexOf(queue), 1);
+    if (entries.length === 0) this.notify();
+    else this.#queued.splice(this.#queued.findLastIndex((other) => other.sequence < queue.sequence) + 1, 0, queue);
 
-    if (this.#admission.refusalOf(state, attempt.delivery.target)) return void this.#output.release(attempt, 0);
-    if (state.receiver?.policy.ordered && deliveryStateOf(this.#core).orderingKeys.isBlocked(attempt.delivery)) {
-      return void this.#output.release(attempt, this.#core.settings.pollMs);
+    if (refusalOf(this.#admission, state, attempt.delivery.target)) return void this.#runner.release(attempt, 0);
+    if (state.receiver?.policy.ordered && this.#dependencies.orderingKeys.isBlocked(attempt.delivery)) {
+      return void this.#runner.release(attempt, this.#core.settings.pollMs);
     }
-    attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery));
+    attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery), target);
     this.#running.add(attempt);
-    if (!this.#output.batches.join(attempt, batchGroup)) state.pool.acquire(state);
+    if (!this.#runner.batches.join(attempt, batchGroup)) state.pool.acquire(state);
     if (target) {
       const holder = attempt.batch ?? attempt;
       holder.slot = state.targets!.acquire(target, holder.slot, batchGroup);
-      if (this.#output.batches.hasRoomFor(attempt, batchGroup)) holder.slot.since = Infinity;
+      if (this.#runner.batches.hasRoomFor(attempt, batchGroup)) holder.slot.since = Infinity;
     }
-    this.#output.start(attempt);
+    this.#runner.start(attempt);
   }
 
   /** Releases a submission's queued attempts, and returns their queues. */
@@ -269,37 +237,28 @@ export class Scheduler {
     const entries = affected.flatMap((queue) => queue.entries.filter(isWithdrawn));
     for (const queue of affected) {
       const kept = queue.entries.filter((entry) => !isWithdrawn(entry));
-      this.#admission.onQueued(queue.state, queue.target, kept.length - queue.entries.length);
+      queue.count(kept.length - queue.entries.length);
       queue.entries = kept;
     }
-    this.#queued = this.#queued.filter((queue) => queue.entries.length > 0);
+    this.#queued = this.#queued.filter((queue) => queue.entries.length > 0).sort((a, b) => a.sequence - b.sequence);
     for (const { attempt } of entries) onWithdrawn?.(attempt.delivery);
     // A claim sent before the release is written would skip these rows and overtake them.
     submission.done.resolve(this.#releaseAll(entries.map(({ attempt }) => attempt)));
-    this.#notify();
+    this.notify();
     return affected;
   }
 
   async #releaseAll(attempts: readonly Attempt[]): Promise<void> {
     if (attempts.length === 0) return;
     for (const attempt of attempts) this.#unfinished.add(attempt);
-    const releases = attempts.map((attempt) => this.#output.release(attempt, 0));
+    const releases = attempts.map((attempt) => this.#runner.release(attempt, 0));
     await completesWithin(Promise.all(releases).then(() => {}), RELEASE_WAIT_MS);
   }
 
-  /** Called when the attempt has an outcome that is not recorded yet. */
-  onExecuted(attempt: Attempt): void {
-    const { outcome, running, interruption, receiver } = attempt;
-    if (running && interruption && receiver?.policy.ordered) {
-      deliveryStateOf(this.#core).orderingKeys.block(attempt.delivery, running, attempt.timeoutMs ?? attempt.leaseMs);
-    }
-    if (!this.#options.breaker || outcome?.kind !== "failed") return;
-    const retry = retryContextOf(this.#core, attempt);
-    if (isDestinationUnavailable(outcome, retry) || suspensionMs(outcome, retry) !== undefined) {
-      const state = this.#admission.stateOf(attempt.delivery.receiverKey);
-      const pausesTarget = isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true;
-      this.#suspending.set(attempt, this.#admission.circuitFor(state, state.targetOf(attempt.delivery), pausesTarget));
-    }
+  /** Called when the attempt has an outcome. An interrupted handler keeps its ordering key while it still runs. */
+  onExecuted({ delivery, running, interruption, receiver, timeoutMs, leaseMs }: Attempt): void {
+    if (!running || !interruption || !receiver?.policy.ordered) return;
+    this.#dependencies.orderingKeys.block(delivery, running, timeoutMs ?? leaseMs);
   }
 
   /** Frees the attempt's slot, if it has one. A batch's slot is freed by its last attempt. */
@@ -310,55 +269,21 @@ export class Scheduler {
     if (attempt.batch?.leave(attempt) === false) return;
     state.pool.release(state);
     state.targets?.release((attempt.batch ?? attempt).slot!, attempt.interruption?.kind === "timeout");
-    this.#onSlotAvailable();
+    this.onSlotAvailable();
   }
 
-  #onSlotAvailable(): void {
-    if (this.#admission.takeTargetWaiting()) this.#output.wake();
-    this.#notify();
-  }
-
-  /** Updates the circuits. Only a recorded attempt that reached its handler shows the destination's state. */
-  onSettled(attempt: Attempt): void {
-    const isConclusive = attempt.wasRecorded && attempt.context !== undefined;
-    const suspending = this.#suspending.get(attempt);
-    if (suspending && isConclusive) this.#suspend(attempt, ...suspending);
-    for (const probe of attempt.probes ?? []) probe.breaker.endProbe(probe, isConclusive);
-    attempt.probes = undefined;
-    if (this.#suspending.delete(attempt)) this.#notify();
-  }
-
-  #suspend(attempt: Attempt, breaker: CircuitBreaker, circuit: string): void {
-    const { outcome, delivery: { receiverKey } } = attempt;
-    if (outcome?.kind !== "failed") return;
-    const requestedMs = suspensionMs(outcome, retryContextOf(this.#core, attempt));
-    if (requestedMs !== undefined) {
-      const isWaiting = attempt.settlement?.kind === "deferredUntil";
-      if (isWaiting) this.deferrals.add(attempt.delivery.fence.id, breaker, circuit, requestedMs);
-      return breaker.suspend(circuit, requestedMs, receiverKey);
-    }
-    const ms = breaker.trip(circuit, undefined, receiverKey);
-    if (ms === undefined) return;
-    const properties = { receiver: receiverKey, error: errorClass(outcome.error), seconds: Math.round(ms / 100) / 10 };
-    if (breaker === this.#options.breaker) {
-      return log.warn(
-        "destination of receiver {receiver} is unavailable ({error}); retrying in {seconds} s",
-        properties,
-      );
-    }
-    // A target's name may be a URL or personal data, so its delivery identifies it. Thousands can be down at once.
-    log[this.#logThrottle.level(receiverKey, "warn")](
-      "the target of delivery {delivery} of receiver {receiver} is unavailable ({error}); retrying it in {seconds} s",
-      { ...properties, delivery: attempt.delivery.fence.id },
-    );
+  /** Called when a slot has been freed, or is no longer kept for another receiver. */
+  onSlotAvailable(): void {
+    if (this.#admission.isTargetWaiting) this.#dependencies.onClaimable();
+    this.#admission.isTargetWaiting = false;
+    this.notify();
   }
 
   /** Called last for every attempt, including one that skipped the calls above. */
   onFinished(attempt: Attempt): void {
     this.freeSlot(attempt);
-    if (attempt.probes || this.#suspending.size > 0) this.onSettled(attempt);
     this.#unfinished.delete(attempt);
-    this.#notify();
+    this.notify();
   }
 
   /** Attempts that hold a slot. */
@@ -375,15 +300,14 @@ export class Scheduler {
   async idle(signal?: AbortSignal): Promise<void> {
     await this.waitUntil(() => {
       // No further claim will fill a lingering batch.
-      if (this.#queued.length === 0) this.#output.batches.close();
+      if (this.#queued.length === 0) this.#runner.batches.close();
       return this.#unfinished.size === 0;
     }, signal);
-    if (!signal?.aborted) await this.#fetcher.limiter?.flushed;
   }
 
   /** Resolves when the condition holds or the signal aborts. It is checked whenever slots or queues change. */
   async waitUntil(condition: () => boolean, signal?: AbortSignal): Promise<void> {
-    const notify = (): void => this.#notify();
+    const notify = (): void => this.notify();
     signal?.addEventListener("abort", notify);
     while (!signal?.aborted && !condition()) await this.#nextChange();
     signal?.removeEventListener("abort", notify);
@@ -393,15 +317,11 @@ export class Scheduler {
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
-  #notify(): void {
+  /** Makes queued attempts and waiting callers check their conditions again. */
+  notify(): void {
     if (this.#waiters.length === 0) return;
     for (const resolve of this.#waiters.splice(0)) resolve();
   }
-}
-
-function isOlder(one: ClaimedDelivery, other: ClaimedDelivery): boolean {
-  if (one.availableAt !== other.availableAt) return one.availableAt < other.availableAt;
-  return BigInt(one.fence.id) < BigInt(other.fence.id);
 }
 
 /** Counts attempts by receiver for a log line, such as `mail (3), stock (1)`. */

@@ -5,10 +5,11 @@ import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
-import { dueTargets } from "../due_targets.ts";
-import { activeIn, describePause, type Pause, pausedUntilMs, readPauses } from "../pause.ts";
-import { describeWait, type LiveRelay, liveRelays } from "../workers.ts";
+import { dueTargets } from "../inspect/due_targets.ts";
+import { activeIn, describePause, type Pause, pausedUntilMs } from "../pause.ts";
+import { describeWait, type LiveRelay, type LiveWorker, liveWorkers } from "../monitor/workers.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
+import { relayCommand } from "../../util/outbox_name.ts";
 
 /** Far longer than a poll interval. A relay that is merely busy holds claims in the lane. */
 const OVERDUE_MS = 60_000;
@@ -22,11 +23,14 @@ interface Overdue {
 /** Finds deliveries that are unclaimed, stalled, held, paused or dead. */
 export async function backlogFindings(core: Core, now: Instant | undefined): Promise<Finding[]> {
   const health = await core.storage.health(now);
-  const pauses = await readPauses(core, now);
-  const relays = (await liveRelays(core, now)).filter(({ isMonitoring }) => isMonitoring);
+  const pauses = await core.storage.pauses.read(now);
+  const workers = await liveWorkers(core, now);
+  const relays = workers.filter((worker) => worker.kind === "relay").filter(({ isMonitoring }) => isMonitoring);
   return [
     ...await overdueFindings(core, now, health, pauses, relays),
     ...waitFindings(relays),
+    ...outageFindings(workers, health),
+    ...workers.filter(({ databaseError }) => databaseError).slice(0, 1).map(blockedFinding),
     ...activeIn(core, pauses).map(pauseFinding),
     ...health.dead > 0 ? [deadFinding(health)] : [],
   ];
@@ -50,6 +54,31 @@ function waitFindings(relays: readonly LiveRelay[]): Finding[] {
     }
   }
   return [...stalls, ...held.values()];
+}
+
+/** One finding per receiver or consumer. A receiver's outage becomes a warning through W007, once deliveries are late. */
+function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRecord): Finding[] {
+  const findings = new Map<string, Finding>();
+  for (const { kind, worker, outages = [] } of workers) {
+    for (const { name, cause } of outages) {
+      // A relay learns of the recovery only from a delivery of its own.
+      if (kind === "relay" && !receivers.some(({ receiverKey, owed }) => receiverKey === name && owed > 0)) continue;
+      const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
+      findings.set(subject, {
+        id: "W008",
+        level: kind === "relay" ? "info" : "warning",
+        what: `${subject} is unavailable to ${worker}: ${cause}`,
+        hint: "See that process's log for the error; work resumes by itself after the repair",
+      });
+    }
+  }
+  return [...findings.values()];
+}
+
+/** The check's own queries can succeed on a database that is too full for outcomes. */
+function blockedFinding({ worker, databaseError }: LiveWorker): Finding {
+  const hint = "See that process's log; work resumes by itself after the repair";
+  return { id: "D007", level: "warning", what: `${worker} is waiting for the database: ${databaseError}`, hint };
 }
 
 function heldFinding(what: string): Finding {
@@ -86,7 +115,7 @@ function pauseFinding(pause: Pause): Finding {
     id: "W004",
     level: "info",
     what: describePause(pause),
-    hint: `To end the pause, run \`relay resume --${pause.scope} ${pause.name}${target}\``,
+    hint: `To end the pause, run \`${relayCommand("resume")} --${pause.scope} ${pause.name}${target}\``,
   };
 }
 
@@ -96,7 +125,7 @@ function deadFinding({ dead, receivers }: HealthRecord): Finding {
     id: "W005",
     level: "info",
     what: `${deliveriesAre(dead)} dead, for ${counts.join(", ")}`,
-    hint: "See the errors with `relay dead`, fix their cause, then run `relay requeue`",
+    hint: `See the errors with \`${relayCommand("dead")}\`, fix their cause, then run \`${relayCommand("requeue")}\``,
   };
 }
 
@@ -157,6 +186,6 @@ function suspendedFinding({ key, ms }: Overdue, level: Finding["level"]): Findin
     level,
     what: `receiver "${key}" has had due deliveries for ${formatDuration(ms)}, and is suspended after a deferral or ` +
       `an outage of the destination`,
-    hint: "See the errors with `relay failed`, and repair the destination",
+    hint: `See the errors with \`${relayCommand("failed")}\`, and repair the destination`,
   };
 }

@@ -15,6 +15,14 @@ const LIMITS = {
   clockMs: 5_000,
 } as const;
 
+/** Applies to a healthy MySQL server too, because most users may not see what reads its binary log. */
+export const XA_NOTE: Finding = {
+  id: "D006",
+  level: "info",
+  what: "outbox.transaction, ctx.transaction() and consumers' handlers write XA transactions to the binary log",
+  hint: "MySQL supports no replication filters with XA; if you use change data capture, check that it reads XA",
+};
+
 /** Measurements taken by the client. */
 interface ClientMeasurements {
   /** Whether LISTEN works; null if it is not needed. */
@@ -84,6 +92,7 @@ export function databaseFindings(
       hint: "Synchronise it; deliveries use the database's clock, but receivers and logs use the local one",
     });
   }
+  if (inspection.logsXa) findings.push(XA_NOTE);
   return findings;
 }
 

@@ -6,7 +6,7 @@ export const LEVELS: readonly FindingLevel[] = ["error", "warning", "info"];
 
 /** One result of `checkOutbox`. */
 export interface Finding {
-  /** A stable code such as `W001`, documented in `docs/operations/check.md`. */
+  /** A stable code such as `W001`, documented in `docs/reference/checks.md`. */
   readonly id: string;
   /** The severity. */
   readonly level: FindingLevel;

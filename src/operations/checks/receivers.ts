@@ -1,4 +1,5 @@
 import type { Core } from "../../core.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/intake.ts";
 import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/shared/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
@@ -8,7 +9,7 @@ export function receiverFindings(inspection: Inspection, { registry, settings, i
   const listed = new Set(registry.durableKeys);
   const since = inspection.now - BigInt(settings.orphanAfterMs) * 1000n;
   // Uses the same cutoff as the relay's orphan detection.
-  const running = inspection.announced.filter(({ lastSeen }) => lastSeen > since);
+  const running = inspection.announced.filter(({ app, lastSeen }) => lastSeen > since && app !== INTAKE_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);
   return [
     ...orphanFindings(inspection, listed, elsewhere),
@@ -28,6 +29,10 @@ function orphanFindings({ owing, announced, now }: Inspection, listed: Set<strin
       if (by !== undefined) {
         const what = `${owed}, which is not listed here but by ${describeProcess(by[0]!, now)}`;
         return { id: "W001", level: "info", what, hint: "No action needed if that process delivers them" };
+      }
+      if (key === INTAKE_KEY) {
+        const what = `${owed}, which accepts events fired from SQL; no running process lists it`;
+        return { id: "W001", level: "warning", what, hint: INTAKE_ADVICE };
       }
       const last = announced.filter((one) => one.receiverKey === key).sort((a, b) => a.lastSeen < b.lastSeen ? 1 : -1);
       const was = last[0] === undefined ? "" : `; last by ${describeProcess(last[0], now)}`;

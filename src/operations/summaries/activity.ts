@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
+import { isSupported } from "../../storage/backend.ts";
 import type { OutcomeCount } from "../../storage/samples.ts";
-import { requireSamples } from "./samples.ts";
 
 /** The periods that charts cover, each ending now. */
 export const CHART_PERIODS = {
@@ -28,18 +28,18 @@ export interface Activity {
   buckets(receiverKey?: string): Bucket[];
 }
 
-/** Counts the outcomes of one receiver, or of all. Returns null if a storage wrapper lacks the query. */
+/** Counts the outcomes of one receiver, or of all. Returns null if a storage wrapper hides the query. */
 export async function recentActivity(
   core: Core,
   nowMs: number,
   period: ChartPeriod,
   receiverKey?: string,
 ): Promise<Activity | null> {
+  if (!isSupported(core.storage.samples.outcomes)) return null;
   const { widthMs, count } = CHART_PERIODS[period];
   // The last interval includes the current millisecond.
   const sinceMs = nowMs + 1 - widthMs * count;
-  const rows = await requireSamples(core).outcomes?.(receiverKey ?? null, { sinceMs, widthMs, count });
-  if (!rows) return null;
+  const rows = await core.storage.samples.outcomes(receiverKey ?? null, { sinceMs, widthMs, count });
   const byReceiver = Map.groupBy(rows, ([key]) => key);
   return {
     period,

@@ -1,6 +1,5 @@
 import type { Core } from "../../core.ts";
 import type { ChainEvent } from "../../storage/samples.ts";
-import { requireSamples } from "./samples.ts";
 
 const MAX_EVENTS = 200;
 
@@ -14,7 +13,7 @@ export async function causationTree(
   core: Core,
   correlationId: string,
 ): Promise<{ roots: CausationNode[]; count: number; isPartial: boolean }> {
-  const events = await requireSamples(core).chain(correlationId, MAX_EVENTS + 1);
+  const events = await core.storage.samples.chain(correlationId, MAX_EVENTS + 1);
   events.sort((a, b) => a.atMs - b.atMs || (a.id < b.id ? -1 : 1));
   const isPartial = events.splice(MAX_EVENTS).length > 0;
   const ids = new Set<string | null>(events.map(({ id }) => id));

@@ -1,7 +1,9 @@
 import type { Core } from "../../core.ts";
+import { isSupported } from "../../storage/backend.ts";
 import type { DeliverySample, ErrorCount, ErrorCounts } from "../../storage/samples.ts";
-import { fingerprintOf } from "../fingerprint.ts";
-import { ALL_ROWS, requireSamples } from "./samples.ts";
+import { fingerprintOf } from "../shared/fingerprint.ts";
+import { compareStrings } from "../../util/compare.ts";
+import { ALL_ROWS } from "./samples.ts";
 
 const MAX_GROUPS = 50;
 const MAX_EXAMPLES = 20;
@@ -31,10 +33,12 @@ export interface ErrorGroups {
 }
 
 /** Groups the failing, dead and orphaned deliveries of one receiver or all. */
-export async function deliveryErrors(core: Core, receiverKey?: string): Promise<ErrorGroups> {
-  const samples = requireSamples(core);
-  if (samples.deliveryErrors) return groupByFingerprint(await samples.deliveryErrors(receiverKey ?? null));
-  const rows = await samples.failures(receiverKey ?? null, ALL_ROWS, core.clock.now());
+export async function deliveryErrors(
+  { storage: { samples }, clock }: Core,
+  receiverKey?: string,
+): Promise<ErrorGroups> {
+  if (isSupported(samples.deliveryErrors)) return groupByFingerprint(await samples.deliveryErrors(receiverKey ?? null));
+  const rows = await samples.failures(receiverKey ?? null, ALL_ROWS, clock.now());
   return groupByFingerprint(countRows(rows.map((row) => ({ ...row, owner: row.receiverKey }))));
 }
 
@@ -48,15 +52,13 @@ export async function countFailedMessages(core: Core): Promise<number> {
   return countOf((await messageCounts(core)).flatMap(({ errors }) => errors));
 }
 
-async function messageCounts(core: Core): Promise<ErrorCounts[]> {
-  const samples = requireSamples(core);
-  if (samples.messageErrors) return await samples.messageErrors();
-  return countRows(
-    (await samples.messages(ALL_ROWS)).map((row) => ({ ...row, owner: row.consumer, id: row.messageId })),
-  );
+async function messageCounts({ storage: { samples } }: Core): Promise<ErrorCounts[]> {
+  if (isSupported(samples.messageErrors)) return await samples.messageErrors();
+  const rows = await samples.messages(ALL_ROWS);
+  return countRows(rows.map((row) => ({ ...row, owner: row.consumer, id: row.messageId })));
 }
 
-/** Counts single rows, without targets. A storage wrapper written for release 0.2.0 lacks the counting queries. */
+/** Counts single rows, without targets. A wrapper of release 0.2.0 may hide the counting queries. */
 function countRows(rows: readonly FailureRow[]): ErrorCounts[] {
   return Array.from(Map.groupBy(rows, ({ owner, status }) => `${status} ${owner}`).values(), (own) => ({
     owner: own[0]!.owner,
@@ -81,8 +83,8 @@ function groupByFingerprint(counts: readonly ErrorCounts[]): ErrorGroups {
   );
   // Ties have a fixed order, so that a refresh does not move buttons under the pointer.
   all.sort((a, b) =>
-    b.count - a.count || compare(a.owner, b.owner) || compare(a.status, b.status) ||
-    compare(a.fingerprint, b.fingerprint)
+    b.count - a.count || compareStrings(a.owner, b.owner) || compareStrings(a.status, b.status) ||
+    compareStrings(a.fingerprint, b.fingerprint)
   );
   const rest = all.splice(MAX_GROUPS);
   return {
@@ -101,15 +103,11 @@ function detailsOf(entries: readonly ErrorCount[]): Omit<ErrorGroup, "owner" | "
     firstMs: entries.reduce((min, [, , , firstMs]) => Math.min(min, firstMs), lastMs),
     lastMs,
     targets: Array.from(byTarget, ([target, own]) => ({ target, count: countOf(own) }))
-      .sort((a, b) => b.count - a.count || compare(a.target, b.target)),
+      .sort((a, b) => b.count - a.count || compareStrings(a.target, b.target)),
     examples: latestFirst.slice(0, MAX_EXAMPLES).map(([, , , , , id]) => id),
   };
 }
 
 function countOf(entries: readonly ErrorCount[]): number {
   return entries.reduce((sum, [, , count]) => sum + count, 0);
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

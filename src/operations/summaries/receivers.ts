@@ -1,9 +1,9 @@
 import type { Core } from "../../core.ts";
 import type { DeliverySample, QueueSample } from "../../storage/samples.ts";
 import { dateOf } from "../../util/instant.ts";
-import { BEHIND_AFTER_MS } from "../list_targets.ts";
+import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
-import { ALL_ROWS, requireSamples } from "./samples.ts";
+import { ALL_ROWS } from "./samples.ts";
 
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
@@ -19,7 +19,7 @@ export interface ReceiverSummary extends QueueSample {
 
 /** Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them. */
 export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
-  const queues = await requireSamples(core).queues(ALL_ROWS, core.clock.now(), only);
+  const queues = await core.storage.samples.queues(ALL_ROWS, core.clock.now(), only);
   const allPauses = await activePauses(core);
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
@@ -40,7 +40,7 @@ function conditionOf({ failing, oldest, dead, orphaned }: QueueSample, nowMs: nu
 
 /** A receiver's first owed deliveries. */
 export function nextDeliveries(core: Core, receiverKey: string): Promise<DeliverySample[]> {
-  return requireSamples(core).head(receiverKey, LISTED_ROWS, core.clock.now());
+  return core.storage.samples.head(receiverKey, LISTED_ROWS, core.clock.now());
 }
 
 /** When a receiver last succeeded, even if that delivery was pruned. */
@@ -56,6 +56,6 @@ export async function firstBlockedKeys(
 ): Promise<{ keys: { key: string; eventId: string; deliveryId?: string }[]; isPartial: boolean }> {
   const policy = core.registry.receivers.get(receiverKey)?.policy;
   const canBlock = policy?.ordered && policy.onDead === "block";
-  const keys = canBlock ? await requireSamples(core).blockedKeys(receiverKey, LISTED_ROWS + 1) : [];
+  const keys = canBlock ? await core.storage.samples.blockedKeys(receiverKey, LISTED_ROWS + 1) : [];
   return { keys: keys.slice(0, LISTED_ROWS), isPartial: keys.length > LISTED_ROWS };
 }

@@ -1,12 +1,12 @@
 import { WorkFailed } from "../../errors.ts";
+import { sharedTimers } from "../../util/shared_timer.ts";
+import { completesWithin } from "../../util/timeout.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import { endsWithin } from "../shared/deadline.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
-import { isReadOnly } from "./connection/errors.ts";
-import type { XaTransaction } from "./connection/xa_transaction.ts";
-import { updateRows } from "./queries/fragments.ts";
+import type { ManagedTransaction } from "./connection/managed_transaction.ts";
+import { updateRows } from "./statements/fragments.ts";
 import { isHeldBy, lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
 import { columns, DATABASE_CLOCK, integers, sql } from "./sql.ts";
 import { type MysqlSavepoint, MysqlTransaction } from "./transaction.ts";
@@ -61,7 +61,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   readonly #fences: readonly Fence[];
   readonly #outer: MysqlTransaction<Tx>;
   /** Undefined inside a caller's transaction. */
-  readonly #own: XaTransaction | undefined;
+  readonly #own: ManagedTransaction | undefined;
   /** Undefined if the success was written first. */
   readonly #savepoint: MysqlSavepoint<Tx> | undefined;
   readonly #openedAt = performance.now();
@@ -72,7 +72,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     connections: Connections,
     fences: readonly Fence[],
     outer: MysqlTransaction<Tx>,
-    own: XaTransaction | undefined,
+    own: ManagedTransaction | undefined,
     savepoint?: MysqlSavepoint<Tx>,
   ) {
     this.#connections = connections;
@@ -92,8 +92,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     await this.tx.close(ENDED);
     if (this.#isOver) return this.#lost();
     try {
-      // An outage is not the receiver's failure, and must not use up an attempt.
-      if (this.#own?.lostWith !== undefined) throw this.#own.lostWith;
+      if (this.#own?.databaseFailure) throw this.#own.databaseFailure;
       if (!settlements.some(({ kind }) => kind === "succeeded")) return await this.#recordFailures(fenced);
       const failure = this.#savepoint ? this.#savepoint.failure() : this.tx.failure;
       if (failure) throw new WorkFailed(failure.cause);
@@ -115,10 +114,10 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     const own = this.#own;
     if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
     this.#outer.refuse(ENDED);
-    if (await endsWithin(own.rollback(), ROLLBACK_TIMEOUT_MS)) return;
+    if (await completesWithin(own.rollback(), ROLLBACK_TIMEOUT_MS, sharedTimers)) return;
     // Closed first, or a late kill could hit the connection's next user.
     own.cut();
-    if (own.wasCut) await endsWithin(this.#killSession(own).catch(() => {}), KILL_TIMEOUT_MS);
+    if (own.wasCut) await completesWithin(this.#killSession(own).catch(() => {}), KILL_TIMEOUT_MS, sharedTimers);
   }
 
   /** Commits the work with the settlements. */
@@ -156,8 +155,6 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
       return answers;
     }
     if (own === undefined) throw this.#outer.failure?.cause ?? new TypeError(ENDED);
-    const cause = own.failure?.cause;
-    if (isReadOnly(cause)) throw cause;
     await own.rollback();
     if (this.#isAbandoned) return this.#lost();
     this.#end();
@@ -184,10 +181,10 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
    * Ends the session and waits for its locks. The server keeps running a statement after the client disconnects. After a
    * failover the same id can name another session, so this kills only a busy one of our own account.
    */
-  async #killSession({ connection: { threadId } }: XaTransaction): Promise<void> {
+  async #killSession({ connection: { threadId } }: ManagedTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");
     const busy = await session.query(sql`select ${columns("id")} from information_schema.processlist
-      where id = ${threadId} and id <> connection_id() and command <> 'Sleep' and db = database()
+      where id = ${threadId} and id <> connection_id() and command <> 'Sleep'
         and user = substring_index(user(), '@', 1)`);
     if (busy.length > 0) await session.query(sql`kill ${threadId}`);
     // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.

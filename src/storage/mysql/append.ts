@@ -4,10 +4,10 @@ import { targetDigest } from "../shared/keys.ts";
 import type { Appended } from "../storage.ts";
 import { transactionEnded } from "./connection/joined_transaction.ts";
 import { deleteKeys, takeDedupeKeys } from "./key_locks.ts";
-import { DEDUPE_DIGEST } from "./queries/fragments.ts";
+import { DEDUPE_DIGEST } from "./statements/fragments.ts";
 import type { MysqlSession } from "./session.ts";
 import { clock, columns, micros, raw, sql, type SqlText, valuesTable } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 import type { MysqlTransaction } from "./transaction.ts";
 
 /** Keeps a large batch within the server's `max_allowed_packet`. */

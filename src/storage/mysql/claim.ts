@@ -6,10 +6,10 @@ import { isDeliveryId, targetDigest } from "../shared/keys.ts";
 import type { ClaimOnlyRequest, ClaimRequest, Position } from "../storage.ts";
 import type { ClaimTargetsRequest, TargetQuota } from "../targets.ts";
 import { type ClaimContext, claimRows, type LeaseCandidate } from "./lease.ts";
-import { isFree, owedTo } from "./queries/fragments.ts";
+import { isFree, owedTo } from "./statements/fragments.ts";
 import type { MysqlSession, TextRow } from "./session.ts";
 import { clock, columns, integers, micros, raw, sql, type SqlText, unionAll, valuesTable, when } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** Above this many receivers, one statement first rules out those that are owed nothing. */
 const MAX_UNFILTERED_RECEIVERS = 8;

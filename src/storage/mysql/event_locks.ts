@@ -1,10 +1,10 @@
 /** Locks events for deletion. A fire that finds a dedupe key taken holds that key, and relies on its event. */
 import { Buffer } from "node:buffer";
-import { DEDUPE_DIGEST, KEY_SLOT } from "./queries/fragments.ts";
-import { deleteRows, listedEvents } from "./queries/lists.ts";
+import { DEDUPE_DIGEST, KEY_SLOT } from "./statements/fragments.ts";
+import { deleteRows, listedEvents } from "./statements/lists.ts";
 import type { MysqlSession } from "./session.ts";
 import { columns, sql, valuesTable } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** Locks the events' dedupe keys and then the events, without waiting. Returns the ids of those that it holds whole. */
 export async function lockEventsAndKeys(

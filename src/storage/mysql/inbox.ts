@@ -6,10 +6,11 @@ import { claimedMessageOf, messageArguments, SqlInbox } from "../sql/inbox.ts";
 import type { Runner } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
-import { DEADLOCK, errnoOf } from "./connection/errors.ts";
-import { findIds, idsOf, lockFirst } from "./queries/batches.ts";
-import { byIds, isFree, lockRows, updateRows, writeRows } from "./queries/fragments.ts";
-import { insertMessage, isHeld, isParked, MESSAGE_COLUMNS } from "./queries/inbox.ts";
+import { DEADLOCK, errnoOf, translateOutage } from "./drivers/errors.ts";
+import { blameOf } from "../shared/errors.ts";
+import { findIds, idsOf, lockFirst } from "./statements/batches.ts";
+import { byIds, isFree, lockRows, updateRows, writeRows } from "./statements/fragments.ts";
+import { insertMessage, isHeld, isParked, MESSAGE_COLUMNS } from "./statements/inbox.ts";
 import type { MysqlSession } from "./session.ts";
 import { clock, columns, micros, sql, type SqlText } from "./sql.ts";
 import { MysqlTransaction } from "./transaction.ts";
@@ -52,6 +53,16 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
   confirm(tx: StorageTransaction): Promise<void> {
     const { failure } = MysqlTransaction.of(tx);
     return failure ? Promise.reject(new WorkFailed(failure.cause)) : Promise.resolve();
+  }
+
+  outageOf(tx: StorageTransaction): Error | undefined {
+    const error = translateOutage(
+      "process a message",
+      this.#connections.address,
+      MysqlTransaction.of(tx).databaseFailure,
+    );
+    // `hasSessionEnded` reports a lost connection.
+    return (blameOf(error) ?? "either") === "either" ? undefined : error as Error;
   }
 
   hasSessionEnded(tx: StorageTransaction): boolean {

@@ -2,7 +2,7 @@ import type { Migration } from "../storage.ts";
 import { existingObjects, objectsCreatedBy } from "./migrations/schema_objects.ts";
 import { isDenied } from "./privileges.ts";
 import type { MysqlSession } from "./session.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** Lists the tables, columns and indexes that the migrations create and the database lacks. */
 export async function missingObjects(

@@ -10,11 +10,12 @@ import { Buffer } from "node:buffer";
 import { errorType, logger } from "../../util/log.ts";
 import { isError } from "../../util/realm.ts";
 import type { NewEvent } from "../records.ts";
-import { ACCESS_TO_TABLE_DENIED, errnoOf } from "./connection/errors.ts";
-import { KEY_SLOT } from "./queries/fragments.ts";
+import { ACCESS_TO_TABLE_DENIED, errnoOf } from "./drivers/errors.ts";
+import { nameOfTable } from "./own_database.ts";
+import { KEY_SLOT } from "./statements/fragments.ts";
 import type { MysqlSession } from "./session.ts";
 import { columns, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue, valuesTable } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 import type { MysqlTransaction } from "./transaction.ts";
 
 const log = logger(["storage"]);
@@ -30,7 +31,7 @@ const FAILURES_BEFORE_WARNING = 3;
 const WARNING_INTERVAL_MS = 3_600_000;
 
 /** The same as `DEDUPE_DIGEST`, in hexadecimal. */
-export function dedupeDigest({ name, dedupeKey }: Pick<NewEvent, "name" | "dedupeKey">): string {
+function dedupeDigest({ name, dedupeKey }: Pick<NewEvent, "name" | "dedupeKey">): string {
   return digestOf(`${name}\0${dedupeKey}`);
 }
 
@@ -136,7 +137,7 @@ export class LockSweeper {
   #report(error: unknown): void {
     const isPersistent = !this.#isStopped && !isPoolClosed(error) &&
       (++this.#failuresInRow >= FAILURES_BEFORE_WARNING || errnoOf(error) === ACCESS_TO_TABLE_DENIED);
-    const details = { table: this.#locks.text, error: errorType(error) };
+    const details = { table: nameOfTable(this.#locks), error: errorType(error) };
     if (isPersistent && this.#nowMs() >= this.#warnedAt + WARNING_INTERVAL_MS) {
       this.#warnedAt = this.#nowMs();
       log.warn(

@@ -8,11 +8,11 @@ import type { ClaimedDelivery, EventRecord } from "../records.ts";
 import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent, remainingAfter } from "../shared/claimed.ts";
 import { isDeliveryId } from "../shared/keys.ts";
 import type { TakeRequest } from "../storage.ts";
-import { EVENT_COLUMNS, eventOf, isFree, lockRows, updateRows } from "./queries/fragments.ts";
+import { EVENT_COLUMNS, eventOf, isFree, lockRows, updateRows } from "./statements/fragments.ts";
 import type { MysqlSession, TextRow } from "./session.ts";
 import { isHeldBy } from "./settle.ts";
 import { clock, columns, integers, micros, raw, sql, type SqlText } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** A claim that loses this many races for its candidates returns the rows that it has. */
 const MAX_ROUNDS = 128;

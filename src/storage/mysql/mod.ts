@@ -15,7 +15,7 @@ import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import type { Storage } from "../storage.ts";
 import { Connections } from "./connection/connections.ts";
 import { MysqlStorage } from "./storage.ts";
-import { mysqlTables } from "./tables.ts";
+import { mysqlTables } from "./identifiers.ts";
 
 /** Options of {@linkcode mysqlStorage}. */
 export interface MysqlStorageOptions {
@@ -52,7 +52,8 @@ export interface MysqlCallbackPool<Tx> {
 export type MysqlPool<Tx> = MysqlPromisePool<Tx> | MysqlCallbackPool<Tx>;
 
 /**
- * Creates an outbox storage on MySQL. Its tables are in the pool's database.
+ * Creates an outbox storage on MySQL. Its tables are in the database in which the pool's connections start, whatever a
+ * later `USE` selects.
  *
  * A pool is shared with the application, which must close it. With a factory, the storage creates and closes its own
  * pools: one for transactions, and a small one for claims. Prefer a factory in a relay.

@@ -20,16 +20,17 @@ import type { Connections } from "./connection/connections.ts";
 import { missingObjects } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
 import { missingRights } from "./privileges.ts";
-import { deleteChosen } from "./prune.ts";
-import { isFree, lockRows, updateRows } from "./queries/fragments.ts";
-import { batchesOf, deliveriesOfEvents, listedDeliveries } from "./queries/lists.ts";
-import { isWaiting } from "./queries/operations.ts";
+import { deleteChosen } from "./statements/prune.ts";
+import { isFree, lockRows, updateRows } from "./statements/fragments.ts";
+import { batchesOf, deliveriesOfEvents, listedDeliveries } from "./statements/lists.ts";
+import { isWaiting } from "./statements/operations.ts";
 import { addMissing, requeue } from "./reopen.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew } from "./settle.ts";
 import { clock, columns, integers, raw, sql } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
+import { OWN_DATABASE } from "./own_database.ts";
 
 /** Administrative queries and commands on MySQL. */
 export class MysqlOperations extends SqlOperations implements StorageOperations {
@@ -40,6 +41,13 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     super(runner);
     this.#connections = connections;
     this.#tables = connections.tables;
+  }
+
+  async databaseId(within?: StorageTransaction): Promise<string | undefined> {
+    const session = this.#connections.sessionOf("identify the database", within, "brief");
+    const id = columns("@@server_uuid", OWN_DATABASE);
+    const [row] = await session.query(sql`select ${id} from dual where not (@@read_only or @@innodb_read_only)`);
+    return row?.join(" ");
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
@@ -110,12 +118,13 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   /** The fields about vacuum and notifications apply only to Postgres. */
   async inspect(now?: Instant): Promise<Inspection> {
     const session = this.#session("inspect the database");
-    const [row] = await session.query(sql`select ${columns(clock(now))}`);
+    const [row] = await session.query(sql`select ${columns(clock(now), "@@log_bin")}`);
     const missing = await missingObjects(session, this.#tables, mysqlMigrations(this.#tables.prefix));
     return {
       now: BigInt(row![0]!),
       missing,
       invalidIndexes: [],
+      logsXa: row![1] === "1",
       heldSnapshots: null,
       deadRows: null,
       notifyQueueUsage: null,
@@ -124,7 +133,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   }
 
   async missingRights(needs: RelayNeeds): Promise<MissingRight[]> {
-    return await missingRights(this.#session("check privileges"), this.#tables.prefix, needs);
+    return await missingRights(this.#connections.session("check privileges", "brief"), this.#tables.prefix, needs);
   }
 
   /** MySQL has no notification channel to test. */

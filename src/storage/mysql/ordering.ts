@@ -19,10 +19,10 @@ import type { ClaimOnlyRequest } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { claimNamed, isDue, quotasAfter, shortestWait, waitColumns, withoutIdle } from "./claim.ts";
 import { type ClaimContext, claimRows, type LeaseCandidate } from "./lease.ts";
-import { candidateOf, isBlocked, owedTo } from "./queries/fragments.ts";
+import { candidateOf, isBlocked, owedTo } from "./statements/fragments.ts";
 import type { MysqlSession, TextRow } from "./session.ts";
 import { clock, columns, raw, sql, type SqlText, unionAll, valuesTable } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** Every claim checks rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE_MICROS = 10_000_000;

@@ -1,9 +1,10 @@
 /** Finds the privileges that a relay lacks. The catalogue omits those that come from roles, so each one is tried. */
 import type { MissingRight, RelayNeeds } from "../operations.ts";
-import { errnoOf, NO_SUCH_TABLE } from "./connection/errors.ts";
+import { errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
+import { OWN_DATABASE, ownTable } from "./own_database.ts";
 import type { MysqlGrants, MysqlRight } from "./roles.ts";
 import type { MysqlSession } from "./session.ts";
-import { columns, raw, sql } from "./sql.ts";
+import { columns, quoted, raw, sql } from "./sql.ts";
 
 /** Access denied to a table or a column. */
 const DENIED: readonly unknown[] = [1142, 1143];
@@ -56,14 +57,15 @@ export async function missingRights(session: MysqlSession, prefix: string, needs
 
 /** Whether this user lacks a privilege. Reads, writes and locks no rows. `column` is needed for `update`. */
 export async function isDenied(session: MysqlSession, table: string, right: MysqlRight, column = ""): Promise<boolean> {
+  const own = ownTable(table);
   const statements = {
-    select: `select * from \`${table}\` where false`,
-    insert: `explain insert into \`${table}\` values ()`,
-    update: `explain update \`${table}\` set ${column} = '' where false`,
-    delete: `explain delete from \`${table}\` where false`,
+    select: sql`select * from ${own} where false`,
+    insert: sql`explain insert into ${own} values ()`,
+    update: sql`explain update ${own} set ${raw(column)} = '' where false`,
+    delete: sql`explain delete from ${own} where false`,
   };
   try {
-    await session.tryQuery(raw(statements[right]), NO_SUCH_TABLE);
+    await session.tryQuery(statements[right], NO_SUCH_TABLE);
     return false;
   } catch (error) {
     if (DENIED.includes(errnoOf(error))) return true;
@@ -86,10 +88,10 @@ function neededBy({ prunes, ordered, limited }: RelayNeeds): Map<string, Set<Mys
 
 /** The quoted database and user, and why they cannot write at all. */
 async function accountOf(session: MysqlSession): Promise<{ database: string; user: string; readOnly?: MissingRight }> {
-  const isFrozen = `(select options like '%READ ONLY=1%' from information_schema.schemata_extensions
-    where schema_name = database())`;
+  const isFrozen = sql`(select options like '%READ ONLY=1%' from information_schema.schemata_extensions
+    where schema_name = ${OWN_DATABASE})`;
   const fields = [
-    "database()",
+    OWN_DATABASE,
     "current_user()",
     "@@read_only or @@innodb_read_only",
     "@@transaction_read_only",
@@ -106,8 +108,4 @@ async function accountOf(session: MysqlSession): Promise<{ database: string; use
   ];
   const cause = causes.find((_, index) => (flags as string[])[index] === "1");
   return { database, user, ...cause && { readOnly: { ...cause, hides: false } } };
-}
-
-function quoted(name: string): string {
-  return `\`${name.replaceAll("`", "``")}\``;
 }

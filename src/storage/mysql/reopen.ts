@@ -5,12 +5,12 @@
 import type { Instant } from "../../util/instant.ts";
 import type { NewDelivery, Reopened } from "../records.ts";
 import { targetDigest } from "../shared/keys.ts";
-import { IS_INTACT, writeRows } from "./queries/fragments.ts";
-import { batchesOf, deliveriesOfEvents, listedDeliveries, listedEvents } from "./queries/lists.ts";
+import { IS_INTACT, writeRows } from "./statements/fragments.ts";
+import { batchesOf, deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/lists.ts";
 import type { MysqlSession } from "./session.ts";
 import { columns, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue } from "./sql.ts";
-import { rememberSuccesses } from "./successes.ts";
-import type { MysqlTables } from "./tables.ts";
+import { rememberSuccesses } from "./statements/successes.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** A wanted delivery whose row is settled. */
 interface Settled extends NewDelivery {

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** A privilege on a table. */
 export type MysqlRight = "select" | "insert" | "update" | "delete";
@@ -10,7 +10,7 @@ export type MysqlGrants = readonly (readonly [table: string, rights: readonly My
 const ALL: readonly MysqlRight[] = ["select", "insert", "update", "delete"];
 
 /** For a process that only fires. It cannot update or delete events. */
-export const PRODUCER: MysqlGrants = [
+const PRODUCER: MysqlGrants = [
   ["migrations", ["select"]],
   ["migrations_additive", ["select"]],
   ["events", ["select", "insert"]],
@@ -21,10 +21,10 @@ export const PRODUCER: MysqlGrants = [
 ];
 
 /** What a producer needs in addition to remove events that it has written. */
-export const TO_RETRACT: MysqlGrants = [["events", ["delete"]], ["deliveries", ["select", "delete"]]];
+const TO_RETRACT: MysqlGrants = [["events", ["delete"]], ["deliveries", ["select", "delete"]]];
 
 /** For relays, consumers and operator commands: everything except migrating. */
-export const RELAY: MysqlGrants = [
+const RELAY: MysqlGrants = [
   ["migrations", ["select"]],
   ["migrations_additive", ["select"]],
   ["events", ALL],

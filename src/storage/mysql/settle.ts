@@ -4,10 +4,10 @@ import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.
 import { isDeliveryId } from "../shared/keys.ts";
 import { columnsOf, isForgotten, latestClaims } from "../shared/settle.ts";
 import type { Renewal } from "../storage.ts";
-import { byIds, lockRows, updateRows, withFailure, writeRows } from "./queries/fragments.ts";
+import { byIds, lockRows, updateRows, withFailure, writeRows } from "./statements/fragments.ts";
 import type { MysqlSession, TextRow } from "./session.ts";
 import { clock, columns, integers, micros, raw, sql, type SqlText, type SqlValue } from "./sql.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 
 /** Delays between retries of locked rows; a concurrent claim locks rows briefly while checking them. */
 const RESEND_MS: readonly number[] = [1, 5, 20];
@@ -124,7 +124,11 @@ export async function renew(
   all: readonly Renewal[],
   now: Instant | undefined,
 ): Promise<Set<string>> {
-  const renewals = latestClaims(all);
+  const asked = latestClaims(all);
+  if (idsOf(asked).length === 0) return new Set();
+  // Locking the row of a lost claim would make its new holder's renewal skip it, and give up.
+  const seen = rowsById(await session.query(sql`select ${columns(...CLAIM)} from ${byIds(deliveries, idsOf(asked))}`));
+  const renewals = asked.filter(({ fence }) => holds(seen.get(fence.id), fence));
   if (renewals.length === 0) return new Set();
   return await session.atomically(async (tx) => {
     const rows = rowsById(

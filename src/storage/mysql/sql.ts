@@ -4,19 +4,21 @@
  */
 import { Buffer } from "node:buffer";
 import type { Now } from "../sql/queries.ts";
+import { Sql } from "../sql/template.ts";
 
 /** SQL text whose values are already escaped. */
-export class SqlText {
+export class SqlText extends Sql {
   readonly text: string;
 
   constructor(text: string) {
+    super([text]);
     this.text = text;
   }
 }
 
 /** An array becomes a list separated by commas, or `null` if it is empty. */
 export type SqlValue =
-  | SqlText
+  | Sql
   | string
   | number
   | bigint
@@ -41,6 +43,19 @@ export function raw(text: string): SqlText {
   return new SqlText(text);
 }
 
+/** Quotes an identifier. */
+export function quoted(name: string): string {
+  return `\`${name.replaceAll("`", "``")}\``;
+}
+
+/** Keeps a session's `sql_select_limit` from dropping rows. A select takes one comment of hints, so this joins its own. */
+export function withAllRows(text: string): string {
+  return text.replace(
+    /^([\s(]*select)\b(?: \/\*\+(.*?)\*\/)?/,
+    "$1 /*+ set_var(sql_select_limit = 18446744073709551615)$2 */",
+  );
+}
+
 /** Joins fragments with a keyword, such as `union all`. */
 export function joinSql(fragments: readonly SqlText[], keyword: string): SqlText {
   return raw(fragments.map(({ text }) => text).join(` ${keyword} `));
@@ -53,6 +68,7 @@ function literal(value: SqlValue): string {
   }
   if (typeof value !== "object") return String(value);
   if (value instanceof SqlText) return value.text;
+  if (value instanceof Sql) return value.render(literal);
   if (value instanceof Uint8Array) return hexadecimal(value);
   return value.length === 0 ? "null" : value.map(literal).join(",");
 }
@@ -65,8 +81,8 @@ function hexadecimal(value: string | Uint8Array): string {
  * A select list. Each column is sent as bytes, so that the session's character set cannot alter it. The session decodes
  * them as UTF-8.
  */
-export function columns(...expressions: readonly (string | SqlText)[]): SqlText {
-  return raw(expressions.map((one) => `cast(${typeof one === "string" ? one : one.text} as binary)`).join(", "));
+export function columns(...expressions: readonly (string | Sql)[]): SqlText {
+  return raw(expressions.map((one) => `cast(${typeof one === "string" ? one : literal(one)} as binary)`).join(", "));
 }
 
 /** The database's clock in microseconds since 1970. It is constant within a statement, and ignores the time zone. */

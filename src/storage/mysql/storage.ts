@@ -1,8 +1,10 @@
 import { MigrationsMissing } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
+import { registerOrigin } from "../backend.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
+import { registerPool } from "../shared/pool_identity.ts";
 import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
@@ -25,20 +27,20 @@ import { acknowledge } from "./acknowledgement.ts";
 import { append, retract } from "./append.ts";
 import { claimDue, claimNamed, claimTargets, firstDue, nextDue } from "./claim.ts";
 import type { Connections } from "./connection/connections.ts";
-import { ACCESS_TO_TABLE_DENIED, errnoOf, NO_SUCH_TABLE } from "./connection/errors.ts";
+import { ACCESS_TO_TABLE_DENIED, errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
 import { MysqlInbox } from "./inbox.ts";
 import { lockKeys, LockSweeper } from "./key_locks.ts";
 import { type ClaimContext, takeOver } from "./lease.ts";
 import { MysqlMigrator } from "./migrations/migrator.ts";
 import { MysqlOperations } from "./operations.ts";
 import { claimNamedInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
-import { pruneTargets } from "./prune.ts";
-import { mysqlRunner } from "./queries/queries.ts";
+import { pruneTargets } from "./statements/prune.ts";
+import { mysqlRunner } from "./runner.ts";
 import { reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew, settle, settleIn } from "./settle.ts";
-import type { MysqlTables } from "./tables.ts";
+import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 
 /** MySQL has no notifications, so a wake-up reaches only the relays of this process. */
@@ -67,8 +69,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.migrations = this.#migrator.migrations;
     this.operations = new MysqlOperations(runner, connections);
     this.inbox = new MysqlInbox(runner, connections);
-    // A connection that meets a read-only server is closed, so an error needs no further check.
-    this.failover = { isReadOnly: () => connections.isReadOnly(), onError: () => {} };
+    this.failover = { isReadOnly: () => connections.isReadOnly(), onError: (error) => connections.onError(error) };
     this.capabilities = {
       singleWriter: false,
       maxConcurrency: 1_000,
@@ -76,7 +77,9 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
         return connections.maxTransactions;
       },
     };
+    registerPool(this.capabilities, connections.identity);
     connections.pendingMigrations = () => this.#migrator.pending();
+    registerOrigin(this);
   }
 
   get address(): string {

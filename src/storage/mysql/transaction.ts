@@ -2,10 +2,10 @@ import { QueryHandle } from "../shared/query_handle.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
-import { type DriverConnection, driverConnectionOf } from "./connection/driver.ts";
+import { type DriverConnection, driverConnectionOf } from "./drivers/mysql2.ts";
 import { guardConnection } from "./connection/guarded_connection.ts";
 import { JoinedTransaction, transactionEnded } from "./connection/joined_transaction.ts";
-import { type StatementFailure, XaTransaction } from "./connection/xa_transaction.ts";
+import { ManagedTransaction, type StatementFailure } from "./connection/managed_transaction.ts";
 import { type MysqlSession, sessionOver } from "./session.ts";
 import { raw, sql, type SqlText } from "./sql.ts";
 
@@ -24,7 +24,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** The claims acknowledged by this scope and its enclosing scopes. */
   readonly acknowledges: readonly Fence[];
   readonly #connections: Connections;
-  readonly #open: XaTransaction | JoinedTransaction;
+  readonly #open: ManagedTransaction | JoinedTransaction;
   readonly #outer: MysqlTransaction<Tx> | undefined;
   #client: Tx | undefined;
   #refusal: string | null = null;
@@ -33,7 +33,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   constructor(
     connections: Connections,
-    open: XaTransaction | JoinedTransaction,
+    open: ManagedTransaction | JoinedTransaction,
     { outer, client, acknowledged = [] }: {
       outer?: MysqlTransaction<Tx>;
       client?: Tx;
@@ -62,6 +62,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     } catch (error) {
       tx.refuse(ENDED);
       await open.rollback();
+      connections.onError(open.failure?.cause);
       throw hasReturned ? await connections.translateError("commit the transaction", error) : error;
     } finally {
       connections.ended();
@@ -79,7 +80,11 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     const given = isOrm ? client.connection!() : client;
     const connection = isOrm && given instanceof Promise ? given.then(requireConnection) : requireConnection(given);
     const own = scopes.get(connection as DriverConnection);
-    if (own !== undefined) return own as MysqlTransaction<Tx>;
+    if (own !== undefined) {
+      // The joiner's savepoints can undo what the owner fires in them.
+      Object.assign(own.#open, { hadForeignSavepoints: true });
+      return own as MysqlTransaction<Tx>;
+    }
     const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
     const joined = new JoinedTransaction(connections, connection, (revealed) => scopes.get(revealed));
     return new MysqlTransaction(connections, joined, { client: handle as Tx });
@@ -94,7 +99,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   get client(): Tx {
     if (this.#client !== undefined) return this.#client;
-    const guarded = guardConnection(this.#open as XaTransaction, () => this.#whyRefused);
+    const guarded = guardConnection(this.#open as ManagedTransaction, () => this.#whyRefused);
     scopes.set(guarded, this);
     return this.#client = guarded.promise() as Tx;
   }
@@ -127,15 +132,19 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   /** What keeps this scope from committing. The failed statements of a joined transaction are the application's. */
   get failure(): StatementFailure | undefined {
-    const failed = this.#open instanceof XaTransaction ? this.#open.failure : undefined;
+    const failed = this.#open instanceof ManagedTransaction ? this.#open.failure : undefined;
     if (failed !== undefined) return failed;
     if (this.#isDoomed) return { cause: new Error("Cannot commit: the transaction was refused while it was open") };
     if (this.#openSavepoints === 0) return undefined;
     return { cause: new TypeError("Cannot commit: a nested transaction is still running; await it") };
   }
 
+  get databaseFailure(): unknown {
+    return this.#open instanceof ManagedTransaction ? this.#open.databaseFailure : undefined;
+  }
+
   get hasSessionEnded(): boolean {
-    return this.#open instanceof XaTransaction && this.#open.lostWith !== undefined;
+    return this.#open instanceof ManagedTransaction && this.#open.lostWith !== undefined;
   }
 
   /** A condition that each write must include; see `JoinedTransaction`. */
@@ -156,7 +165,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
         const refusal = this.#whyRefused;
         if (refusal !== null) throw new TypeError(refusal);
         if (open instanceof JoinedTransaction) return await open.send(what, text, options);
-        return await open.send(text, undefined, options.tolerated);
+        return await open.send(this.#connections.finalText(text), undefined, options.tolerated);
       } catch (error) {
         throw await this.#connections.translateError(what, error);
       }
@@ -177,7 +186,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   /** Makes the server end the session if the transaction stays idle for this long. */
   async limitTo(timeoutMs: number): Promise<void> {
-    if (!(this.#open instanceof XaTransaction)) return;
+    if (!(this.#open instanceof ManagedTransaction)) return;
     await this.#open.limitTo(timeoutMs).catch(async (error) => {
       throw await this.#connections.translateError("use the transaction", error);
     });
@@ -200,7 +209,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** Like `refuse`, and waits for running statements, so that `failure` is final. */
   async close(reason: string): Promise<void> {
     this.refuse(reason);
-    if (this.#open instanceof XaTransaction) await this.#open.drain();
+    if (this.#open instanceof ManagedTransaction) await this.#open.drain();
   }
 
   /** Sets a savepoint, and returns its scope. */
@@ -208,7 +217,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     const name = raw(`owed_${++savepointCount}`);
     const { session } = this;
     await session.query(sql`savepoint ${name}`);
-    const failedBefore = this.#open instanceof XaTransaction ? this.#open.failure : undefined;
+    const failedBefore = this.#open instanceof ManagedTransaction ? this.#open.failure : undefined;
     const client = this.isJoined ? { client: this.#client! } : {};
     const tx = new MysqlTransaction(this.#connections, this.#open, { outer: this, acknowledged, ...client });
     this.#openSavepoints++;

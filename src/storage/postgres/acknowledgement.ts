@@ -1,14 +1,17 @@
 import { WorkFailed } from "../../errors.ts";
-import { endsWithin, NoAnswer } from "../shared/deadline.ts";
+import { blameFor } from "../../util/failure_policy.ts";
+import { sharedTimers } from "../../util/shared_timer.ts";
+import { completesWithin } from "../../util/timeout.ts";
+import { NoAnswer } from "../shared/deadline.ts";
+import { databaseError, leavesNoConnection } from "../shared/errors.ts";
 import type { GuardState } from "../shared/guard.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
-import type { Joined, Row, Run, Statement } from "./drivers/client.ts";
+import type { Begun, Client, FirstStatement, Joined, Row, Run, Statement } from "./drivers/client.ts";
 import { type Held, hold } from "./drivers/hold.ts";
 import type { Connections } from "./connection/connections.ts";
-import { codeOf, isConnectionLoss, isFollowUpError } from "./drivers/errors.ts";
-import type { ChainedTransaction, TransactionChains } from "./connection/transaction_chain.ts";
+import { causeOf, codeOf, failureOf, isConnectionLoss, isFollowUpError } from "./drivers/errors.ts";
 import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import {
   batchParameters,
@@ -19,7 +22,7 @@ import {
   storableSettlements,
 } from "./settle.ts";
 import type { AcknowledgementPlans } from "./acknowledgement_plans.ts";
-import { RESTORE_ROLE, switchRole } from "./statements/shared.ts";
+import { RESTORE_ROLE, switchRole } from "./statements/fragments.ts";
 import { settlesWithin } from "./connection/timers.ts";
 import { PostgresTransaction } from "./transaction.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
@@ -29,15 +32,17 @@ const ABORT_STEP_TIMEOUT_MS = 500;
 
 /** A transaction that this module opened. */
 interface OwnedTransaction<Tx> {
-  readonly held: ChainedTransaction<Tx>;
-  /** Backend pid and transaction start, which identify the session to cancel, and the initial role. */
+  readonly begun: Begun<Tx>;
+  readonly pool: Client<Tx>;
+  /** Backend pid and transaction start, which identify the session to cancel, the initial role, and its timeouts. */
   readonly session: Row;
+  /** Monotonic time before BEGIN was sent. */
+  readonly requestedAt: number;
 }
 
 /** The parts of the storage that an acknowledgement uses. */
-export interface Backend<Tx> {
+export interface AcknowledgementHost<Tx> {
   readonly connections: Connections<Tx>;
-  readonly chains: TransactionChains<Tx>;
   readonly plans: AcknowledgementPlans;
 }
 
@@ -49,7 +54,7 @@ export interface Backend<Tx> {
  * no other worker can claim the rows before the failure is recorded.
  */
 export async function acknowledge<Tx>(
-  backend: Backend<Tx>,
+  backend: AcknowledgementHost<Tx>,
   fences: readonly Fence[],
   limits: AcknowledgementLimits,
   within: PostgresTransaction<Tx> | null,
@@ -60,7 +65,7 @@ export async function acknowledge<Tx>(
   opening.catch(() => {});
   // Waiting for a connection that another transaction holds is not an outage.
   do {
-    if (await endsWithin(opening, connections.deadlineMs)) return await opening;
+    if (await completesWithin(opening, connections.deadlineMs, sharedTimers)) return await opening;
   } while (isQueued && connections.isFull);
   if (within === null) connections.lost(connections.work);
   opening.then((late) => late?.abandon()).catch(() => {});
@@ -68,34 +73,43 @@ export async function acknowledge<Tx>(
 }
 
 async function open<Tx>(
-  backend: Backend<Tx>,
+  backend: AcknowledgementHost<Tx>,
   fences: readonly Fence[],
   limits: AcknowledgementLimits,
   within: PostgresTransaction<Tx> | null,
   onBegun: () => void,
 ): Promise<OpenAcknowledgement<Tx> | null> {
-  const { connections, chains, plans } = backend;
+  const { connections, plans } = backend;
   const { prepare } = connections;
-  const acknowledges = [...within?.acknowledges ?? [], ...fences];
-  const held = within === null ? await chains.begin() : null;
-  const outer: Held<Joined<Tx>> = held ?? await hold((body) => within!.joined.savepoint(body));
-  onBegun();
   const { statements } = plans;
-  const on = outer.handle;
-  const ownOf = (session: Row): OwnedTransaction<Tx> | null => held && { held, session };
   const isOne = fences.length === 1;
   const parameters = isOne ? fenceParameters(fences[0]!) : batchParameters(fences);
   const timeout = Math.max(1, Math.ceil(limits.timeoutMs)).toString();
-  if (isOne && within === null && limits.success !== undefined) {
-    const isKept = !isForgotten({ settlement: limits.success });
-    const ahead = isKept ? statements.succeedAhead : statements.forgetAhead;
-    const [session] = await on.run(ahead, [...parameters, timeout], prepare).catch(async (error) => {
+  const success = isOne && within === null ? limits.success : undefined;
+  const isKept = success !== undefined && !isForgotten({ settlement: success });
+  const first: FirstStatement | undefined = success &&
+    [isKept ? statements.succeedAhead : statements.forgetAhead, [...parameters, timeout], prepare];
+
+  const around = within === null ? null : within.joined;
+  const requestedAt = performance.now();
+  let pool: Client<Tx> | null = null;
+  const begin = (body: (tx: Begun<Tx>) => Promise<void>) =>
+    connections.transaction((tx, usedPool) => (pool = usedPool, body(tx)), { isBoundedByCaller: true, first });
+  const outer: Held<Joined<Tx> | Begun<Tx>> = await hold((body) =>
+    around === null ? begin(body) : around.savepoint(body)
+  );
+  onBegun();
+  const on = outer.handle;
+  const ownOf = (session: Row): OwnedTransaction<Tx> | null =>
+    within === null ? { begun: on as Begun<Tx>, pool: pool!, session, requestedAt } : null;
+  if (first !== undefined) {
+    const [session] = (on as Begun<Tx>).firstRows ?? await on.run(...first).catch(async (error) => {
       await outer.leave(false).catch(() => {});
       throw error;
     });
     if (session !== undefined) {
       plans.observe(session);
-      return new OpenAcknowledgement(backend, fences, acknowledges, outer, null, ownOf(session), isKept);
+      return new OpenAcknowledgement(backend, fences, within, outer, null, ownOf(session), isKept);
     }
   }
   // Pipelined to save a round trip.
@@ -109,7 +123,7 @@ async function open<Tx>(
     const [row] = lock.value;
     if (row !== undefined) {
       plans.observe(row);
-      return new OpenAcknowledgement(backend, fences, acknowledges, outer, inner.value, ownOf(row));
+      return new OpenAcknowledgement(backend, fences, within, outer, inner.value, ownOf(row));
     }
     await inner.value.leave(false);
     await outer.leave(false);
@@ -122,9 +136,9 @@ async function open<Tx>(
 
 class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
   readonly tx: PostgresTransaction<Tx>;
-  readonly #backend: Backend<Tx>;
+  readonly #backend: AcknowledgementHost<Tx>;
   readonly #fences: readonly Fence[];
-  readonly #outer: Held<Joined<Tx>>;
+  readonly #outer: Held<Joined<Tx> | Begun<Tx>>;
   /** The receiver's savepoint; null if the success was written first. */
   readonly #inner: Held<Joined<Tx>> | null;
   /** Null inside a caller's transaction. */
@@ -144,10 +158,10 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
   #abandoned = false;
 
   constructor(
-    backend: Backend<Tx>,
+    backend: AcknowledgementHost<Tx>,
     fences: readonly Fence[],
-    acknowledges: readonly Fence[],
-    outer: Held<Joined<Tx>>,
+    within: PostgresTransaction<Tx> | null,
+    outer: Held<Joined<Tx> | Begun<Tx>>,
     inner: Held<Joined<Tx>> | null,
     own: OwnedTransaction<Tx> | null,
     isKept = false,
@@ -161,6 +175,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     this.#own = own;
     const state: GuardState = {
       refusal: null,
+      foreignSavepoints: { wereSet: within?.hadForeignSavepoints ?? false },
       failed: (error) => {
         this.#firstFailure ??= { error };
       },
@@ -168,7 +183,9 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
       observer: this.#tracker,
     };
     this.#state = state;
+    if (own !== null) this.#tracker.timeouts.set(own.session[3], own.session[4], own.requestedAt);
     const on = inner === null ? this.#tracker.track(outer.handle) : inner.handle;
+    const acknowledges = [...within?.acknowledges ?? [], ...fences];
     this.tx = new PostgresTransaction(on, backend.plans.statements, state, null, acknowledges);
     outer.ended.then((reason) => {
       state.refusal ??= `Cannot use the transaction of ${this.#description}: its connection was lost`;
@@ -183,8 +200,30 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 
   async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
+    const tracker = this.#tracker;
+    tracker.timeouts.stop();
+    try {
+      return await this.#finish(settlements);
+    } catch (error) {
+      if (this.#own === null || error instanceof WorkFailed) throw error;
+      tracker.timeouts.onError(error);
+      const what = "commit a receiver's transaction";
+      const { connections } = this.#backend;
+      const reason = tracker.timeouts.error ?? error;
+      const failure = failureOf(reason);
+      // This session was connected, so a refusal came from another server, such as that of a foreign table.
+      if (!leavesNoConnection(failure?.cause) || blameFor(failure!.cause) !== "outage") {
+        throw connections.translateError(what, reason);
+      }
+      throw databaseError(what, connections.address, reason, { ...failure!, cause: "unknown" });
+    }
+  }
+
+  async #finish(settlements: readonly Settlement[]): Promise<Answer[]> {
     const keeps = settlements.some(({ kind }) => kind === "succeeded");
     this.#closeGuard();
+    const failure = !keeps && this.#own !== null && this.#tracker.databaseFailure;
+    if (failure) throw failure;
     try {
       if (keeps) this.#tracker.requireRun();
       if (this.#scopes.areOpen) await this.#scopes.end();
@@ -197,7 +236,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     const finished = !keeps ? this.#record(fenced) : this.#inner === null ? this.#commit() : this.#succeed(fenced);
     finished.catch(() => {});
     const answered = Promise.race([finished, this.#connectionAbandoned.promise]);
-    while (!await endsWithin(answered, this.#backend.connections.deadlineMs)) {
+    while (!await completesWithin(answered, this.#backend.connections.deadlineMs, sharedTimers)) {
       // A statement queued before COMMIT has its own timeout.
       if (this.#tracker.isWaiting) continue;
       await this.#end();
@@ -223,7 +262,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     // Prefer cancelling: after a termination, postgres.js passes the error to the connection's next user.
     if (this.#own !== null) {
       const { connections, plans: { statements } } = this.#backend;
-      const { held, session: [pid, since] } = this.#own;
+      const { begun, session: [pid, since] } = this.#own;
       const session = [Number(pid), String(since)];
       for (const end of [statements.cancelBackend, statements.terminateBackend]) {
         const request = connections.hot("end a hung session", end, session);
@@ -231,12 +270,12 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
         if (await settlesWithin(over, ABORT_STEP_TIMEOUT_MS)) return;
       }
       connections.endLater(statements.terminateBackend, session);
-      held.handle.cut?.();
+      begun.cut?.();
     }
     await settlesWithin(over, ABORT_STEP_TIMEOUT_MS);
     // The server never responded, so the pool's other connections may be dead too.
     this.#connectionAbandoned.reject(new NoAnswer());
-    if (this.#own !== null) this.#backend.connections.lost(this.#own.held.pool, true);
+    if (this.#own !== null) this.#backend.connections.lost(this.#own.pool, true);
   }
 
   /** Commits the work and the pre-written success. */
@@ -258,17 +297,12 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
       ? handle.run(statements.stampSuccess, fenceParameters(this.#fences[0]!), prepare)
       : Promise.resolve();
     const confirming = this.#tracker.isInDoubt ? handle.confirm?.() : undefined;
-    const leaving = this.#mayChain ? this.#own!.held.commitAndBegin() : this.#outer.leave(true);
+    const leaving = this.#outer.leave(true);
     // Deferred statements come first: if one failed, it caused the later failures.
     const ends = await Promise.allSettled([this.#tracker.awaitDeferred(), stamping, leaving, confirming]);
     const failed = ends.find((end) => end.status === "rejected");
     if (failed) throw this.#commitError(failed.reason);
     return ["applied"];
-  }
-
-  /** The driver remembers a transaction's failures and savepoints, so only a plain one may have a successor. */
-  get #mayChain(): boolean {
-    return !this.#tracker.isInDoubt && !this.#scopes.wereUsed && this.#own!.held.isWorthChaining;
   }
 
   /** Records the settlements and commits them with the work, in one round trip. */
@@ -313,7 +347,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
    */
   #release(): void {
     // Only the first savepoint can be released, and in a caller's transaction ours may not be the first.
-    this.#own?.held.handle.release?.().catch((error) => {
+    this.#own?.begun.release?.().catch((error) => {
       this.#firstFailure ??= { error };
     });
   }
@@ -362,9 +396,9 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
     await this.#outer.leave(false);
   }
 
-  /** Wraps a failed commit in `WorkFailed`, unless the connection was lost. */
+  /** Wraps a failed commit in `WorkFailed`, unless the database is at fault. */
   #commitError(error: unknown): unknown {
-    if (isConnectionLoss(error)) return error;
+    if (isConnectionLoss(error) || this.#own !== null && causeOf(error) === "full") return error;
     return new WorkFailed(isFollowUpError(error) && this.#firstFailure !== null ? this.#firstFailure.error : error);
   }
 

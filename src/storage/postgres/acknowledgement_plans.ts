@@ -1,6 +1,6 @@
 import type { Row } from "./drivers/client.ts";
 import { settleStatements } from "./statements/settle.ts";
-import { type Schema, schemaOf } from "./statements/shared.ts";
+import { type Schema, schemaOf } from "./statements/fragments.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /**

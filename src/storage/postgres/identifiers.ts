@@ -35,6 +35,15 @@ export function literal(text: string): string {
   return `E'${text.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`;
 }
 
+/** Replaces a statement's parameters with literals. A `$1` inside quotes, as in a schema's name, is left alone. */
+export function withLiterals(text: string, parameters: readonly (string | number | null)[]): string {
+  return text.replace(/"[^"]*"|'[^']*'|\$(\d+)/g, (match, position?: string) => {
+    if (position === undefined) return match;
+    const value = parameters[Number(position) - 1];
+    return value === null ? "null" : literal(String(value));
+  });
+}
+
 /** The notification channel of a schema. */
 export function channelOf(schema: string): string {
   const channel = `owed:${schema}`;

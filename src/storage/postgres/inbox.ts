@@ -20,7 +20,7 @@ import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { PostgresRunner } from "./runner.ts";
 import { fenceParameters } from "./settle.ts";
 import type { Statements } from "./statements/statements.ts";
-import { RESTORE_ROLE, switchRole } from "./statements/shared.ts";
+import { RESTORE_ROLE, switchRole } from "./statements/fragments.ts";
 import { asPostgres } from "./transaction.ts";
 
 /** The consumers' inbox on Postgres. */
@@ -41,7 +41,9 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   async begin(tx: StorageTransaction, message: InboxMessage, timeoutMs: number, now?: Instant): Promise<boolean> {
     const { consumer, messageId, topic, version, key } = message;
     const parameters = [consumer, messageId, topic, version, key, String(Math.ceil(timeoutMs)), stampOrNull(now)];
-    return (await this.#runner.beforeHandler(tx)(this.#statements.beginMessage, parameters)).length > 0;
+    const [row] = await this.#runner.beforeHandler(tx)(this.#statements.beginMessage, parameters);
+    asPostgres(tx).tracker?.timeouts.set(row?.[1], row?.[2]);
+    return row !== undefined;
   }
 
   /** Nothing to check: Postgres does not commit an aborted transaction. */
@@ -49,8 +51,13 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     return Promise.resolve();
   }
 
+  outageOf(tx: StorageTransaction): Error | undefined {
+    const failure = asPostgres(tx).tracker?.databaseFailure;
+    return failure ? this.#connections.translateError("process a message", failure) as Error : undefined;
+  }
+
   hasSessionEnded(tx: StorageTransaction): boolean {
-    return asPostgres(tx).errors.some(isSessionEnd);
+    return asPostgres(tx).tracker?.errors.some(isSessionEnd) ?? false;
   }
 
   override async park(message: KeptMessage, parking: Parking, now?: Instant): Promise<boolean> {
@@ -74,6 +81,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
     const parameters = [...fenceParameters(fence), String(Math.ceil(timeoutMs))];
     const [row] = await this.#runner.beforeHandler(tx)(this.#statements.openMessage, parameters);
+    asPostgres(tx).tracker?.timeouts.set(row?.[1], row?.[2]);
     if (row !== undefined) this.#roles.set(tx, String(row[0]));
     return row !== undefined;
   }

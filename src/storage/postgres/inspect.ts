@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import { isError } from "../../util/realm.ts";
+import { DatabaseUnreachable } from "../../errors.ts";
 import { expectedSchemaObjects } from "../shared/migrations.ts";
 import type { HeldSnapshot, Inspection } from "../operations.ts";
 import type { Migration } from "../storage.ts";
@@ -20,7 +20,7 @@ export async function inspect(
   now: Instant | undefined,
 ): Promise<Omit<Inspection, "owing" | "announced">> {
   const query = (statement: Statement, parameters: readonly Parameter[] = []): Promise<readonly Row[]> =>
-    connections.cold("inspect the database", statement, parameters);
+    connections.cold("inspect the database", statement, parameters, connections.longTimeoutMs);
   const at = stampOrNull(now);
   const [currentTime] = await query(statements.currentTime, [at]);
   const drawn = new Map(
@@ -86,7 +86,7 @@ export async function receivesNotifications(
     await received.promise;
     return true;
   } catch (error) {
-    if (isConnectionLoss(error) || isError(error) && error.name === "DatabaseUnreachable") throw error;
+    if (isConnectionLoss(error) || error instanceof DatabaseUnreachable) throw error;
     // Some poolers reject LISTEN.
     return false;
   }

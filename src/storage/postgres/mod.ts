@@ -1,23 +1,27 @@
 /**
  * Outbox storage for Postgres 15 and later, using postgres.js, `pg` or Bun.sql, or PGlite in tests and development.
  *
- * @example With postgres.js
+ * @example With a URL
  * ```ts no-run
- * import postgres from "postgres";
  * import { postgresStorage } from "@owed/outbox/postgres";
  *
- * const storage = postgresStorage(postgres("postgres://localhost/shop"));
+ * const storage = postgresStorage("postgres://localhost/shop");
  * ```
  *
  * @module
  */
+import { unquoted } from "../../util/environment.ts";
+import { logger } from "../../util/log.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import type { Storage } from "../storage.ts";
 import type { BunSqlClient } from "./drivers/bun_sql.ts";
+import type { Source } from "./drivers/detect.ts";
 import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg.ts";
 import type { PgliteClient } from "./drivers/pglite.ts";
 import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs.ts";
 import { secureSource } from "./connection/secure_source.ts";
+import { isConnectionString } from "./connection/connection_string.ts";
+import { UrlSource } from "./connection/url_source.ts";
 import { Connections } from "./connection/connections.ts";
 import { MIN_CONNECTIONS } from "./connection/pool_sizes.ts";
 import { DEADLINE_MS } from "../shared/deadline.ts";
@@ -47,7 +51,7 @@ export interface PostgresStorageOptions {
   /** The database's name in logs and errors. Default: its address without the password. */
   readonly address?: string;
   /**
-   * How many connections a factory's pools may open in total, including the one for `LISTEN`: 4 to 1,000. Default 21.
+   * How many connections the storage's pools may open in total, including the one for `LISTEN`: 4 to 1,000. Default 21.
    * Only `ctx.transaction()` waits for a connection, so this does not limit `concurrency`. Not for a shared client.
    */
   readonly maxConnections?: number;
@@ -69,12 +73,25 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
 /**
  * Creates an outbox storage on Postgres.
  *
- * A client is shared with the application, which must close it. With a factory, the storage creates and closes its own
- * pools: one for transactions, and small ones with fixed query plans for claims. Prefer a factory in a relay.
+ * A client is shared with the application, which must close it. With a URL or a factory, the storage creates and closes
+ * its own pools: one for transactions, and small ones with fixed query plans for claims. Prefer those in a relay.
  *
- * @param source A postgres.js `Sql`, a `pg` `Pool`, a Bun `SQL`, or a function that makes one; or a `PGlite`.
- * @throws {TypeError} if the source or an option is invalid.
+ * A URL is read as the command reads `DATABASE_URL`. The storage connects on first use, with postgres.js, so `tx.client`
+ * is that driver's transaction.
+ *
+ * @param source A URL; a postgres.js `Sql`, a `pg` `Pool`, a Bun `SQL`, or a function that makes one; or a `PGlite`.
+ * @throws {TypeError} if the source is undefined, or it or an option is invalid. The message never has the password.
  * @throws {RangeError} if `maxConnections` is out of range.
+ *
+ * @example A URL from the environment
+ * ```ts no-run
+ * import process from "node:process";
+ * import { createOutbox } from "@owed/outbox";
+ * import { postgresStorage } from "@owed/outbox/postgres";
+ *
+ * await using outbox = createOutbox({ storage: postgresStorage(process.env.DATABASE_URL), receivers: [] });
+ * await outbox.transaction((tx) => tx.client`insert into orders (id) values (${1})`);
+ * ```
  *
  * @example With a client factory
  * ```ts no-run
@@ -86,22 +103,40 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  * await storage.close();
  * ```
  */
-export function postgresStorage<Tx>(
-  source: PostgresClient<Tx> | PgliteClient<Tx> | ((options: PostgresClientOptions) => PostgresClient<Tx>),
+export function postgresStorage<
+  Tx,
+  // `Url` includes the object, which no value matches, unless the source is a URL. An overload would be simpler, but would
+  // stop inference wherever this function is passed as a value.
+  Url extends string | undefined | { notUrl: never } = { notUrl: never },
+>(
+  source: Url | PostgresClient<Tx> | PgliteClient<Tx> | ((options: PostgresClientOptions) => PostgresClient<Tx>),
   options: PostgresStorageOptions = {},
-): Storage<Tx> {
+): Storage<{ notUrl: never } extends Url ? Tx : [Url] extends [never] ? Tx : import("postgres").TransactionSql> {
   rejectUnknownOptions(options, ["schema", "prepare", "address", "maxConnections"], "make a Postgres storage");
   const schema = checkedSchema(options.schema ?? "owed");
-  const { maxConnections } = options;
+  const { maxConnections, address = null } = options;
   if (maxConnections !== undefined) requireInteger(maxConnections, MIN_CONNECTIONS, 1000, "maxConnections");
-  return new PostgresStorage(
-    new Connections<Tx>(
-      secureSource(source),
-      options.prepare ?? null,
-      options.address ?? null,
-      DEADLINE_MS,
-      maxConnections,
-    ),
-    schema,
-  );
+  const given = source as Source<never> | string | undefined;
+  const from = given === undefined || typeof given === "string" ? urlSource<never>(given) : secureSource(given);
+  const prepare = options.prepare ?? (from instanceof UrlSource && from.isPooled ? false : null);
+  return new PostgresStorage(new Connections(from, prepare, address, DEADLINE_MS, maxConnections), schema);
+}
+
+function urlSource<Tx>(given: string | undefined): UrlSource<Tx> {
+  const url = unquoted(given ?? "");
+  if (url === "") {
+    throw new TypeError(
+      `Cannot make a Postgres storage: the URL is ${given === undefined ? "undefined" : "empty"}; if it comes from ` +
+        `an environment variable such as DATABASE_URL, set that before this module loads`,
+    );
+  }
+  if (!isConnectionString(url)) {
+    const [scheme] = /^[a-z][a-z\d+.-]*:(?=\/\/)|^file:/i.exec(url) ?? [];
+    throw new TypeError(
+      `Cannot make a Postgres storage: expected a URL such as postgres://user:password@host/database, got ` +
+        (scheme === undefined ? "text without a scheme" : `one that begins with "${scheme}"`),
+    );
+  }
+  const warn = (warning: string): void => logger(["storage", "postgres"]).warn("{warning}", { warning });
+  return new UrlSource(url, { name: "the Postgres URL", applicationName: "owed", warn });
 }

@@ -57,6 +57,14 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     return joined.filter(({ id }) => id === undefined || ended.has(id));
   }
 
+  async databaseId(within?: StorageTransaction): Promise<string | undefined> {
+    const { databaseId } = this.#statements;
+    const [row] = within === undefined
+      ? await this.#connections.hot("identify the database", databaseId, [])
+      : await asPostgres(within).joined.run(databaseId, [], this.#connections.prepare);
+    return row && String(row[0]);
+  }
+
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
     const { lockDead, requeue } = this.#statements;
     const ids = JSON.stringify(validIds(deliveryIds));

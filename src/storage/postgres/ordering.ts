@@ -1,10 +1,12 @@
 import { realSleep } from "../../util/clock.ts";
-import { padToFlush, stampOrNull } from "./rows.ts";
+import { padToFlush, stamp, stampOrNull } from "./rows.ts";
+import type { HandedOver, HandOverRequest } from "../hand_over.ts";
 import type { ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import type { ClaimOnlyRequest } from "../storage.ts";
 import { remainingAfter } from "../shared/claimed.ts";
 import { isDeliveryId } from "../shared/keys.ts";
+import { isForgotten } from "../shared/settle.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { claimedFrom, leasesOf, quotaParameters } from "./claim.ts";
@@ -39,6 +41,33 @@ export async function claimOrdered(
   // A receiver that missed its turn keeps its cursor.
   const next = statuses.map(({ key, turn, next }) => [key, turn === "had" ? next : from.get(key)!] as const);
   return { rows: claimed, next: new Map(next) };
+}
+
+/** Records successes and claims the next rows of their keys, in one statement. */
+export async function handOver(
+  run: Run,
+  statements: Statements,
+  { worker, successes, receivers, maxBytes, now }: HandOverRequest,
+): Promise<HandedOver> {
+  const fences = successes.map((one, n) => ({
+    n,
+    i: one.fence.id,
+    c: stamp(one.fence.claimedAt),
+    x: isForgotten(one),
+  }));
+  const rows = await run(statements.handOver, [
+    padToFlush(JSON.stringify(fences)),
+    worker,
+    JSON.stringify(receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key)),
+    stampOrNull(now),
+    leasesOf(receivers),
+    String(maxBytes),
+  ]);
+  const missed = new Set(rows.filter(([id]) => id === null).map(([, n]) => Number(n)));
+  return {
+    recorded: successes.map((_, n) => !missed.has(n)),
+    rows: claimedFrom(rows.filter(([id]) => id !== null), worker),
+  };
 }
 
 /** Claims heads by target. */

@@ -1,4 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
+import type { AcceptedEvent } from "../intake.ts";
 import type { NewDelivery } from "../records.ts";
 import type { Reopened } from "../storage.ts";
 import { deliveriesJson } from "./append.ts";
@@ -27,6 +28,20 @@ export async function addMissing(
 ): Promise<number> {
   const [row] = await on.run(addMissing, [await lockEventsOf(on, lockEvents, wanted), stampOrNull(now)], false);
   return Number(row![0]);
+}
+
+/** Like `addMissing`, but first completes the events, which were fired from SQL. */
+export async function acceptEvents(
+  on: Session,
+  { acceptEvents, addMissing }: Statements,
+  events: readonly AcceptedEvent[],
+  wanted: readonly NewDelivery[],
+  now: Instant | undefined,
+): Promise<void> {
+  const columns = JSON.stringify(events, ["id", "key", "topic", "retentionSeconds", "deleteWhen"]);
+  const accepted = new Set((await on.run(acceptEvents, [columns], false)).map(([id]) => String(id)));
+  const deliveries = wanted.filter(({ eventId }) => accepted.has(eventId));
+  if (deliveries.length > 0) await on.run(addMissing, [deliveriesJson(deliveries), stampOrNull(now)], false);
 }
 
 /** Returns, as JSON, the deliveries whose events exist and are now locked. */

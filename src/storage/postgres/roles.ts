@@ -51,12 +51,16 @@ export function roleOf(schema: string, role: "producer" | "relay"): string {
 export function rolesScript(schema: string): string {
   const producer = quoted(roleOf(schema, "producer"));
   const relay = quoted(roleOf(schema, "relay"));
+  const fire = `${quoted(schema)}.fire(text, anycompatible, text, int, text, text, text)`;
   return `-- Neither may create, alter or drop anything. Make the login of each process a member of one of them:
 -- ${commented(`grant ${relay} to shop_worker;`)}
 ${created(producer)}
 ${created(relay)}
 grant usage on schema ${quoted(schema)} to ${producer}, ${relay};
 ${granted(schema, READ_BY_ALL, `${producer}, ${relay}`)}
+-- A restore without privileges lets every role execute the function.
+revoke execute on function ${fire} from public;
+grant execute on function ${fire} to ${producer}, ${relay};
 
 -- For processes that only fire. If fireAll finds a duplicate dedupeKey, it removes the other events that it has
 -- written, unless onDuplicate is "ignore". A process that relies on this also needs:

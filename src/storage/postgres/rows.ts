@@ -88,7 +88,7 @@ function unpackColumns(text: string): PackedColumns {
   };
 }
 
-/** Decodes the columns of `claimed` in statements/shared.ts. */
+/** Decodes the columns of `claimed` in statements/fragments.ts. */
 export function claimedOf(rows: readonly Row[], worker: string): ClaimedDelivery[] {
   const brings = (row: Row): boolean => row[6] !== null;
   const eventIn = (row: Row): EventRecord => new ClaimedEvent(eventAt(row, 5, instant), instantOrNull(row[18]));

@@ -6,10 +6,10 @@ import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import type { Statements } from "./statements/statements.ts";
 import { PostgresTransaction } from "./transaction.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
-import { DatabaseUnavailable } from "../shared/errors.ts";
+import { databaseError } from "../shared/errors.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
-import { codeOf, isReadOnly } from "./drivers/errors.ts";
-import { statementLimit } from "./statements/shared.ts";
+import { codeOf, isConnectionLoss } from "./drivers/errors.ts";
+import { statementLimit } from "./statements/fragments.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
@@ -25,7 +25,7 @@ export async function runTransaction<Tx, R>(
 ): Promise<R> {
   const scopes = new OpenSavepoints();
   const tracker = new StatementTracker();
-  const state: GuardState = { refusal: null, observer: tracker, scopes };
+  const state: GuardState = { refusal: null, foreignSavepoints: { wereSet: false }, observer: tracker, scopes };
   let confirmed: Promise<void> | undefined;
   let thrown: unknown = ENDED;
   let hasBegun = false;
@@ -36,6 +36,7 @@ export async function runTransaction<Tx, R>(
       try {
         const result = await work(new PostgresTransaction(tracker.track(begun), statements, state));
         state.refusal = ENDED;
+        tracker.timeouts.stop();
         tracker.requireRun();
         if (scopes.areOpen) await scopes.end();
         tracker.check();
@@ -56,12 +57,13 @@ export async function runTransaction<Tx, R>(
     // After a connection loss the work may still be running; its statements must fail instead of hanging.
     state.refusal = ENDED;
     for (const failure of [error, ...tracker.errors]) connections.failover.onError(failure);
-    // The caller may have made the transaction read-only, so this need not be an outage.
-    if (tracker.isOwnError(error) && isReadOnly(error)) throw error;
+    if (!isCallerError(error)) tracker.timeouts.onError(error);
     // The caller must learn that the commit's outcome is unknown.
     if (error instanceof CommitUnanswered) throw connections.translateError("commit the transaction", error);
     if (error instanceof NoAnswer) throw connections.translateError("use the transaction", error);
-    throw await translateError(hasBegun ? "use the transaction" : "open a transaction", error, !isCallerError(error));
+    // Callers handle the errors of their own statements, and may have made the transaction read-only themselves.
+    const isOwn = tracker.isOwnError(error) ? isConnectionLoss(error) : !isCallerError(error);
+    throw await translateError(hasBegun ? "use the transaction" : "open a transaction", error, isOwn);
   }
 }
 
@@ -86,13 +88,7 @@ export async function runWrite<R>(
     });
   } catch (error) {
     if (codeOf(error) !== "57014") throw connections.translateError(what, error);
-    const { address } = connections;
-    throw new DatabaseUnavailable(
-      `Cannot ${what}: the database at ${address} cancelled the statement (57014), on timeout or on request; ` +
-        `nothing was changed`,
-      address,
-      error,
-    );
+    throw databaseError(what, connections.address, error, { cause: "serverTimeout", code: "57014" });
   }
 }
 

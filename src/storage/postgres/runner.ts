@@ -1,17 +1,27 @@
 import type { EventRecord } from "../records.ts";
+import type { Dialect } from "../sql/dialect.ts";
 import type { Queries } from "../sql/queries.ts";
 import { eventAt } from "../sql/rows.ts";
-import { type Columns, type QueryRunner, type Runner, stepsOf } from "../sql/runner.ts";
+import {
+  type Columns,
+  type QueryRunner,
+  type ReadRoute,
+  type ReadSession,
+  type Runner,
+  stepsOf,
+} from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import { deliveriesJson } from "./append.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
+import { boundSelect, postgresDialect } from "./dialect.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
-import { isMissingSchema, isReadOnly } from "./drivers/errors.ts";
-import { type Route, routeOf } from "./routes.ts";
+import { causeOf, isMissingSchema } from "./drivers/errors.ts";
+import { type Route, routeOf, routeOfRead } from "./routes.ts";
 import { instant, stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";
-import type { Statements } from "./statements/statements.ts";
+import { type Schema, schemaOf } from "./statements/fragments.ts";
+import { type Statements, statementsOf } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
 
 /** A parameter and its cast to text. Also matches quoted text, which may contain a dollar sign. */
@@ -22,6 +32,8 @@ export class PostgresRunner implements Runner {
   readonly instant: Runner["instant"] = instant;
   readonly connections: Connections<unknown>;
   readonly statements: Statements;
+  readonly dialect: Dialect;
+  readonly #schema: Schema;
   readonly #missingMigrations: () => Promise<Error | undefined>;
   /** For each parameter of a statement, whether it is sent as text. */
   readonly #signatures = new WeakMap<Statement, boolean[]>();
@@ -29,11 +41,13 @@ export class PostgresRunner implements Runner {
   /** @param missingMigrations resolves to the error to throw if any migration is pending */
   constructor(
     connections: Connections<unknown>,
-    statements: Statements,
+    schema: string,
     missingMigrations: () => Promise<Error | undefined>,
   ) {
     this.connections = connections;
-    this.statements = statements;
+    this.statements = statementsOf(schema);
+    this.#schema = schemaOf(schema);
+    this.dialect = postgresDialect(this.#schema.owed);
     this.#missingMigrations = missingMigrations;
   }
 
@@ -41,6 +55,17 @@ export class PostgresRunner implements Runner {
     return {
       rows: (name, ...args) => this.#query(what, name, args, within),
       values: async (name, ...args) => (await this.#query(what, name, args, within)).map(([value]) => value),
+    };
+  }
+
+  session(what: string, route: ReadRoute, within?: StorageTransaction): ReadSession {
+    return {
+      select: async (columns, rest, isPacked) => {
+        const { text, parameters } = boundSelect(columns, rest, isPacked);
+        const statement = this.#schema.named("read", text);
+        const rows = await this.#via(routeOfRead(route), what, within, (run) => run(statement, parameters));
+        return isPacked ? JSON.parse(String(rows[0]![0])) : rows;
+      },
     };
   }
 
@@ -76,7 +101,10 @@ export class PostgresRunner implements Runner {
       try {
         return await this.inMessage(tx)(statement, parameters);
       } catch (error) {
-        throw isReadOnly(error) ? this.connections.translateError("process a message", error) : error;
+        const cause = causeOf(error);
+        throw cause === "readOnly" || cause === "full"
+          ? this.connections.translateError("process a message", error)
+          : error;
       }
     };
   }
@@ -104,12 +132,19 @@ export class PostgresRunner implements Runner {
     within: StorageTransaction | undefined,
   ): Promise<readonly Row[]> {
     const steps = stepsOf<Statement>(this.statements[name], args);
-    const work = async (run: Run): Promise<readonly Row[]> => {
+    return await this.#via(routeOf(name), what, within, async (run) => {
       const results: (readonly Row[])[] = [];
       for (const statement of steps) results.push(await run(statement, this.#bind(statement, args)));
       return results.flat();
-    };
-    const route = routeOf(name, args);
+    });
+  }
+
+  async #via<R>(
+    route: Route,
+    what: string,
+    within: StorageTransaction | undefined,
+    work: (run: Run) => Promise<R>,
+  ): Promise<R> {
     if (route === "byIndexes" || route === "byRanges" || route === "byHashing") {
       return await withSettings(this.connections, this.statements[route], what, work);
     }
@@ -125,7 +160,12 @@ export class PostgresRunner implements Runner {
       const commit = route === "poll" ? "synchronous" : "asynchronous";
       return (statement, parameters) => connections.hot(what, statement, parameters, commit);
     }
-    if (within === undefined) return (statement, parameters) => connections.cold(what, statement, parameters);
+    if (within === undefined) {
+      const deadlineMs = route === "quick" || route === "inMessage"
+        ? connections.deadlineMs
+        : connections.longTimeoutMs;
+      return (statement, parameters) => connections.cold(what, statement, parameters, deadlineMs);
+    }
     if (route === "beforeHandler" || route === "inMessage") return this[route](within);
     return (statement, parameters) => asPostgres(within).joined.run(statement, parameters, false);
   }

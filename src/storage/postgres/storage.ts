@@ -1,7 +1,11 @@
 import { MigrationsMissing } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
+import { registerOrigin } from "../backend.ts";
+import { registerShortcut } from "../hand_over.ts";
+import type { AcceptedEvent } from "../intake.ts";
 import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
+import { registerPool } from "../shared/pool_identity.ts";
 import { latestClaims } from "../shared/settle.ts";
 import { waitOf } from "../sql/rows.ts";
 import { SqlStorage } from "../sql/storage.ts";
@@ -21,10 +25,10 @@ import type {
   StorageTransaction,
   TakeRequest,
 } from "../storage.ts";
-import { DatabaseUnavailable } from "../shared/errors.ts";
+import { databaseError } from "../shared/errors.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
-import { acknowledge, type Backend } from "./acknowledgement.ts";
+import { acknowledge, type AcknowledgementHost } from "./acknowledgement.ts";
 import { AcknowledgementPlans } from "./acknowledgement_plans.ts";
 import { append } from "./append.ts";
 import {
@@ -40,22 +44,21 @@ import type { Run } from "./drivers/client.ts";
 import { joined } from "./drivers/detect.ts";
 import { type Connections, sessionOf } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
-import { TransactionChains } from "./connection/transaction_chain.ts";
-import { watchEnd } from "./connection/early_end.ts";
-import { codeOf, isConnectionLoss, isMissingSchema, isTransient } from "./drivers/errors.ts";
+import { watchEnd } from "./connection/transaction_watch.ts";
+import { codeOf, failureOf, isMissingSchema } from "./drivers/errors.ts";
 import { channelOf } from "./identifiers.ts";
 import { PostgresInbox } from "./inbox.ts";
 import { listen } from "./connection/listen.ts";
 import { Migrator } from "./migrations/migrator.ts";
 import { PostgresOperations, renewOwnClaims } from "./operations.ts";
-import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, dueParameters } from "./ordering.ts";
+import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, dueParameters, handOver } from "./ordering.ts";
 import { runTransaction, runWrite } from "./run_transaction.ts";
-import { reopen } from "./reopen.ts";
+import { acceptEvents, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
 import { instant, stampOrNull } from "./rows.ts";
 import { PostgresRunner } from "./runner.ts";
 import { renewalsOf, settle, settleTogether } from "./settle.ts";
-import { type Statements, statementsOf } from "./statements/statements.ts";
+import type { Statements } from "./statements/statements.ts";
 import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 
 const INSUFFICIENT_PRIVILEGE = "42501";
@@ -73,10 +76,10 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   readonly #statements: Statements;
   readonly #migrations: Migrator;
   readonly #channel: string;
-  readonly #backend: Backend<Tx>;
+  readonly #backend: AcknowledgementHost<Tx>;
 
   constructor(connections: Connections<Tx>, schema: string) {
-    const runner = new PostgresRunner(connections, statementsOf(schema), async () => {
+    const runner = new PostgresRunner(connections, schema, async () => {
       const missing = await this.pendingMigrations().catch(() => []);
       return missing.length > 0 ? new MigrationsMissing(this, missing) : undefined;
     });
@@ -90,11 +93,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.operations = new PostgresOperations(runner, schema);
     this.failover = connections.failover;
     this.inbox = new PostgresInbox(runner);
-    this.#backend = {
-      connections,
-      chains: new TransactionChains(connections),
-      plans: new AcknowledgementPlans(schema, this.#statements),
-    };
+    this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
     // `yielding` holds no lock here, so there is nothing to re-enter.
     if (connections.isSingle) this.reentering = (work) => work();
     this.capabilities = {
@@ -102,6 +101,9 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
       maxConcurrency: 1_000,
       ...!connections.isSingle && { maxTransactions: connections.maxTransactions },
     };
+    registerPool(this.capabilities, connections.identity);
+    registerOrigin(this);
+    registerShortcut(this, (request) => handOver(runner.relay("hand over ordering keys"), this.#statements, request));
   }
 
   get address(): string {
@@ -157,6 +159,15 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     await asPostgres(tx).joined.run(this.#statements.retract, [JSON.stringify(eventIds)], this.#connections.prepare);
   }
 
+  async acceptEvents(
+    tx: StorageTransaction,
+    events: readonly AcceptedEvent[],
+    deliveries: readonly NewDelivery[],
+    now?: Instant,
+  ): Promise<void> {
+    await acceptEvents(asPostgres(tx).joined, this.#statements, events, deliveries, now);
+  }
+
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
     return await this.#claimed(claimOf(request, this.#statements), request, within);
   }
@@ -193,19 +204,12 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     try {
       return await acknowledge(this.#backend, fences, limits, outer);
     } catch (error) {
-      if (within === undefined && isTransient(error) && !isConnectionLoss(error)) {
-        this.failover.onError(error);
-        // The receiver has not run, so the attempt must not count.
-        const { address } = this.#connections;
-        throw new DatabaseUnavailable(
-          `Cannot open a receiver's transaction: the database at ${address} is temporarily unavailable (${
-            codeOf(error)
-          })`,
-          address,
-          error,
-        );
-      }
-      throw await this.#runner.translateError("open a receiver's transaction", error, within === undefined);
+      const what = "open a receiver's transaction";
+      const failure = within === undefined && failureOf(error);
+      this.failover.onError(error);
+      // No statement of the receiver has run, so even a server timeout is not its failure.
+      if (failure) throw databaseError(what, this.address, error, failure);
+      throw await this.#runner.translateError(what, error, false);
     }
   }
 

@@ -2,7 +2,7 @@ import { guard, type GuardState, scopeOf } from "../shared/guard.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
-import type { EndWatch } from "./connection/early_end.ts";
+import type { EndWatch } from "./connection/transaction_watch.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
 import type { Statements } from "./statements/statements.ts";
 
@@ -45,7 +45,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
 
   /**
    * Sends a statement that returns nothing and whose failure fails the transaction, without waiting if possible. Waits
-   * once the user has set a savepoint through the driver, because its rollback could hide the failure.
+   * once the user has set a savepoint, because its rollback could hide the failure.
    */
   async send(statement: Statement, parameters: readonly Parameter[], prepare: Prepare): Promise<void> {
     const { joined } = this;
@@ -99,13 +99,13 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return watch?.seesEveryEnd ? !watch.hasEnded : rows.length > 0;
   }
 
-  /** The errors of its statements so far. Empty for a joined transaction. */
-  get errors(): readonly unknown[] {
-    return this.#state?.observer instanceof StatementTracker ? this.#state.observer.errors : [];
+  /** Undefined for a joined transaction. */
+  get tracker(): StatementTracker | undefined {
+    return this.#state?.observer instanceof StatementTracker ? this.#state.observer : undefined;
   }
 
   get hadForeignSavepoints(): boolean {
-    return this.#state?.scopes?.sawForeign ?? false;
+    return this.#state?.foreignSavepoints.wereSet ?? false;
   }
 
   async savepoint<R>(work: (tx: StorageTransaction<Tx>) => Promise<R>): Promise<R> {

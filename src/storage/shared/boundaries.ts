@@ -1,4 +1,4 @@
-/** Finds the statements in an SQL text that begin or end a transaction. */
+/** Finds the statements in an SQL text that begin or end a transaction, or set a savepoint. */
 
 /** The dialects differ in how they quote names and whether comments nest. */
 export type Dialect = "postgres" | "sqlite" | "mysql";
@@ -22,6 +22,13 @@ const IMPLICIT_COMMIT = new RegExp(
 );
 const COMMIT_CANDIDATE =
   /\b(?:create|drop|lock|password|alter|truncate|rename|grant|revoke|analyze|optimize|repair|check|flush|(?:un)?install)\b/i;
+
+/** Statements that may set a savepoint. On MySQL, a procedure or a prepared statement can set one for its caller. */
+const SAVEPOINTS: Record<Dialect, RegExp> = {
+  postgres: /\bsavepoint\b/i,
+  sqlite: /\bsavepoint\b/i,
+  mysql: /(?<![a-z_])(?:savepoint|call|execute)\b/i,
+};
 
 const COMMAND = /^(?:begin|start\s+transaction|commit|end|abort|prepare\s+transaction|rollback)\b/i;
 
@@ -82,6 +89,12 @@ export function implicitCommitIn(text: string): string | undefined {
     if (command !== undefined) return command;
   }
   return undefined;
+}
+
+/** Whether any statement in an SQL text may set a savepoint. */
+export function maySetSavepoint(text: string, dialect: Dialect = "postgres"): boolean {
+  const keyword = SAVEPOINTS[dialect];
+  return keyword.test(text) && statementsIn(text, dialect).some((statement) => statement.search(keyword) === 0);
 }
 
 function statementsIn(text: string, dialect: Dialect): string[] {

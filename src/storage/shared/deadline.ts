@@ -1,7 +1,11 @@
-import { cancelTimer, startTimer } from "../../util/shared_timer.ts";
+import { sharedTimers } from "../../util/shared_timer.ts";
+import { withTimeout } from "../../util/timeout.ts";
 
 /** Client-side timeout for a statement, BEGIN or COMMIT. */
 export const DEADLINE_MS = 40_000;
+
+/** How long an idle connection may take to respond after another one of its pool was lost. */
+export const PING_TIMEOUT_MS = 5_000;
 
 /** Multiplies the deadline of statements that may wait for a lock or process many rows. */
 export const SLOW_STATEMENT_FACTOR = 10;
@@ -33,32 +37,6 @@ export class CommitUnanswered extends NoAnswer {
  * @throws {NoAnswer} on timeout
  */
 export function withDeadline<R>(work: Promise<R>, ms: number, isQueued: () => boolean = () => false): Promise<R> {
-  return new Promise((resolve, reject) => {
-    const onTimeout = (): void => {
-      if (isQueued()) timer = startTimer(ms, onTimeout);
-      else reject(new NoAnswer());
-    };
-    let timer = startTimer(ms, onTimeout);
-    work.then((result) => {
-      cancelTimer(timer);
-      resolve(result);
-    }, (error) => {
-      cancelTimer(timer);
-      reject(error);
-    });
-  });
-}
-
-/** Like `completesWithin`, but on the shared timer, which is cheaper and does not keep the process alive. */
-export function endsWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const timer = startTimer(ms, () => resolve(false));
-    work.then(() => {
-      cancelTimer(timer);
-      resolve(true);
-    }, (error) => {
-      cancelTimer(timer);
-      reject(error);
-    });
-  });
+  const onTimeout = (): Promise<R> => isQueued() ? withDeadline(work, ms, isQueued) : Promise.reject(new NoAnswer());
+  return withTimeout(work, ms, onTimeout, sharedTimers);
 }

@@ -10,11 +10,22 @@ export const ERASED_SUFFIX = " (erased)";
 /** An erased event's payload. `fire` never writes the space, so an application's own name may end in the suffix. */
 export const ERASED_PAYLOAD = "null ";
 
-/** The retention of an erased event. It is pruned once the default retention has passed. */
-export const ERASED_SECONDS = -1;
+/**
+ * An erased event's retention holds the state of its erasure, and only ever increases. The values are decades apart, so
+ * each state is a range of the index on the expiry. The event itself expires by the default retention.
+ */
+export const ERASURE_MARKS = {
+  /** Some of its rows remain to be erased, or no erasure has yet returned the events that it caused. */
+  unfinished: -5_000_000_000,
+  /** Maintenance has replaced its key and actor with digests, by which an erasure can still list its caused events. */
+  unlisted: -4_000_000_000,
+  /** Unfinished, and the events that it caused are to be erased too. */
+  cascading: -3_000_000_000,
+  finished: -1,
+} as const;
 
-/** The retention while some of its rows remain to be erased. It expires before 1970, so an index range finds it. */
-export const ERASING_SECONDS = -5_000_000_000;
+/** The state of an event's erasure. */
+export type ErasureState = keyof typeof ERASURE_MARKS;
 
 /** Replaces a fan-out target or the reason for a suppression. */
 export const ERASED_TEXT = "[erased]";

@@ -3,7 +3,7 @@
  * writing on a connection that already serves another transaction.
  */
 import { isDirectInstance, isPromise } from "../../util/realm.ts";
-import { boundaryIn, type Dialect } from "./boundaries.ts";
+import { boundaryIn, type Dialect, maySetSavepoint } from "./boundaries.ts";
 
 /** The state that a guarded handle checks before each use, and the hooks it reports to. */
 export interface GuardState {
@@ -11,12 +11,18 @@ export interface GuardState {
   refusal: string | null;
   /** Default: Postgres. */
   readonly dialect?: Dialect;
+  readonly foreignSavepoints: ForeignSavepoints;
   /** Called for each rejected statement, even if user code handles the rejection. */
   failed?(error: unknown): void;
   /** Observes statements that may abort the transaction unnoticed. Absent if the driver detects that itself. */
   readonly observer?: StatementObserver | undefined;
   /** Tracks savepoints opened through the driver. Absent if the driver has no savepoint API. */
   readonly scopes?: SavepointTracker | undefined;
+}
+
+/** Whether user code may have set a savepoint, in SQL or through the driver. Shared by all scopes of a transaction. */
+export interface ForeignSavepoints {
+  wereSet: boolean;
 }
 
 /** Decides whether a commit needs verifying, for drivers that ignore the server's response to COMMIT. */
@@ -41,10 +47,6 @@ export interface StatementObserver {
 export interface SavepointTracker {
   /** Tracks the driver's promise for a savepoint and returns it. */
   opened<Scope>(scope: Scope): Scope;
-  /** Like `opened`, for a savepoint that user code set through the driver. */
-  openedByDriver<Scope>(scope: Scope): Scope;
-  /** Whether user code has set a savepoint through the driver. */
-  readonly sawForeign: boolean;
   /** Registers a cursor's close function. Call the returned function when the cursor finishes. */
   cursor(close: () => unknown): () => void;
   /** Runs a savepoint's callback; it may never settle once the transaction has ended. */
@@ -72,17 +74,11 @@ const BATCHES: ReadonlySet<PropertyKey> = new Set(["batch"]);
 /** Methods that run SQL given as a string, as a template or in an object. */
 const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute", "executeMultiple", "exec", "sql"]);
 
-/** Leading whitespace, comments and empty statements. */
-const LEADING_TRIVIA = /^(?:[\s;]+|--[^\n]*|\/\*[^]*?\*\/)+/;
-
 /** Longer SQL is not searched for role changes. */
 const MAX_ROLE_SCAN_LENGTH = 10_000;
 
 /** SQL that may change the role or make the transaction read-only. */
 const PRIVILEGE_CHANGE = /\b(?:role|authorization|read[\s_]+only|transaction_read_only)\b/i;
-
-/** SQL that sets a savepoint, which is the only way to set one with `pg`. */
-const SAVEPOINT = /^\s*savepoint\b/i;
 
 /** Maps each proxy to the lazy query it wraps. */
 const unguarded = new WeakMap<object, object>();
@@ -113,11 +109,13 @@ export function guard<Client extends object>(client: Client, state: GuardState):
         requireUsable(state);
         if (RUNNERS.has(property)) inspect(args[0], state);
         if (BATCHES.has(property) && Array.isArray(args[0])) args[0].forEach((one) => inspect(one, state));
+        // The SQL in a file cannot be inspected.
+        if (SCOPES.has(property) || FILES.has(property)) state.foreignSavepoints.wereSet = true;
         if (SCOPES.has(property)) {
           const scope: unknown = Reflect.apply(value, target, args.map((arg) => guardCallback(arg, state)));
           // With concurrent savepoints, rolling back one destroys the other, which then cannot be rolled back.
           if (isPromise(scope)) state.observer?.entered(scope);
-          return state.scopes ? state.scopes.openedByDriver(scope) : scope;
+          return state.scopes ? state.scopes.opened(scope) : scope;
         }
         const result: unknown = Reflect.apply(value, target, BATCHES.has(property) ? args.map(withoutGuards) : args);
         return result === target ? proxy : watchQuery(result, state, FILES.has(property));
@@ -151,14 +149,13 @@ function requireUsable(state: GuardState): void {
  * Records savepoints and role changes, and rejects SQL that begins or ends the transaction. Such SQL would commit the
  * work and its acknowledgement early, or silently undo them, and later statements would autocommit.
  */
-function inspect(statement: unknown, { scopes, observer, dialect }: GuardState): void {
+export function inspect(statement: unknown, { foreignSavepoints, observer, dialect }: GuardState): void {
   // Drivers accept a string, [sql, args], { text } or { sql }.
   const [given] = Array.isArray(statement) ? statement : [statement];
   const { text, sql = text } = (given ?? {}) as { readonly text?: unknown; readonly sql?: unknown };
   const source = String(typeof given === "string" ? given : sql ?? "");
-  const first = source.replace(LEADING_TRIVIA, "");
-  if (SAVEPOINT.test(first)) scopes?.openedByDriver(undefined);
-  if (observer !== undefined && first.length <= MAX_ROLE_SCAN_LENGTH && PRIVILEGE_CHANGE.test(first)) {
+  foreignSavepoints.wereSet ||= maySetSavepoint(source, dialect);
+  if (observer !== undefined && source.length <= MAX_ROLE_SCAN_LENGTH && PRIVILEGE_CHANGE.test(source)) {
     observer.privilegesChanged();
   }
   const what = boundaryIn(source, dialect);
@@ -198,6 +195,7 @@ export function scopeOf(state: GuardState): ScopeState {
 }
 
 class Scope implements ScopeState {
+  readonly foreignSavepoints: ForeignSavepoints;
   readonly observer: StatementObserver | undefined;
   readonly scopes: SavepointTracker | undefined;
   readonly #parent: GuardState;
@@ -205,6 +203,7 @@ class Scope implements ScopeState {
 
   constructor(parent: GuardState) {
     this.#parent = parent;
+    this.foreignSavepoints = parent.foreignSavepoints;
     this.observer = parent.observer;
     this.scopes = parent.scopes;
   }

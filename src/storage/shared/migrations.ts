@@ -1,6 +1,7 @@
-/** How migrations are recorded, and compared with a database. */
+/** What the migrators share: how migrations are recorded, compared with a database, and retried. */
 import { createHash } from "node:crypto";
 import { MigrationsDiffer } from "../../errors.ts";
+import { realSleep } from "../../util/clock.ts";
 import { logger } from "../../util/log.ts";
 import type { Migration } from "../storage.ts";
 
@@ -15,18 +16,13 @@ export const MIGRATION_TABLES = ["migrations", "migrations_additive"] as const;
 
 export type MigrationTable = typeof MIGRATION_TABLES[number];
 
-/** Where a migration is recorded. One that older releases cannot run beside must go to `migrations`. */
-export function tableOfMigration(version: number): MigrationTable {
-  return version <= 2 ? "migrations" : "migrations_additive";
-}
-
-/** Omits the additive migrations of newer releases from a table's rows. */
-export function withoutNewerAdditive<Row extends { readonly version: number }>(
-  table: MigrationTable,
-  rows: Row[],
-  lastKnownVersion: number,
-): Row[] {
-  return table === "migrations" ? rows : rows.filter(({ version }) => version <= lastKnownVersion);
+/**
+ * Where a migration is recorded. One that older releases cannot run beside must go to `migrations`.
+ *
+ * @param baseline the number of migrations in the backend's first release
+ */
+export function tableOfMigration(version: number, baseline: number): MigrationTable {
+  return version <= baseline ? "migrations" : "migrations_additive";
 }
 
 /** Builds one value, such as a statement, for each table. */
@@ -49,32 +45,39 @@ export interface AppliedMigration {
 /**
  * Returns the migrations that have not been applied.
  *
+ * @param label completes "Cannot use ..."
+ * @param read returns a table's rows, or none if the table does not exist
  * @throws {MigrationsDiffer} when the database has one that this release does not know, or one whose text differs
  */
-export function missingOf(
-  migrations: readonly Migration[],
-  applied: readonly AppliedMigration[],
-  storage: string,
-): Migration[] {
-  const known = new Map(migrations.map((migration) => [migration.version, migration]));
-  for (const { version, name, checksum } of applied) {
-    const migration = known.get(version);
-    if (!migration) {
-      throw new MigrationsDiffer(
-        `Cannot use the ${storage} database: it has migration "${version} ${name}", which this release does not know; ` +
-          `use the release that applied it or a newer one`,
-        version > migrations.length,
-      );
-    }
-    if (migration.name !== name || checksumOf(migration) !== checksum) {
-      throw new MigrationsDiffer(
-        `Cannot use the ${storage} database: its migration "${version} ${name}" is not the "${version} ` +
-          `${migration.name}" of this release; restore the schema, or use the release that applied it`,
-      );
+export async function readPending<Known extends Migration>(
+  migrations: readonly Known[],
+  label: string,
+  read: (table: MigrationTable) => Promise<readonly AppliedMigration[]>,
+  expectedChecksum: (migration: Known) => string = checksumOf,
+): Promise<Known[]> {
+  const pending = new Set(migrations);
+  for (const table of MIGRATION_TABLES) {
+    for (const { version, name, checksum } of await read(table)) {
+      const isNewer = version > migrations.length;
+      if (isNewer && table === "migrations_additive") continue;
+      const migration = migrations.find((known) => known.version === version);
+      if (migration === undefined) {
+        throw new MigrationsDiffer(
+          `Cannot use ${label}: it has migration ${version} "${name}", which this release does not know; ` +
+            `update @owed/outbox to the release that applied it, or a newer one`,
+          isNewer,
+        );
+      }
+      if (expectedChecksum(migration) !== checksum) {
+        throw new MigrationsDiffer(
+          `Cannot use ${label}: its migration ${version} "${name}" differs from this release's; ` +
+            `restore the schema, or use the release that applied it`,
+        );
+      }
+      pending.delete(migration);
     }
   }
-  const done = new Set(applied.map(({ version }) => version));
-  return migrations.filter(({ version }) => !done.has(version));
+  return [...pending];
 }
 
 /**
@@ -129,19 +132,29 @@ export function isAlreadyApplied(
   const { version, name } = migration;
   const found = expectedSchemaObjects([migration]).find((object) => existing.objects.has(object));
   if (found === undefined || migration.sql.includes("create index if not exists")) return false;
-  const missing = required.filter((object) => !existing.objects.has(object));
-  if (missing.length > 0) {
-    const more = missing.length > 3 ? ` and ${missing.length - 3} more` : "";
-    throw new MigrationsDiffer(
-      `Cannot migrate ${existing.label}: migration ${version} "${name}" is not recorded, and the database has its ` +
-        `${found} but lacks ${missing.slice(0, 3).join(", ")}${more}. After a partial restore, create what is ` +
-        `missing from "relay migrate --print" and migrate again. If the ${found} is not the outbox's, ${
-          moveAway(existing)
-        }`,
-    );
-  }
+  requireComplete(migration, existing, found, required);
   log.info("the objects of migration {version} {name} already exist; recording it as applied", { version, name });
   return true;
+}
+
+/**
+ * @param found an object of the unrecorded migration that exists
+ * @throws {MigrationsDiffer} if one of the objects that must come with it is missing
+ */
+export function requireComplete(
+  { version, name }: Migration,
+  existing: ExistingSchema,
+  found: string,
+  required: readonly string[],
+): void {
+  const missing = required.filter((object) => !existing.objects.has(object));
+  if (missing.length === 0) return;
+  const more = missing.length > 3 ? ` and ${missing.length - 3} more` : "";
+  throw new MigrationsDiffer(
+    `Cannot migrate ${existing.label}: migration ${version} "${name}" is not recorded, and the database has its ` +
+      `${found} but lacks ${missing.slice(0, 3).join(", ")}${more}. After a partial restore, create what is missing ` +
+      `from "relay migrate --print" and migrate again. If the ${found} is not the outbox's, ${moveAway(existing)}`,
+  );
 }
 
 /** @throws {MigrationsDiffer} if the table of migration records belongs to another tool */
@@ -156,4 +169,48 @@ export function requireOwnRecords(table: string, existing: ExistingSchema): void
 
 function moveAway({ option }: ExistingSchema): string {
   return `give the storage another "${option}" option`;
+}
+
+/** How long a migration waits for another one, or for a lock that it needs. */
+export const LOCK_TIMEOUT_MS = 60_000;
+
+/**
+ * Timeout of each lock attempt. A queued table lock blocks all later requests, so one long transaction would stop every
+ * fire. Fires proceed between attempts.
+ */
+export const LOCK_ATTEMPT_MS = 1_000;
+
+/** Repeats an attempt while another session's lock blocks it. After the timeout, throws its last error. */
+export async function retryWhileLocked<R>(
+  timeoutMs: number,
+  isLocked: (error: unknown) => boolean,
+  attempt: (isFirst: boolean) => Promise<R>,
+): Promise<R> {
+  const until = performance.now() + timeoutMs;
+  for (let isFirst = true;; isFirst = false) {
+    try {
+      return await attempt(isFirst);
+    } catch (error) {
+      if (!isLocked(error) || performance.now() >= until) throw error;
+    }
+    await realSleep(LOCK_ATTEMPT_MS * (0.5 + Math.random()));
+  }
+}
+
+/** The error of a migration that gave up waiting for a lock. */
+export function lockTimedOut(label: string, timeoutMs: number, options?: ErrorOptions): Error {
+  return new Error(
+    `Cannot migrate ${label}: another session has held a lock for ${timeoutMs / 1000} s; ` +
+      `let it finish, or end it, and run "relay migrate" again`,
+    options,
+  );
+}
+
+/** The error of a migration that lacks a privilege. `what` completes "this role may not ...". */
+export function privilegeMissing(label: string, account: "role" | "user", what: string, cause: unknown): Error {
+  return new Error(
+    `Cannot migrate ${label}: this ${account} may not ${what}; run "relay migrate" as a ${account} that may, ` +
+      `or give the output of "relay migrate --print" to an administrator`,
+    { cause },
+  );
 }

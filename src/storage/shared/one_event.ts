@@ -24,7 +24,7 @@ export const JSON_DELIVERIES = -1;
 const MAX_PLAIN_DELIVERIES = 8;
 
 /** Fields that are null for most events, with their columns. */
-export const SPARSE = [
+const SPARSE = [
   ["key", "key"],
   ["topic", "topic"],
   ["occurredAt", "occurred_at"],

@@ -98,16 +98,16 @@ export function columnsOf(settlement: Settlement): SettlementColumns {
     case "notYetUntil":
       return { ...NOTHING, status: "pending", dueAt: settlement.until };
     case "dead":
+    case "cancelled":
       return {
         ...NOTHING,
-        status: "dead",
+        status: settlement.kind,
         attempts: settlement.counted ? 1 : 0,
         error: settlement.error,
         completes: true,
       };
     case "orphaned":
-    case "cancelled":
-      return { ...NOTHING, status: settlement.kind, error: settlement.error, completes: true };
+      return { ...NOTHING, status: "orphaned", error: settlement.error, completes: true };
     case "postponed":
       return { ...NOTHING, delayMs: settlement.delayMs };
     case "released":

@@ -1,13 +1,24 @@
 import type { StorageBacklog } from "../backlog.ts";
 import { isDeliveryId } from "../shared/keys.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { integer, text } from "./columns.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { sql } from "./template.ts";
+
+const WHAT = "read the backlog";
 
 /** Implements `StorageBacklog`. */
 export function backlogOn(runner: Runner): StorageBacklog {
-  const on = runner.on("read the backlog");
+  const on = runner.on(WHAT);
   return {
-    failing: async () => countsOf(await on.rows("countFailing")),
-    claimed: async (receivers, now) => countsOf(await on.rows("countClaimed", receivers, now)),
+    async failing() {
+      const rest = sql`from ${runner.dialect.owed} and d.status = 'failed' group by d.receiver_key`;
+      return new Map(
+        await new Reader(runner, WHAT, "status").rows([text("d.receiver_key"), integer("count(*)")], rest),
+      );
+    },
+    claimed: async (receivers, now) =>
+      new Map((await on.rows("countClaimed", receivers, now)).map(([key, count]) => [String(key), Number(count)])),
     async predecessor(deliveryId, blocksOnDead) {
       if (!isDeliveryId(deliveryId)) return null;
       const [[dead, owed] = []] = await on.rows("predecessor", deliveryId);
@@ -15,8 +26,4 @@ export function backlogOn(runner: Runner): StorageBacklog {
       return owed ? { id: String(owed), isDead: false } : null;
     },
   };
-}
-
-function countsOf(rows: readonly Columns[]): Map<string, number> {
-  return new Map(rows.map(([key, count]) => [String(key), Number(count)]));
 }

@@ -1,9 +1,10 @@
 import type { EventHeader, EventRange, StorageEventLog } from "../event_log.ts";
-import { validIds } from "../shared/keys.ts";
 import type { Status } from "../states.ts";
-import type { Storage } from "../storage.ts";
-import { textOrNull } from "./rows.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { flag, instant, integer, mapped, nullable, text } from "./columns.ts";
+import { selected, statusOf } from "./fragments.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { raw, type Sql, sql, when } from "./template.ts";
 
 /** The range of all events, oldest first. */
 export const ALL_EVENTS: EventRange = {
@@ -12,52 +13,63 @@ export const ALL_EVENTS: EventRange = {
   order: "asc",
 };
 
-/** Returns the storage's event log, which a wrapper written for an earlier release may lack. */
-export function eventLogOf({ operations }: Storage, operation: string): StorageEventLog {
-  if (operations.eventLog !== undefined) return operations.eventLog;
-  throw new TypeError(
-    `Cannot ${operation}: the storage lacks operations.eventLog; forward it from the wrapped storage`,
-  );
-}
-
 /** Implements the reads of `StorageEventLog`. */
 export function eventLogOn(runner: Runner): Omit<StorageEventLog, "addMissing"> {
-  const [find, count] = [runner.on("find events"), runner.on("count deliveries")];
+  const db = runner.dialect;
+  const [find, count] = [new Reader(runner, "find events"), new Reader(runner, "count deliveries")];
+  const header = {
+    id: text("e.id"),
+    name: text("e.name"),
+    version: integer("e.version"),
+    key: nullable(text("e.key")),
+    occurredAt: instant("e.occurred_at"),
+    recordedAt: instant("e.recorded_at"),
+    isSuppressed: flag("e.suppressed_reason is not null"),
+    ...db.position && { position: mapped(text(db.position), BigInt) },
+  };
+  // A single name is a constant, so that the planner can tell a rare one and scan the table for it.
+  const hasName = (names: readonly string[]) =>
+    names.length === 1 ? sql`e.name = ${names[0]}` : db.among("e.name", names);
+
   return {
-    async windowEnd({ above, below, order }, size) {
-      return (await find.values("windowEnd", above, below, size - 1, order)).map(String);
-    },
-    async correlatedIds(correlationId, limit) {
-      return (await find.values("correlatedIds", correlationId, limit)).map(String);
-    },
-    async headers({ above, below, order }, { ids, names, key, correlationId, occurredSince, occurredUntil }, limit) {
-      const filters = [ids, names, key, correlationId, occurredSince, occurredUntil] as const;
-      const rows = await find.rows("eventHeaders", above, below, ...filters, limit, order);
-      return rows.map((row) => headerOf(row, runner));
-    },
+    // The planner would sort the whole range whenever outdated statistics make it look smaller than the offset.
+    windowEnd: (range, size) =>
+      find.values(
+        header.id,
+        sql`from ${db.events(range)} order by e.id ${orderOf(range)} limit 2 offset ${db.opaque(size - 1)}`,
+      ),
+
+    correlatedIds: (id, limit) => find.values(header.id, sql`from ${db.correlatedEvents(id)} limit ${limit}`),
+
+    headers: (range, { ids, names, key, correlationId, occurredSince, occurredUntil }, limit) =>
+      find.rows<EventHeader>(
+        header,
+        sql`from ${db.events(range, ids)} and ${when(names, hasName)} and ${when(key, (key) => sql`e.key = ${key}`)}
+          and ${when(correlationId, (id) => sql`coalesce(e.correlation_id, ${db.asText("e.id")}) = ${id}`)}
+          and ${when(occurredSince, (at) => sql`e.occurred_at >= ${at}`)}
+          and ${when(occurredUntil, (at) => sql`e.occurred_at < ${at}`)}
+        order by e.id ${orderOf(range)} limit ${limit}`,
+      ),
+
     async backlog(receiverKey, limit, now) {
-      return Number((await count.values("countBacklog", receiverKey, limit, now))[0]);
+      const due = sql`select 1 from ${db.owed} and d.receiver_key = ${receiverKey} and ${db.queueAt} <= ${db.clock(now)}
+        order by ${db.queueAt} desc limit ${db.opaque(limit)}`;
+      return (await count.values(integer("count(*)"), sql`from (${due}) counted`))[0]!;
     },
-    async countByStatus({ receiverKeys, target, eventIds, eventName, deliveryIds }, now) {
-      const ids = deliveryIds && validIds(deliveryIds);
-      const rows = await count.rows("countByStatus", receiverKeys, eventIds, eventName, ids, now, target);
-      return rows.map(([status, deliveries]) => [status as Status, Number(deliveries)]);
+
+    countByStatus(match, now) {
+      const among = selected(db, match);
+      return count.withRunning({ among, now }, (isRunning) =>
+        count.rows(
+          [text<Status>("s.status"), integer("count(*)")],
+          sql`from (select ${statusOf(isRunning)} as status from ${among}) s group by s.status order by s.status`,
+        ));
     },
   };
 }
 
-function headerOf(row: Columns, runner: Runner): EventHeader {
-  const [id, name, version, key, occurredAt, recordedAt, isSuppressed, position] = row;
-  return {
-    id: String(id),
-    name: String(name),
-    version: Number(version),
-    key: textOrNull(key),
-    occurredAt: runner.instant(occurredAt),
-    recordedAt: runner.instant(recordedAt),
-    isSuppressed: Number(isSuppressed) === 1,
-    ...position !== undefined && { position: BigInt(String(position)) },
-  };
+function orderOf({ order }: EventRange): Sql {
+  return raw(order === "desc" ? "desc" : "asc");
 }
 
 /**

@@ -1,8 +1,11 @@
 import type { StorageHeartbeats } from "../heartbeats.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { instant, text } from "./columns.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { sql } from "./template.ts";
 
 /** Runs `read`, or returns null if the table of heartbeats is missing or may not be read. */
-type HeartbeatGuard = (read: () => Promise<readonly Columns[]>) => Promise<readonly Columns[] | null>;
+type HeartbeatGuard = <R>(read: () => Promise<R>) => Promise<R | null>;
 
 /** Implements `StorageHeartbeats`. */
 export function heartbeatsOn(runner: Runner, ifReadable: HeartbeatGuard): StorageHeartbeats {
@@ -13,10 +16,13 @@ export function heartbeatsOn(runner: Runner, ifReadable: HeartbeatGuard): Storag
     async remove(worker) {
       await runner.on("remove a heartbeat").values("removeHeartbeat", worker);
     },
-    async read(now) {
-      const rows = await ifReadable(() => runner.on("read the heartbeats").rows("readHeartbeats", now));
-      return rows &&
-        rows.map(([worker, age, report]) => ({ worker: String(worker), ageMs: Number(age), report: String(report) }));
-    },
+    read: (now) =>
+      ifReadable(async () => {
+        const rows = await new Reader(runner, "read the heartbeats").rows(
+          [text("d.worker"), instant(runner.dialect.clock(now)), instant("d.seen_at"), text("d.report")],
+          sql`from ${runner.dialect.inKeyOrder("heartbeats")} order by d.worker`,
+        );
+        return rows.map(([worker, at, seenAt, report]) => ({ worker, ageMs: Number((at - seenAt) / 1000n), report }));
+      }),
   };
 }

@@ -20,12 +20,25 @@ import type { Fence } from "../settlement.ts";
 import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
 import { columnsOfMessage, failureJson } from "../shared/settle.ts";
 import type { StorageTransaction } from "../transaction.ts";
+import { type ColumnsOf, instant, integer, json, mapped, nullable, text } from "./columns.ts";
+import type { Dialect } from "./dialect.ts";
+import { isFree } from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
-import type { MessageArguments, MessagePage, WaitArguments, WholeMessage } from "./queries.ts";
+import type { MessageArguments, WaitArguments, WholeMessage } from "./queries.ts";
+import { Reader } from "./reader.ts";
 import { textOrNull, waitOf } from "./rows.ts";
 import type { Columns, Runner } from "./runner.ts";
+import { raw, type Sql, sql, when } from "./template.ts";
 
 const PROCESS = "process a message";
+
+const MESSAGE: ColumnsOf<InboxMessage> = {
+  consumer: text("d.consumer"),
+  messageId: text("d.message_id"),
+  topic: text("coalesce(d.topic, '')"),
+  version: nullable(integer("d.version")),
+  key: nullable(text("d.key")),
+};
 
 /**
  * The part of `StorageInbox` that needs only `Queries`. A backend extends it and implements the rest: `begin`, `open`,
@@ -33,10 +46,12 @@ const PROCESS = "process a message";
  */
 export abstract class SqlInbox implements Partial<StorageInbox> {
   readonly #runner: Runner;
+  readonly #db: Dialect;
 
   constructor(runner: Runner) {
     copyMethods(SqlInbox.prototype, new.target.prototype);
     this.#runner = runner;
+    this.#db = runner.dialect;
   }
 
   async hold(
@@ -91,21 +106,27 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   }
 
   async dead(filter: MessageFilter): Promise<DeadMessageRecord[]> {
-    const rows = await this.#runner.on("find dead messages").rows("deadMessages", ...pageOf(filter), filter.reasons);
-    return rows.map((row) => ({
-      id: String(row[0]),
-      ...messageOf(row.slice(1)),
-      reason: String(row[6]) as DeadReason,
-      error: textOrNull(row[7]),
-      attempts: Number(row[8]),
-      receivedAt: this.#runner.instant(row[9]),
-      diedAt: this.#runner.instant(row[10]),
-    }));
+    const db = this.#db;
+    const hasReason = when(filter.reasons, (list) => db.among("d.reason", list));
+    return await new Reader(this.#runner, "find dead messages").rows({
+      id: text("d.id"),
+      ...MESSAGE,
+      reason: text<DeadReason>("d.reason"),
+      error: nullable(text("d.error")),
+      attempts: integer("d.attempts"),
+      receivedAt: instant("d.received_at"),
+      diedAt: instant("d.died_at"),
+    }, sql`from ${db.inKeyOrder("dead_messages")} and ${hasReason} and ${pageOf(db, "d.died_at", filter)}`);
   }
 
   async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
-    const [row] = isDeliveryId(id) ? await this.#runner.on("read a dead message").rows("deadContent", id) : [];
-    return row ? { body: Buffer.from(String(row[0]), "hex"), headers: JSON.parse(String(row[1] ?? "{}")) } : null;
+    if (!isDeliveryId(id)) return null;
+    const db = this.#db;
+    const [content] = await new Reader(this.#runner, "read a dead message").rows({
+      body: mapped(text(db.hex("d.body")), (hex) => Buffer.from(hex, "hex")),
+      headers: json<KeptMessage["headers"]>("coalesce(d.headers, '{}')"),
+    }, sql`from ${db.table("dead_messages")} d where d.id = ${db.rowId(id)} and d.body is not null`);
+    return content ?? null;
   }
 
   replay(ids: readonly string[], now?: Instant): Promise<number> {
@@ -121,15 +142,15 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   }
 
   async gaps(filter: MessageFilter, now?: Instant): Promise<GapRecord[]> {
-    const rows = await this.#runner.on("find gaps").rows("gapsOfMessages", ...pageOf(filter), now);
-    return rows.map((row) => ({
-      id: String(row[0]),
-      ...messageOf(row.slice(1)),
-      attempts: Number(row[6]),
-      claimedBy: String(row[7]),
-      claimedAt: this.#runner.instant(row[8]),
-      lapsedAt: this.#runner.instant(row[9]),
-    }));
+    const db = this.#db;
+    return await new Reader(this.#runner, "find gaps").rows({
+      id: text("d.id"),
+      ...MESSAGE,
+      attempts: integer("d.attempts"),
+      claimedBy: text("d.claimed_by"),
+      claimedAt: instant("d.claimed_at"),
+      lapsedAt: instant("coalesce(d.leased_until, d.claimed_at)"),
+    }, sql`from ${db.owedMessages} and ${isGap(db, now)} and ${pageOf(db, "d.claimed_at", filter)}`);
   }
 
   async prune(consumer: string, windowMs: number, limit: number, now?: Instant): Promise<number> {
@@ -142,23 +163,35 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   }
 
   async seen(): Promise<SeenConsumer[]> {
-    const rows = await this.#runner.on("find consumers").rows("seenConsumers");
-    return rows.map(([consumer, topic, version, at]) => ({
-      consumer: String(consumer),
-      topic: String(topic),
-      version: Number(version),
-      lastSeen: this.#runner.instant(at),
-    }));
+    const { table, bytewise } = this.#db;
+    return await new Reader(this.#runner, "find consumers").rows(
+      {
+        consumer: text("s.consumer"),
+        topic: text("s.topic"),
+        version: integer("s.version"),
+        lastSeen: instant("s.last_seen"),
+      },
+      sql`from ${table("consumers_seen")} s order by ${bytewise("s.consumer")}, ${bytewise("s.topic")}, s.version`,
+    );
   }
 
   async health(now?: Instant): Promise<ConsumerHealthRecord[]> {
-    const rows = await this.#runner.on("read the consumers' health").rows("consumerHealth", now);
-    return rows.map(([consumer, parked, dead, gaps]) => ({
-      consumer: String(consumer),
-      parked: Number(parked),
-      dead: Number(dead),
-      gaps: Number(gaps),
-    }));
+    const db = this.#db;
+    return await new Reader(this.#runner, "read the consumers' health").rows(
+      {
+        consumer: text("c.consumer"),
+        parked: integer("sum(c.parked)"),
+        dead: integer("sum(c.dead)"),
+        gaps: integer("sum(c.gaps)"),
+      },
+      sql`from (
+        select d.consumer, count(case when d.status = 'parked' then 1 end) as parked, 0 as dead,
+          count(case when ${isGap(db, now)} then 1 end) as gaps
+        from ${db.owedMessages} group by d.consumer
+        union all
+        select d.consumer, 0, count(*), 0 from ${db.table("dead_messages")} d group by d.consumer) c
+      group by c.consumer order by ${db.bytewise("c.consumer")}`,
+    );
   }
 
   async #change(verb: "replay" | "discard" | "reconcile", all: readonly string[], now?: Instant): Promise<number> {
@@ -177,26 +210,20 @@ export function messageArguments({ consumer, messageId, topic, version, key }: I
  * Decodes a claimed message: id, claimed at, message, attempts, most attempts, lapses, age in milliseconds, body in
  * hexadecimal, headers.
  */
-export function claimedMessageOf(row: Columns, worker: string, instant: Runner["instant"]): ClaimedMessage {
+export function claimedMessageOf(row: Columns, worker: string, instantOf: Runner["instant"]): ClaimedMessage {
   return {
-    fence: { id: String(row[0]), claimedBy: worker, claimedAt: instant(row[1]) },
-    ...messageOf(row.slice(2)),
+    fence: { id: String(row[0]), claimedBy: worker, claimedAt: instantOf(row[1]) },
+    consumer: String(row[2]),
+    messageId: String(row[3]),
+    topic: String(row[4] ?? ""),
+    version: row[5] === null ? null : Number(row[5]),
+    key: textOrNull(row[6]),
     attempts: Number(row[7]),
     maxAttempts: Number(row[8]),
     lapses: Number(row[9]),
     ageMs: Number(row[10]),
     body: new Uint8Array(Buffer.from(String(row[11] ?? ""), "hex")),
     headers: JSON.parse(String(row[12] ?? "{}")),
-  };
-}
-
-function messageOf([consumer, messageId, topic, version, key]: Columns): InboxMessage {
-  return {
-    consumer: String(consumer),
-    messageId: String(messageId),
-    topic: String(topic ?? ""),
-    version: version === null ? null : Number(version),
-    key: textOrNull(key),
   };
 }
 
@@ -208,6 +235,15 @@ function waitArguments(wait: Parking["wait"] | null): WaitArguments {
   return wait === null ? [null, null] : "ms" in wait ? [wait.ms, null] : [null, wait.until];
 }
 
-function pageOf({ consumers, messageIds, since, until, after, limit }: MessageFilter): MessagePage {
-  return [consumers, messageIds, since, until, after === undefined ? null : idCursor(after), limit];
+/** Whether the owed message `d` is a claim whose lease has expired. */
+function isGap(db: Dialect, now?: Instant): Sql {
+  return sql`d.status = 'claimed' and ${isFree(db, now)}`;
+}
+
+/** The conditions, order and limit of a filter, whose period applies to the column `time`. */
+function pageOf(db: Dialect, time: string, { consumers, messageIds, since, until, after, limit }: MessageFilter): Sql {
+  return sql`${when(consumers, (list) => db.among("d.consumer", list))}
+    and ${when(messageIds, (list) => db.among("d.message_id", list))}
+    and ${when(since, (at) => sql`${raw(time)} >= ${at}`)} and ${when(until, (at) => sql`${raw(time)} < ${at}`)}
+    and d.id > ${db.rowId(idCursor(after ?? "0"))} order by d.id limit ${limit}`;
 }

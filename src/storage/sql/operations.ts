@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import type { StorageDeliveryLog } from "../delivery_log.ts";
+import type { BackendDeliveryLog } from "../delivery_log.ts";
 import type { StorageErasure } from "../erasure.ts";
 import type { StorageEventLog } from "../event_log.ts";
 import type { MessageHistoryRecord } from "../failures.ts";
@@ -23,18 +23,23 @@ import type { BlockedKeys } from "../ordered.ts";
 import type { EventRecord, NewDelivery } from "../records.ts";
 import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
 import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
+import { type ColumnsOf, instant, integer, json, nullable, text } from "./columns.ts";
 import { deliveryLogOn } from "./delivery_log.ts";
+import type { Dialect, Page, QueuePosition } from "./dialect.ts";
 import { erasureOn } from "./erasure.ts";
 import { eventLogOn } from "./event_log.ts";
+import { isFree, isOfReceiver, isOfTarget, isScheduled, ofEvent, selected } from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
 import { type Choice, choose } from "./prune.ts";
-import { parsed, textOrNull } from "./rows.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { raw, sql, when } from "./template.ts";
 
 /** The start of the year 1, which every backend can store. */
 const EARLIEST: Instant = -62_135_596_800_000_000n;
 
-type RetryableRow = [id: string, receiver: string, availableAt: string, changedAt: string, lastError: string | null];
+/** Whether delivery `d` is owed, written so that it matches no index, which could displace that of its id or event. */
+const IS_OWED = raw("d.status in ('pending', 'failed')");
 
 /**
  * The part of `StorageOperations` that needs only `Queries`. A backend extends it and implements the rest: the writes
@@ -42,13 +47,15 @@ type RetryableRow = [id: string, receiver: string, availableAt: string, changedA
  */
 export abstract class SqlOperations implements Partial<StorageOperations> {
   readonly eventLog: StorageEventLog;
-  readonly deliveryLog: StorageDeliveryLog;
+  readonly deliveryLog: BackendDeliveryLog;
   readonly erasure: StorageErasure;
   readonly #runner: Runner;
+  readonly #db: Dialect;
 
   constructor(runner: Runner) {
     copyMethods(SqlOperations.prototype, new.target.prototype);
     this.#runner = runner;
+    this.#db = runner.dialect;
     this.eventLog = { ...eventLogOn(runner), addMissing: (deliveries, now) => this.addMissing(deliveries, now) };
     this.deliveryLog = deliveryLogOn(runner, () => this.maxErrors());
     this.erasure = erasureOn(runner);
@@ -68,38 +75,51 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     return Promise.resolve(25_000);
   }
 
-  async ended({ status, receiverKey, deliveryIds, after, limit }: EndedFilter): Promise<EndedRecord[]> {
-    const on = this.#runner.on("find ended deliveries");
-    const page = [status, after?.receiverKey ?? "", idCursor(after?.id ?? "0"), limit] as const;
-    const rows = deliveryIds !== undefined
-      ? await on.rows("endedNamed", ...page, receiverKey, validIds(deliveryIds))
-      : await (receiverKey === undefined ? on.rows("ended", ...page) : on.rows("endedOf", ...page, receiverKey));
-    return rows.map((row) => ({ ...summaryOf(row), completedAt: this.#runner.instant(row[6]) }));
+  async ended({ status, receiverKey: only, deliveryIds, after: last, limit }: EndedFilter): Promise<EndedRecord[]> {
+    const db = this.#db;
+    const after = { receiverKey: last?.receiverKey ?? "", id: idCursor(last?.id ?? "0") };
+    const page = deliveryIds === undefined ? db.endedPage(status, { only, after, limit }) : sql`
+      ${db.unsuccessful({ ids: validIds(deliveryIds) })} and d.status = ${status} and ${isOfReceiver(only)}
+        and (d.receiver_key, d.id) > (${after.receiverKey}, ${db.rowId(after.id)})
+      order by d.receiver_key, d.id limit ${limit}`;
+    const reader = new Reader(this.#runner, "find ended deliveries", "poll");
+    return await reader.rows({ ...summaryColumns(db), completedAt: instant("d.completed_at") }, sql`from ${page}`);
   }
 
-  async failed({ receiverKey, after, limit }: FailedFilter): Promise<FailedRecord[]> {
-    const from = positionOf(after ?? { receiverKey: receiverKey ?? "", availableAt: EARLIEST, id: "0" });
-    const rows = await this.#runner.on("find failed deliveries").rows("failed", ...from, limit, receiverKey);
-    return rows.map((row) => ({ ...summaryOf(row), availableAt: this.#runner.instant(row[6]) }));
+  async failed(filter: FailedFilter): Promise<FailedRecord[]> {
+    const db = this.#db;
+    return await new Reader(this.#runner, "find failed deliveries").rows(
+      { ...summaryColumns(db), availableAt: instant("d.available_at") },
+      sql`from ${db.queuePage(sql`${db.owed} and d.status = 'failed'`, pageOf(filter))}`,
+    );
   }
 
   async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
-    const { receiverKey, target, deliveryIds, includeScheduled, after, limit } = filter;
-    const from = positionOf(after ?? { receiverKey: receiverKey ?? "", availableAt: 0n, id: "0" });
-    const filters = [receiverKey, target, deliveryIds && validIds(deliveryIds), includeScheduled] as const;
-    const rows = this.#runner.on("find deliveries to retry").values("retryable", now, ...from, limit, ...filters);
-    return (await parsed<RetryableRow>(rows)).map(([id, receiverKey, availableAt, changedAt, lastError]) => (
-      { id, receiverKey, availableAt: BigInt(availableAt), changedAt: BigInt(changedAt), lastError }
-    ));
+    const db = this.#db;
+    const { target, deliveryIds, includeScheduled } = filter;
+    const owed = deliveryIds ? sql`${db.unsuccessful({ ids: validIds(deliveryIds) })} and ${IS_OWED}` : db.owed;
+    // The lease excludes rows that were claimed early, and rows parked with a task backend.
+    const waiting = sql`${owed} and ${db.queueAt} > ${db.clock(now)} and ${isFree(db, now)} and ${isOfTarget(target)}
+      and not ${includeScheduled ? raw("false") : isScheduled(db, now)}`;
+    return await new Reader(this.#runner, "find deliveries to retry", "byIndexes").rows({
+      id: text("d.id"),
+      receiverKey: text("d.receiver_key"),
+      availableAt: instant("d.available_at"),
+      changedAt: instant("case when d.claimed_at > d.owed_since then d.claimed_at else d.owed_since end"),
+      lastError: nullable(text("d.last_error")),
+    }, sql`from ${db.queuePage(waiting, pageOf(filter))}`);
   }
 
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
-    const { receiverKeys, target, eventIds, eventName, deliveryIds, owedAt, after, limit } = filter;
-    const filters = [receiverKeys, eventIds, eventName, deliveryIds && validIds(deliveryIds), owedAt, target] as const;
+    const db = this.#db;
     if (within !== undefined) await this.renewOwnClaims(within, now);
-    const on = this.#runner.on("find deliveries to cancel", within);
-    const from = after === undefined ? null : idCursor(after);
-    return (await on.values("cancellable", now, from, limit, ...filters)).map(String);
+    return await new Reader(this.#runner, "find deliveries to cancel", "work", within).values(
+      text("d.id"),
+      sql`from ${selected(db, filter, db.unsuccessful)} and ${IS_OWED} and ${isFree(db, now)}
+        and ${when(filter.after, (id) => sql`d.id > ${db.rowId(idCursor(id))}`)}
+        and ${when(filter.owedAt, (at) => sql`d.owed_since <= ${at}`)}
+      order by d.id limit ${filter.limit}`,
+    );
   }
 
   async countReopen(events: readonly Reopening[]): Promise<Reopened> {
@@ -177,7 +197,15 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   }
 
   async messageHistory(messageId: string): Promise<MessageHistoryRecord[]> {
-    return await parsed(this.#runner.on("find a message").values("messageHistory", messageId));
+    const copies = this.#db.ofEachConsumer("inbox", sql`d.message_id = ${messageId}`);
+    return await new Reader(this.#runner, "find a message").rows<MessageHistoryRecord>({
+      consumer: text("d.consumer"),
+      topic: text("coalesce(d.topic, '')"),
+      status: text("d.status"),
+      attempts: integer("d.attempts"),
+      lastError: nullable(text("d.last_error")),
+      failures: json("coalesce(d.failures, '[]')"),
+    }, sql`from ${copies} order by ${this.#db.bytewise("d.consumer")}`);
   }
 
   async causedBy(eventId: string, limit: number): Promise<EventRecord[]> {
@@ -203,20 +231,26 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
 
   /** The receivers' part of `inspect`. Fails if a table, column or index that it reads is missing. */
   protected async inspectReceivers(): Promise<Pick<Inspection, "owing" | "announced">> {
-    const on = this.#runner.on("inspect the database");
-    return {
-      owing: (await on.rows("owing")).map(([receiverKey, eventName, deliveries]) => ({
-        receiverKey: String(receiverKey),
-        eventName: textOrNull(eventName),
-        deliveries: Number(deliveries),
-      })),
-      announced: (await on.rows("announced")).map(([receiverKey, app, release, lastSeen]) => ({
-        receiverKey: String(receiverKey),
-        app: String(app),
-        release: String(release),
-        lastSeen: this.#runner.instant(lastSeen),
-      })),
-    };
+    const db = this.#db;
+    const reader = new Reader(this.#runner, "inspect the database");
+    const named = db.perReceiver(
+      "owed",
+      (rows) => sql`select d.receiver_key, ${ofEvent(db, "name")} as name from ${rows}`,
+    );
+    const owing = await reader.rows(
+      { receiverKey: text("o.receiver_key"), eventName: nullable(text("o.name")), deliveries: integer("count(*)") },
+      sql`from (${named}) o group by o.receiver_key, o.name order by o.receiver_key, o.name`,
+    );
+    const announced = await reader.rows(
+      {
+        receiverKey: text("r.receiver_key"),
+        app: text("r.app"),
+        release: text("r.release"),
+        lastSeen: instant("r.last_seen"),
+      },
+      sql`from ${db.table("receivers")} r order by r.receiver_key, r.app, r.release`,
+    );
+    return { owing, announced };
   }
 }
 
@@ -232,20 +266,20 @@ export function deliveriesToReopen(events: readonly Reopening[]): NewDelivery[] 
   return [...wanted.values()];
 }
 
-function positionOf(row: Pick<FailedRecord, "receiverKey" | "availableAt" | "id">): [string, Instant, string] {
-  return [row.receiverKey, row.availableAt, idCursor(row.id)];
+function pageOf({ receiverKey: only, after, limit }: FailedFilter): Page<QueuePosition> {
+  const { receiverKey, availableAt, id } = after ?? { receiverKey: only ?? "", availableAt: EARLIEST, id: "0" };
+  return { only, after: { receiverKey, availableAt, id: idCursor(id) }, limit };
 }
 
 /** The columns that ended and failed rows share. */
-function summaryOf(row: Columns): Omit<EndedRecord, "completedAt"> {
-  const [id, eventId, eventName, receiverKey, target, attempts, , lastError] = row;
+function summaryColumns(db: Dialect): ColumnsOf<Omit<EndedRecord, "completedAt">> {
   return {
-    id: String(id),
-    eventId: String(eventId),
-    eventName: textOrNull(eventName),
-    receiverKey: String(receiverKey),
-    target: String(target),
-    attempts: Number(attempts),
-    lastError: textOrNull(lastError),
+    id: text("d.id"),
+    eventId: text("d.event_id"),
+    eventName: nullable(text(ofEvent(db, "name"))),
+    receiverKey: text("d.receiver_key"),
+    target: text("d.target"),
+    attempts: integer("d.attempts"),
+    lastError: nullable(text("d.last_error")),
   };
 }

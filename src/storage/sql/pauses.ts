@@ -1,21 +1,31 @@
 import type { PauseRecord, StoragePauses } from "../pauses.ts";
-import { parsed } from "./rows.ts";
+import { epochMs, integer, json, nullable, text } from "./columns.ts";
+import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
+import { sql } from "./template.ts";
 
 type State = Omit<PauseRecord, "scope" | "name" | "version">;
-type StoredPause = [scope: PauseRecord["scope"], name: string, version: number, state: State];
 
 /** Implements `StoragePauses`. */
 export function pausesOn(runner: Runner): StoragePauses {
   let hasTable = false;
   return {
     async read(now, within) {
-      const on = runner.on("read the pauses", within);
       // Reading a missing table would abort the caller's transaction.
-      hasTable ||= (await on.values("hasPauses")).length > 0;
+      hasTable ||= (await runner.on("read the pauses", within).values("hasPauses")).length > 0;
       if (!hasTable) return { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
-      const [nowMs, rows] = (await parsed<[number, StoredPause[]]>(on.values("readPauses", now)))[0]!;
-      return { nowMs, records: rows.map(([scope, name, version, state]) => ({ ...state, scope, name, version })) };
+      // The join returns the time even if there is no pause.
+      const rows = await new Reader(runner, "read the pauses", "relay", within).rows({
+        nowMs: epochMs(runner.dialect.clock(now)),
+        scope: text<PauseRecord["scope"]>("p.scope"),
+        name: text("p.name"),
+        version: integer("p.version"),
+        state: nullable(json<State>("p.state")),
+      }, sql`from (select 1) one left join ${runner.dialect.table("pauses")} p on true order by p.scope, p.name`);
+      const records = rows.flatMap(({ scope, name, version, state }) =>
+        state ? { ...state, scope, name, version } : []
+      );
+      return { nowMs: rows[0]!.nowMs, records };
     },
     async compareAndSet({ scope, name, version, ...state }) {
       const on = runner.on("change a pause");

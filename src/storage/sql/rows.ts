@@ -1,16 +1,10 @@
 /** Decoders and encoders that several components use. */
-import type { Instant } from "../../util/instant.ts";
 import type { EventRecord } from "../records.ts";
 import type { Columns, Runner } from "./runner.ts";
 
 /** Decodes a text column that may be null. */
 export function textOrNull(column: unknown): string | null {
   return column === null ? null : String(column);
-}
-
-/** Decodes a time column that may be null. */
-export function instantOrNull(column: unknown, decoder: Pick<Runner, "instant">): Instant | null {
-  return column === null ? null : decoder.instant(column);
 }
 
 /** Decodes the values of a query that returns JSON. */

@@ -2,7 +2,10 @@
 import type { Instant } from "../../util/instant.ts";
 import type { EventRecord } from "../records.ts";
 import type { StorageTransaction } from "../transaction.ts";
-import type { Queries } from "./queries.ts";
+import type { Column } from "./columns.ts";
+import type { Dialect } from "./dialect.ts";
+import type { Now, Queries } from "./queries.ts";
+import type { Sql } from "./template.ts";
 
 /** The columns of a result row. A number may arrive as text. */
 export type Columns = readonly unknown[];
@@ -15,40 +18,65 @@ export interface QueryRunner {
   values<Name extends keyof Queries>(name: Name, ...args: Queries[Name]): Promise<readonly unknown[]>;
 }
 
+/** Who waits for a read. Each backend chooses the pool, deadline and planner settings from this. */
+export type ReadRoute =
+  /** A relay, between its claims. */
+  | "relay"
+  /** A relay or an application, which need a row or two at once. */
+  | "lookup"
+  /** A command that pages through rows while receivers may fill the work pool. */
+  | "poll"
+  /** A health check. */
+  | "status"
+  /** A relay, for a read that may be slow. */
+  | "background"
+  /** An operator, for a read that must keep to its indexes even with stale statistics. */
+  | "byIndexes"
+  /** An operator, for any other. */
+  | "work";
+
+/** Runs reads for `Reader`. */
+export interface ReadSession {
+  /** Returns each value as text or null. If `isPacked`, the rows may be sent as one, and in any order. */
+  select(columns: readonly Column<unknown>[], rest: Sql, isPacked: boolean): Promise<readonly Columns[]>;
+  /** Returns an exact `Dialect.isRunning` for the rows of a source. Absent if that is always exact. */
+  readonly examineLeases?: (among: Sql, now: Now) => Promise<Sql>;
+}
+
 /** Binds and runs a backend's queries. It owns their pools, transactions, deadlines and errors. */
 export interface Runner {
+  readonly dialect: Dialect;
   /**
    * @param what completes "Cannot ..." in an error
    * @param within runs the queries in this transaction
    */
   on(what: string, within?: StorageTransaction): QueryRunner;
+  /** Like `on`, for the reads that are written once. */
+  session(what: string, route: ReadRoute, within?: StorageTransaction): ReadSession;
   /** Decodes a time. */
   instant(column: unknown): Instant;
   /** Decodes an event. */
   event(row: Columns): EventRecord;
 }
 
-/**
- * The SQL of a backend that keeps one statement for most queries. Those in `Steps` are a list that runs in one
- * transaction, and whose rows are concatenated. Those in `Chosen` are a function of the arguments.
- */
-export type QuerySql<Sql, Steps extends keyof Queries, Chosen extends keyof Queries> = {
-  readonly [Name in keyof Queries]: Name extends Chosen
-    ? (...args: Queries[Name]) => Name extends Steps ? readonly Sql[] : Sql
-    : Name extends Steps ? readonly Sql[]
-    : Sql;
+/** One statement, or a list that runs in one transaction and whose rows are concatenated. */
+type Steps<Statement> = Statement | readonly Statement[];
+
+type StepsOfQueries<Statement> = {
+  readonly [Name in keyof Queries]: Steps<Statement> | ((...args: Queries[Name]) => Steps<Statement>);
 };
 
+/** Checks that a backend's statements include all `Queries`. A function chooses the steps for its arguments. */
+export type QuerySql<Statement> = StepsOfQueries<Statement> & Record<string, unknown>;
+
+/** Gives the functions among some of a backend's statements the types of their arguments. */
+export type SomeQuerySql<Statement> = Partial<StepsOfQueries<Statement>> & Record<string, unknown>;
+
 /** The statements that an entry of `QuerySql` runs for these arguments. */
-export function stepsOf<Sql>(
-  entry: Sql | readonly Sql[] | ((...args: never) => Sql | readonly Sql[]),
+export function stepsOf<Statement>(
+  entry: Steps<Statement> | ((...args: never) => Steps<Statement>),
   args: readonly unknown[],
-): readonly Sql[] {
+): readonly Statement[] {
   const chosen = typeof entry === "function" ? Reflect.apply(entry, undefined, args) : entry;
   return Array.isArray(chosen) ? chosen : [chosen];
-}
-
-/** A query's last argument. */
-export function lastOf<Last>(args: readonly [...unknown[], Last]): Last {
-  return args.at(-1) as Last;
 }

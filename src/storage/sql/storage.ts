@@ -8,9 +8,8 @@ import type { StoragePauses } from "../pauses.ts";
 import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery } from "../records.ts";
 import type { StorageSamples } from "../samples.ts";
 import type { Fence } from "../settlement.ts";
-import { byClaimOrder } from "../shared/claimed.ts";
+import { byClaimOrder, byId } from "../shared/claimed.ts";
 import { isDeliveryId, validIds } from "../shared/keys.ts";
-import type { Status } from "../states.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
@@ -27,15 +26,19 @@ import type {
 } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest, StorageTargets } from "../targets.ts";
 import { backlogOn } from "./backlog.ts";
+import { type ColumnsOf, instant, integer, nullable, text } from "./columns.ts";
+import { isOfReceiver, statusOf } from "./fragments.ts";
+import { readHealth } from "./health.ts";
 import { heartbeatsOn } from "./heartbeats.ts";
 import { limitsOn } from "./limits.ts";
 import { deliveriesToReopen } from "./operations.ts";
 import { copyMethods } from "./own_methods.ts";
 import { pausesOn } from "./pauses.ts";
-import { instantOrNull, textOrNull } from "./rows.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
 import { samplesOn } from "./samples.ts";
 import { targetsOn } from "./targets.ts";
+import { type Sql, sql } from "./template.ts";
 
 /** Rows that one `giveOrder` changes. */
 const ORDERED_ROWS = 1000;
@@ -139,10 +142,8 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     return wanted.length === 0 ? { reopened: 0, added: 0 } : await this.reopenDeliveries(wanted, now);
   }
 
-  async health(now?: Instant): Promise<HealthRecord> {
-    const rows = await this.#runner.on("read the health").rows("health", now);
-    const receivers = rows.map((row) => ({ receiverKey: String(row[0]), ...healthOf([row], this.#runner) }));
-    return { ...healthOf(rows, this.#runner), receivers };
+  health(now?: Instant): Promise<HealthRecord> {
+    return readHealth(this.#runner, now);
   }
 
   async findEvents({ name, ids }: EventFilter, within?: StorageTransaction): Promise<EventRecord[]> {
@@ -153,44 +154,39 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   async findDeliveries(filter: DeliveryFilter, now?: Instant, within?: StorageTransaction): Promise<DeliveryRecord[]> {
     const { eventId, receiverKey, deliveryId } = filter;
     if (deliveryId !== undefined && !isDeliveryId(deliveryId)) return [];
-    const on = this.#runner.on("find deliveries", within);
-    const rows = await on.rows("findDeliveries", eventId, receiverKey, deliveryId, now);
-    return rows.map((row) => deliveryOf(row, this.#runner));
+    const db = this.#runner.dialect;
+    const reader = new Reader(this.#runner, "find deliveries", "lookup", within);
+    const listOf = (id: string | undefined) => typeof id === "string" ? [id] : undefined;
+    const among = sql`${db.deliveries({ ids: listOf(deliveryId), eventIds: listOf(eventId) })} and ${
+      isOfReceiver(receiverKey)
+    }`;
+    const rows = await reader.withRunning(
+      { among, now },
+      (isRunning) => reader.rows(deliveryColumns(isRunning), sql`from ${among}`),
+      (rows) => rows.some(({ status, leasedUntil }) => status !== "claimed" && leasedUntil !== null),
+    );
+    return rows.sort((a, b) => byId(a.id, b.id));
   }
 }
 
-/** Adds up rows of `health`. */
-function healthOf(rows: readonly Columns[], runner: Runner): Omit<HealthRecord, "receivers"> {
-  const sum = (column: number): number => rows.reduce((total, row) => total + Number(row[column]), 0);
-  const since = rows.flatMap((row) => instantOrNull(row[7], runner) ?? []);
+function deliveryColumns(isRunning: Sql): ColumnsOf<DeliveryRecord> {
   return {
-    owed: sum(1),
-    scheduled: sum(2),
-    claimed: sum(3),
-    lapsed: sum(4),
-    dead: sum(5),
-    orphaned: sum(6),
-    oldestOwedSince: since.length === 0 ? null : since.reduce((oldest, at) => at < oldest ? at : oldest),
-  };
-}
-
-function deliveryOf(row: Columns, runner: Runner): DeliveryRecord {
-  return {
-    id: String(row[0]),
-    eventId: String(row[1]),
-    receiverKey: String(row[2]),
-    target: String(row[3]),
-    status: String(row[4]) as Status,
-    attempts: Number(row[5]),
-    maxAttempts: Number(row[6]),
-    lapses: Number(row[7]),
-    availableAt: runner.instant(row[8]),
-    dueAt: instantOrNull(row[9], runner),
-    owedSince: runner.instant(row[10]),
-    claimedBy: textOrNull(row[11]),
-    claimedAt: instantOrNull(row[12], runner),
-    leasedUntil: instantOrNull(row[13], runner),
-    completedAt: instantOrNull(row[14], runner),
-    lastError: textOrNull(row[15]),
+    id: text("d.id"),
+    eventId: text("d.event_id"),
+    receiverKey: text("d.receiver_key"),
+    target: text("d.target"),
+    status: text(statusOf(isRunning)),
+    attempts: integer("d.attempts"),
+    maxAttempts: integer("d.max_attempts"),
+    lapses: integer("d.lapses"),
+    availableAt: instant("d.available_at"),
+    dueAt: nullable(instant("d.due_at")),
+    owedSince: instant("d.owed_since"),
+    claimedBy: nullable(text("d.claimed_by")),
+    // It outlives its claim only for fencing.
+    claimedAt: nullable(instant("case when d.claimed_by is not null then d.claimed_at end")),
+    leasedUntil: nullable(instant("d.leased_until")),
+    completedAt: nullable(instant("d.completed_at")),
+    lastError: nullable(text("d.last_error")),
   };
 }

@@ -1,7 +1,11 @@
 import { targetDigest } from "../shared/keys.ts";
 import type { ClaimTargetsRequest, StorageTargets } from "../targets.ts";
+import { countIf, instant } from "./columns.ts";
+import { isFree, isScheduled } from "./fragments.ts";
+import { Reader } from "./reader.ts";
 import { parsed } from "./rows.ts";
 import type { Runner } from "./runner.ts";
+import { sql } from "./template.ts";
 
 /** How many rows that are not due yet `recent` returns per receiver. */
 export const UPCOMING_ROWS = 16;
@@ -25,6 +29,7 @@ type SweptRow = [target: string, availableAt: string, hasMore: boolean | 0 | 1] 
 /** Implements the reads of `StorageTargets`. */
 export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune"> {
   const what = "find due targets";
+  const db = runner.dialect;
   let isIndexed = false;
   return {
     async isIndexed(within) {
@@ -46,16 +51,22 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
       };
     },
     async firstUntargeted(receiverKey, now, within) {
-      const [at] = await runner.on("find deliveries without a target", within).values(
-        "firstUntargeted",
-        now,
-        receiverKey,
+      const [at] = await new Reader(runner, "find deliveries without a target", "background", within).values(
+        instant(db.queueAt),
+        sql`from ${db.owed} and d.receiver_key = ${receiverKey} and d.target = '' and ${db.queueAt} <= ${db.clock(now)}
+          and ${isFree(db, now)} order by ${db.queueAt}, d.id limit 1`,
       );
-      return at === undefined ? null : BigInt(String(at));
+      return at ?? null;
     },
     async count(receiverKey, target, now) {
-      const [row] = await runner.on("count deliveries").rows("countTarget", now, receiverKey, targetDigest(target));
-      return { owed: Number(row![0]), claimed: Number(row![1]) };
+      const reader = new Reader(runner, "count deliveries", "background");
+      const among = db.owedToTarget(receiverKey, targetDigest(target));
+      const owed = countIf(sql`not ${isScheduled(db, now)}`);
+      const [counts] = await reader.withRunning(
+        { among, now },
+        (isRunning) => reader.rows({ owed, claimed: countIf(isRunning) }, sql`from ${among}`),
+      );
+      return counts!;
     },
   };
 }

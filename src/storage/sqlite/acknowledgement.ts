@@ -1,10 +1,11 @@
 import { WorkFailed } from "../../errors.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
+import { mayBeOutage } from "../shared/errors.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
 import type { Statement } from "./drivers/client.ts";
 import type { Database, OwnTransaction } from "./connection/database.ts";
-import { isConstraint, isExpired, isOutage } from "./drivers/errors.ts";
+import { isConstraint, isExpired } from "./drivers/errors.ts";
 import { settleAll, settleAllIn } from "./settle.ts";
 import { FIRST_SAVEPOINT, SqliteTransaction } from "./transaction.ts";
 import { fencesText } from "./values.ts";
@@ -189,11 +190,13 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
 
   override async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
     const fenced = this.fenced(settlements);
-    if (this.#ended === undefined && !this.#own.open.isOpen) {
+    const failure = this.#ended === undefined && this.database.translateError(this.tx.databaseFailure);
+    if (!this.#own.open.isOpen) {
       await this.#end("Cannot use the receiver's transaction: a failed statement has ended it");
-      // An outage is not the receiver's failure, and must not use up an attempt.
-      const { abortedBy } = this.#own.open;
-      if (isOutage(abortedBy)) throw this.database.translateError(abortedBy);
+    }
+    if (mayBeOutage(failure)) {
+      await this.#end(ENDED);
+      throw failure;
     }
     if (this.#ended !== undefined) return await this.#finishAfterRollback(fenced, this.#ended);
     try {

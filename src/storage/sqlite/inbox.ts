@@ -4,10 +4,12 @@ import type { ClaimedMessage, InboxClaim, InboxMessage, StorageInbox } from "../
 import { byId } from "../shared/claimed.ts";
 import type { Fence } from "../settlement.ts";
 import { claimedMessageOf, SqlInbox } from "../sql/inbox.ts";
+import { mayBeOutage } from "../shared/errors.ts";
+import { failureCauseOf } from "../../util/failure_policy.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Row } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
-import { isConnectionLoss, isExpired, isReplyTooLarge } from "./drivers/errors.ts";
+import { isExpired, isReplyTooLarge } from "./drivers/errors.ts";
 import { arrayOf, instant } from "./rows.ts";
 import type { SqliteRunner } from "./runner.ts";
 import { SqliteTransaction } from "./transaction.ts";
@@ -52,8 +54,9 @@ export class SqliteInbox extends SqlInbox implements StorageInbox {
   }
 
   outageOf(tx: StorageTransaction): Error | undefined {
-    const { abortedBy } = SqliteTransaction.of(tx);
-    return isConnectionLoss(abortedBy) ? this.#database.translateError(abortedBy) as Error : undefined;
+    const error = this.#database.translateError(SqliteTransaction.of(tx).databaseFailure);
+    // A slow statement would time out on every attempt.
+    return mayBeOutage(error) && failureCauseOf(error) !== "noReply" ? error as Error : undefined;
   }
 
   async claim(

@@ -44,6 +44,16 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return ended;
   }
 
+  /** The path of a local file. */
+  async databaseId(within?: StorageTransaction): Promise<string | undefined> {
+    const location = await this.#database.locate();
+    // The path on a server says nothing about which server it is.
+    if (location.kind !== "file") return undefined;
+    if (within === undefined) return location.path;
+    const [rows] = await this.#runner.inside(within, (tx) => tx.run([{ sql: "pragma database_list", args: [] }]));
+    return String(rows![0]!.file);
+  }
+
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
     const args = [idsText(deliveryIds), now ?? null];
     const [rows] = await this.#database.write([{ sql: this.#database.sql.requeue, args }]);

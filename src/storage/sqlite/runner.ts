@@ -1,11 +1,23 @@
+import { isDeepStrictEqual } from "node:util";
 import type { EventRecord, NewDelivery } from "../records.ts";
+import type { Dialect } from "../sql/dialect.ts";
 import type { Queries } from "../sql/queries.ts";
 import { eventAt } from "../sql/rows.ts";
-import { type Columns, type QueryRunner, type Runner, stepsOf } from "../sql/runner.ts";
+import {
+  type Columns,
+  type QueryRunner,
+  type ReadRoute,
+  type ReadSession,
+  type Runner,
+  stepsOf,
+} from "../sql/runner.ts";
+import { raw, sql } from "../sql/template.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Database } from "./connection/database.ts";
+import { selectOf, sqliteDialect } from "./dialect.ts";
 import type { Row, Statement, Value } from "./drivers/client.ts";
-import { columnsOf, instant } from "./rows.ts";
+import { arrayOf, columnsOf, instant } from "./rows.ts";
+import { IS_FILE_HELD } from "./statements/fragments.ts";
 import { SqliteTransaction } from "./transaction.ts";
 import { deliveriesText } from "./values.ts";
 
@@ -19,10 +31,12 @@ interface Signature {
 /** Runs the shared queries on SQLite. Only writes take the lock. */
 export class SqliteRunner implements Runner {
   readonly instant: Runner["instant"] = instant;
+  readonly dialect: Dialect;
   readonly #database: Database<unknown>;
   readonly #signatures = new Map<string, Signature>();
 
   constructor(database: Database<unknown>) {
+    this.dialect = sqliteDialect(database.names);
     this.#database = database;
   }
 
@@ -30,6 +44,22 @@ export class SqliteRunner implements Runner {
     return {
       rows: async (name, ...args) => (await this.#query(name, args, within)).map(columnsOf),
       values: async (name, ...args) => (await this.#query(name, args, within)).map(({ row }) => row),
+    };
+  }
+
+  session(_what: string, _route: ReadRoute, within?: StorageTransaction): ReadSession {
+    return {
+      select: async (columns, rest, isPacked) => {
+        const args: Value[] = [];
+        const text = selectOf(columns, rest, isPacked).render((value) => `?${args.push(valueOf(value))}`);
+        const statement = { sql: text, args };
+        const rows = within
+          ? (await this.inside(within, (tx) => tx.run([statement]))).flat()
+          : await this.#read(statement);
+        return isPacked ? arrayOf(rows[0]!) as Columns[] : rows.map(arrayOf);
+      },
+      examineLeases: (_among, now) =>
+        Promise.resolve(sql`(${this.dialect.isRunning(now)} or d.leased_until is not null and ${raw(IS_FILE_HELD)})`),
     };
   }
 
@@ -52,7 +82,19 @@ export class SqliteRunner implements Runner {
     ));
     if (within !== undefined) return (await this.inside(within, (tx) => tx.run(statements))).flat();
     const isWrite = statements.some(({ sql }) => this.#signatureOf(sql).isWrite);
-    return isWrite ? (await this.#database.write(statements)).flat() : await this.#database.read(statements[0]!);
+    return isWrite ? (await this.#database.write(statements)).flat() : await this.#read(statements[0]!);
+  }
+
+  /** Asks whether the file is held only if that changes the result, which takes an expired lease. */
+  async #read(statement: Statement): Promise<Row[]> {
+    const database = this.#database;
+    const rows = await database.read(statement);
+    if (database.location?.kind !== "file" || !statement.sql.includes(IS_FILE_HELD)) return rows;
+    if (rows.length > 0 && rows.every(({ expired }) => expired === "0")) return rows;
+    const ifHeld = await database.read({ ...statement, sql: statement.sql.replaceAll(IS_FILE_HELD, "true") });
+    if (isDeepStrictEqual(rows, ifHeld)) return rows;
+    // A transaction that has just ended has extended the leases.
+    return await database.isHeldLong() ? ifHeld : await database.read(statement);
   }
 
   #signatureOf(sql: string): Signature {

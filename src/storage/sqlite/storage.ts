@@ -1,4 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
+import { registerOrigin } from "../backend.ts";
 import { QueryHandle } from "../shared/query_handle.ts";
 import { NoAnswer } from "../shared/deadline.ts";
 import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
@@ -24,13 +25,13 @@ import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { openAcknowledgement, openAcknowledgementWithin } from "./acknowledgement.ts";
 import { append } from "./append.ts";
 import { claimDue, claimNamed, claimTargets, takeOver } from "./claim.ts";
-import { watchChanges } from "./connection/watch_changes.ts";
+import { watchChanges } from "./connection/listen.ts";
 import type { Database } from "./connection/database.ts";
 import { SqliteInbox } from "./inbox.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
 import { claimKeysOf } from "./rows.ts";
-import { scriptOf } from "./migrations/migrations.ts";
+import { scriptOf } from "./migrations/migrator.ts";
 import { SqliteOperations } from "./operations.ts";
 import { SqliteRunner } from "./runner.ts";
 import { settleAll, settleAllIn, settleIn } from "./settle.ts";
@@ -65,6 +66,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
         return database.location?.kind === "memory" ? 1 : Number.MAX_SAFE_INTEGER;
       },
     };
+    registerOrigin(this);
   }
 
   get address(): string {

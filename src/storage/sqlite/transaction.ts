@@ -1,6 +1,8 @@
-import { guard, type GuardState } from "../shared/guard.ts";
+import { failureCauseOf } from "../../util/failure_policy.ts";
+import { type ForeignSavepoints, guard, type GuardState } from "../shared/guard.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
+import { failureOf } from "./drivers/errors.ts";
 import type { OpenTransaction, Row, Statement } from "./drivers/client.ts";
 
 /** Random, because an application savepoint with the same name would shadow ours. */
@@ -54,9 +56,11 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     throw new TypeError("Cannot use this transaction: it belongs to a different storage");
   }
 
-  /** The error that ended the whole transaction, if any. */
-  get abortedBy(): unknown {
-    return this.#root.open.abortedBy;
+  /** The error that ended the whole transaction, or that of a statement which found the database full. */
+  get databaseFailure(): unknown {
+    const error = this.state.failure?.cause;
+    const isFull = (failureCauseOf(error) ?? failureOf(error)?.cause) === "full";
+    return this.#root.open.abortedBy ?? (isFull ? error : undefined);
   }
 
   get isOpen(): boolean {
@@ -66,6 +70,10 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
 
   isStillOpen(): Promise<boolean> {
     return Promise.resolve(this.#root.open.isOpen);
+  }
+
+  get hadForeignSavepoints(): boolean {
+    return this.state.foreignSavepoints.wereSet;
   }
 
   get isDoomed(): boolean {
@@ -152,6 +160,7 @@ export function doomed(what: "transaction" | "savepoint"): Error {
 /** Tracks whether a scope has ended and whether a statement failed in it. */
 class ScopeState implements GuardState {
   readonly dialect = "sqlite";
+  readonly foreignSavepoints: ForeignSavepoints;
   readonly #outer: ScopeState | undefined;
   #refusal: string | null = null;
   #failure: { readonly cause: unknown } | undefined;
@@ -159,6 +168,7 @@ class ScopeState implements GuardState {
   /** `outer` is the enclosing scope. */
   constructor(outer?: ScopeState) {
     this.#outer = outer;
+    this.foreignSavepoints = outer?.foreignSavepoints ?? { wereSet: false };
   }
 
   get refusal(): string | null {

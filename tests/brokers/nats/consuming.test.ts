@@ -1,15 +1,41 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ConsumerConfig } from "@nats-io/jetstream";
+import { connect } from "@nats-io/transport-node";
 import { natsSubscription } from "../../../src/brokers/nats/mod.ts";
 import { durableOf } from "../../../src/brokers/nats/subscription.ts";
-import { waitFor } from "../../support/wait_for.ts";
-import { NatsFixture } from "./fixture.ts";
+import { replaceSleep } from "../../support/manual_time.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { NatsFixture, url } from "./fixture.ts";
 import { message, send, worker } from "../suite.ts";
 
+/** The server never redelivers a message by itself during a test. */
+const patient = { subscribing: { ackWait: { hours: 3 } } };
+
+const LOAD = Array.from({ length: 300 }, (_, n) => n);
+
+/** Stops one busy worker after another, and then waits until every message of `LOAD` has been received. */
+async function receiveLoadWithRestarts(place: NatsFixture): Promise<void> {
+  const got = new Set<unknown>();
+  while (got.size < 200) {
+    const one = await worker(place, "search", { concurrency: 4 });
+    await waitFor(() => one.taken.length > 5, { what: "some" }).finally(one.stop);
+    for (const body of one.bodies) got.add(body);
+  }
+  await using last = await worker(place, "search");
+  await waitFor(() => new Set([...got, ...last.bodies]).size === LOAD.length, { what: "all" });
+}
+
 describe("consuming from NATS", () => {
-  it("does not redeliver a message still in progress after the ack wait", async () => {
-    await using place = new NatsFixture({ subscribing: { ackWait: { milliseconds: 600 } } });
+  it("reports a message as in progress every third of the ack wait", async () => {
+    await using place = new NatsFixture(patient);
+    using _ = replaceSleep(3_600_000, () => takeTime(10));
+    await using observer = await connect({ servers: url });
+    let reports = 0;
+    observer.subscribe(`$JS.ACK.${place.stream}.>`, {
+      callback: (_, ack) => void (ack.string() === "+WPI" && reports++),
+    });
+    await observer.flush();
     const gate = Promise.withResolvers<void>();
     let begun = 0;
     const receive = async () => {
@@ -21,12 +47,10 @@ describe("consuming from NATS", () => {
     await waitFor(() => begun === 1, { what: "the message" });
     await using other = await worker(place, "search", { receive });
     const { consumers } = await place.manager();
-    const since = performance.now();
-    // Wait three times as long as a redelivery would take.
-    await waitFor(() => performance.now() - since > 2000, { what: "a while" });
-    const { num_redelivered } = await consumers.info(place.stream, "search_order_placed");
+    await waitFor(() => reports >= 3, { what: "three reports" });
+    const { num_redelivered, config } = await consumers.info(place.stream, "search_order_placed");
     gate.resolve();
-    assert.deepEqual([begun, num_redelivered], [1, 0]);
+    assert.deepEqual([begun, num_redelivered, config.ack_wait], [1, 0, 3 * 3_600e9]);
     await waitFor(() => one.taken.length + other.taken.length === 1, { what: "it to be received" });
   });
 
@@ -51,37 +75,34 @@ describe("consuming from NATS", () => {
   });
 
   it("a stopped worker immediately releases unhandled messages", async () => {
-    await using place = new NatsFixture();
-    const tried = Promise.withResolvers<void>();
+    await using place = new NatsFixture(patient);
+    const [failing, healthy] = [message(1), message(2)];
     const first = await worker(place, "search", {
-      receive: () => {
-        tried.resolve();
-        throw new Error("the database is away");
+      // The idle slots leave abandoned pulls on the server.
+      concurrency: 4,
+      receive: ({ id }) => {
+        if (id === failing.id) throw new Error("the database is away");
       },
     });
-    await send(place.broker, message(1));
-    await tried.promise;
+    await send(place.broker, failing);
+    await send(place.broker, healthy);
+    await waitFor(() => first.taken.length === 1, { what: "the healthy message" });
     await first.stop();
-    // Long before the server stops waiting for the first.
     await using second = await worker(place, "search");
-    await waitFor(() => second.taken.length === 1, { what: "the message", timeoutMs: 10_000 });
+    await waitFor(() => second.bodies.includes(1), { what: "the failing message" });
   });
 
-  it("a worker stopped under load strands no messages", async () => {
-    await using place = new NatsFixture();
-    const all = Array.from({ length: 300 }, (_, n) => n);
-    const got: unknown[] = [];
+  it("a worker stopped during a backlog strands no messages", async () => {
+    await using place = new NatsFixture(patient);
+    await send(place.broker, ...LOAD.map((n) => message(n)));
+    await receiveLoadWithRestarts(place);
+  });
+
+  // The server may hold a message that arrives while a pull is being abandoned, but only until ackWait.
+  it("a worker stopped while messages arrive loses none", async () => {
+    await using place = new NatsFixture({ subscribing: { ackWait: { seconds: 1 } } });
     await (await worker(place, "search")).stop();
-    const sending = send(place.broker, ...all.map((n) => message(n)));
-    while (got.length < 200) {
-      const one = await worker(place, "search", { concurrency: 4 });
-      await waitFor(() => one.taken.length > 5, { what: "some" });
-      await one.stop();
-      got.push(...one.bodies);
-    }
-    await sending;
-    await using last = await worker(place, "search");
-    await waitFor(() => new Set([...got, ...last.bodies]).size === all.length, { what: "all", timeoutMs: 10_000 });
+    await Promise.all([send(place.broker, ...LOAD.map((n) => message(n))), receiveLoadWithRestarts(place)]);
   });
 
   it("a worker fetches only up to its concurrency", async () => {

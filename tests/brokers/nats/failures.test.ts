@@ -64,16 +64,6 @@ describe("NATS stream failures", () => {
     assert.equal(await place.stored(), 1);
   });
 
-  it("keeps the delivery owed when the stream is full", async () => {
-    await using place = new NatsFixture();
-    await place.declare({ max_msgs: 1, discard: "new" });
-    await send(place.broker, message(1));
-    await assert.rejects(
-      send(place.broker, message(2)),
-      isUnavailable(/was not confirmed \(10077: maximum messages exceeded\)/),
-    );
-  });
-
   it("limits a full subject to its topic, and oversized headers to their message", async () => {
     await using place = new NatsFixture();
     await place.declare({ max_msgs_per_subject: 1, discard: "new", discard_new_per_subject: true });

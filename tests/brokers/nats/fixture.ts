@@ -10,7 +10,7 @@ import { BrokerUnavailable } from "../../../mod.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import type { BrokerFixture } from "../suite.ts";
 
-const url = brokerUrl("NATS_URL");
+export const url = brokerUrl("NATS_URL");
 
 export interface NatsFixtureOptions {
   readonly server?: string;

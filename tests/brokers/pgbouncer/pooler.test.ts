@@ -89,6 +89,8 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
         const deaf = () =>
           logs.lines("warning", "storage").filter((line) => /LISTEN on .* receives no notifications/.test(line));
         try {
+          // First, because the pooler passes on a notification that arrives while LISTEN still has its session.
+          await waitFor(() => deaf().length > 0, { what: "the warning" });
           const texts = Object.values(hostileTexts);
           const ids = await outbox.transaction((tx) => fireAll(tx, texts.map((text) => Placed({ text }))));
           await waitFor(async () => (await storage.health()).owed === 0, {
@@ -100,7 +102,6 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
           assert.deepEqual({ ...effects }, { all: texts.length, once: texts.length });
           await replayEvents(outbox, [ids[0]!], { receivers: ["plain"] });
           await waitFor(() => ran.length === texts.length + 1, { what: "the replay" });
-          await waitFor(() => deaf().length > 0, { what: "the warning" });
           // Only polling can find these events.
           await outbox.transaction((tx) => fireAll(tx, [Placed({ text: "polled" })]));
           await waitFor(() => ran.includes("polled"), { what: "the poll", everyMs: 5 });

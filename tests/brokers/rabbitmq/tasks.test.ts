@@ -7,6 +7,8 @@ import { deliverPending, deliverTask, runRelay, type TaskMessage } from "../../.
 import { rabbitmqTasks, workRabbitmqTasks } from "../../../src/brokers/rabbitmq/tasks.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { startProcess } from "../../support/processes.ts";
+import { replaceSleep } from "../../support/manual_time.ts";
+import { turn } from "../../support/fake_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { assertOnce, Fixture } from "../given.ts";
@@ -166,17 +168,16 @@ describe("RabbitMQ tasks", () => {
     const outbox = place.outbox(bench.tasks);
     await place.fire(outbox);
     await deliverPending(outbox);
-    const tried: number[] = [];
+    const steps: string[] = [];
+    using _ = replaceSleep(1_000, () => turn().then(() => void steps.push("wait")));
     const { stop } = await bench.work((message) => {
-      tried.push(performance.now());
       // libSQL over HTTP reports network errors as TypeError.
-      if (tried.length <= 2) throw new TypeError("fetch failed");
+      if (steps.push("try") < 5) throw new TypeError("fetch failed");
       return deliverTask(outbox, message);
     });
     assert.deepEqual(await place.all(outbox, "succeeded"), [1]);
     await stop();
-    assert.equal(tried.length, 3);
-    assert.ok(tried[1]! - tried[0]! > 900, "it comes back after a moment");
+    assert.deepEqual(steps, ["try", "wait", "try", "wait", "try"]);
     assert.match(logs.lines("warning", "tasks")[0]!, /\(TypeError\); it is given back to the broker/);
   });
 
@@ -326,7 +327,7 @@ describe("RabbitMQ tasks", () => {
     await using bench = await Bench.new();
     const script = new URL("../worker.ts", import.meta.url);
     const args = ["rabbitmq", url, bench.queue, place.url];
-    const outbox = place.outbox(bench.tasks, { options: { lease: { seconds: 2 } } });
+    const outbox = place.outbox(bench.tasks);
     const stop = new AbortController();
     const relay = runRelay(outbox, { signal: stop.signal });
     try {
@@ -341,6 +342,7 @@ describe("RabbitMQ tasks", () => {
       // The redelivered message carries a stale claim. Lease expiry recovers the delivery.
       await using worker = startProcess(script, { args });
       await worker.line("ready");
+      await place.lapse(outbox);
       assert.deepEqual(await place.all(outbox, "succeeded"), [1]);
       assert.equal((await place.rows(outbox))[0]!.lapses, 1);
       await worker.line("runs 1");

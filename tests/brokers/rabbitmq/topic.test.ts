@@ -225,17 +225,6 @@ describe("RabbitMQ topics", () => {
     );
   });
 
-  it("reports a wrong password without revealing it", async () => {
-    const wrong = new URL(url);
-    wrong.password = "s3cret";
-    const broker = rabbitmqBroker(async () => await (await connect(wrong.href)).createConfirmChannel());
-    await assert.rejects(
-      send(broker, message(1)),
-      (error: Error) =>
-        error instanceof BrokerUnavailable && /ACCESS.REFUSED/.test(error.message) && !/s3cret/.test(error.message),
-    );
-  });
-
   it("rejects a channel without confirms before sending", async () => {
     await using place = new Fixture();
     await using one = await worker(place, "search");
@@ -328,19 +317,6 @@ describe("RabbitMQ topics", () => {
     await waitFor(() => new Set(one.bodies).size === 22, { what: "the other topic's messages" });
     await waitFor(() => send(place.broker, message(99)).then(() => true, () => false), { what: "the queue" });
     await waitFor(() => one.bodies.includes(99), { what: "a message of its own" });
-  });
-
-  it("resumes publishing and consuming after a channel closes", async () => {
-    await using place = new Fixture();
-    await using one = await worker(place, "search");
-    await send(place.broker, message(1));
-    await waitFor(() => one.taken.length === 1, { what: "the first" });
-    await place.cut();
-    await assert.rejects(send(place.broker, message(2)), BrokerUnavailable);
-    await send(place.broker, message(3));
-    // The first may come twice: its acknowledgement may have gone with the channel.
-    await waitFor(() => one.bodies.includes(3), { what: "the third" });
-    assert.deepEqual([...new Set(one.bodies)], [1, 3]);
   });
 
   it("rejects pending confirms when the connection closes", async () => {

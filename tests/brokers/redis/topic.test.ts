@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { Redis, type RedisOptions } from "ioredis";
 import { BrokerUnavailable, PermanentFailure } from "../../../mod.ts";
 import { redisBroker, type RedisClient, redisSubscription } from "../../../src/brokers/redis/mod.ts";
+import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
@@ -363,14 +364,30 @@ describe("Redis topics", () => {
     );
   });
 
-  it("treats a server that temporarily rejects writes as unavailable", async () => {
-    // The server is shared with other tests, so these errors are simulated.
-    for (const refusal of ["LOADING Redis is loading", "READONLY You can't write", "OOM command not allowed"]) {
-      await assert.rejects(
-        send(redisBroker(answering(refusal)), message(1)),
-        (error: Error) => error instanceof BrokerUnavailable && error.message.includes(refusal),
-      );
-    }
+  it("leaves a shared connection alone while the application's own command holds it up", async () => {
+    const { redisReplyMs } = timeouts;
+    using _ = { [Symbol.dispose]: () => void Object.assign(timeouts, { redisReplyMs }) };
+    await using fixture = new Fixture();
+    const { client, broker, prefix } = fixture;
+    const connection = await client.client("ID");
+    const popped = client.blpop(`${prefix}jobs`, 0);
+    timeouts.redisReplyMs = 10;
+    for (const request of [/to XADD/, /to PING/]) await assert.rejects(send(broker, message(1)), request);
+    await fixture.connect().rpush(`${prefix}jobs`, "job");
+    assert.deepEqual(await popped, [`${prefix}jobs`, "job"]);
+    assert.equal(await client.client("ID"), connection);
+  });
+
+  it("does not disconnect a client that would not reconnect", async () => {
+    await using fixture = new Fixture(url, { retryStrategy: () => null });
+    const { client, broker } = fixture;
+    await client.ping();
+    client.call = () => Promise.reject(new Error("READONLY You can't write against a replica."));
+    await assert.rejects(send(broker, message(1)), /READONLY/);
+    assert.equal(await client.ping(), "PONG");
+  });
+
+  it("omits the payload that an error reply echoes", async () => {
     const leaky = answering("ERR unknown command 'XADD', with args beginning with: 'facts:t' 'MAXLEN' 'payload'");
     await assert.rejects(
       send(redisBroker(leaky), message(1)),

@@ -41,7 +41,9 @@ describe("the command on MySQL", () => {
     await run("cancel", "--receiver", "fail", "--reason", "test", "--yes");
     assert.equal(JSON.parse(await run("status")).owed, 0);
     await run("prune", "--yes");
-    assert.equal(JSON.parse(await run("check")).ok, true);
+    const { ok, findings } = JSON.parse(await run("check"));
+    assert.equal(ok, true);
+    assert.match(findings.find(({ id }: { id: string }) => id === "D006").what, /XA transactions/);
   });
 
   const failures: [what: string, change: (url: URL) => unknown, code: number, message: RegExp][] = [

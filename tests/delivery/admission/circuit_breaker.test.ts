@@ -61,6 +61,21 @@ describe("the circuit breaker", () => {
     assert.deepEqual([breaker.allowance("mail"), breaker.startProbe("mail")], [Infinity, undefined]);
   });
 
+  it("doubles its wait with each outage, but slowly after ambiguous failures, and not at all after their retries", () => {
+    const lastWait = (cause: "unreachable" | "gatewayError", isRetry: boolean): number => {
+      const { clock, breaker } = given();
+      let ms = breaker.trip("mail", { cause })!;
+      for (let n = 0; n < 8; n++) {
+        clock.now += ms;
+        ms = breaker.trip("mail", { cause, isRetry })!;
+      }
+      return Math.ceil(ms / 1000);
+    };
+    assert.ok(lastWait("unreachable", true) > 22);
+    assert.deepEqual([lastWait("gatewayError", false), lastWait("gatewayError", true)], [2, 1]);
+    assert.equal(given().breaker.trip("mail", { cause: "gatewayError", isRetry: true }), undefined);
+  });
+
   it("a probe that is deferred begins the next pause", () => {
     const { clock, breaker } = given();
     breaker.suspend("mail", 50);

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Attempt, Timing } from "../../../src/delivery/attempt.ts";
-import { DurableContext } from "../../../src/delivery/executor/context.ts";
+import { Attempt } from "../../../src/delivery/attempt.ts";
 import type { Outcome } from "../../../src/retry/outcome.ts";
 import { reportOf } from "../../../src/delivery/completer/attempt_report.ts";
 import type { Answer, Settlement } from "../../../src/storage/settlement.ts";
-import { claimed, coreOf } from "../given.ts";
+import { claimed, contextOf, coreOf } from "../given.ts";
 
 function attempt(outcome: Outcome, settlement: Settlement | null, answer?: Answer): Attempt {
   const core = coreOf({});
-  const made = new Attempt(core, claimed(1, { availableAt: 1_000_000n, claimedNow: 3_500_000n }));
+  const made = new Attempt(core, claimed(1, { availableAt: 1_000_000n, claimedNow: 3_500_000n }), {
+    claimedAt: 10_000,
+  });
   return Object.assign(made, { outcome, settlement, answer });
 }
 
@@ -17,19 +18,17 @@ const done = { kind: "succeeded" } as const;
 
 it("lag adds database time until the claim and local time until the start", () => {
   const one = attempt(done, done, "applied");
-  one.context = new DurableContext(coreOf({}), one, undefined);
-  const timing = new Timing(10_000);
+  contextOf(coreOf({}), one);
   one.startedAt = 10_250;
-  timing.endedAt = 10_300;
+  one.endedAt = 10_300;
   const report = { receiverKey: "stock.reserve", outcome: "succeeded", lagSeconds: 2.75, durationSeconds: 0.05 };
-  assert.deepEqual(reportOf(one, timing), report);
+  assert.deepEqual(reportOf(one), report);
 });
 
 it("an attempt that never started has no lag or duration", () => {
   const one = attempt({ kind: "unknownReceiver" }, { kind: "orphaned", error: "" }, "applied");
-  const timing = new Timing(1);
-  timing.endedAt = 2;
-  assert.deepEqual(reportOf(one, timing), {
+  one.endedAt = 2;
+  assert.deepEqual(reportOf(one), {
     receiverKey: "stock.reserve",
     outcome: "orphaned",
     lagSeconds: null,
@@ -51,8 +50,8 @@ it("names each outcome", () => {
     [attempt(failed, { kind: "retryAt", delayMs: 1, error: "" }, "applied"), "failed"],
     [attempt(failed, { kind: "deferredUntil", delayMs: 1, error: "" }, "applied"), "deferred"],
     [attempt(failed, { kind: "notYetUntil", until: 1n }, "applied"), "not_yet"],
-    [attempt({ kind: "notOpened" }, { kind: "postponed", delayMs: 1 }, "applied"), "postponed"],
+    [attempt({ kind: "databaseOutage", error: null }, { kind: "postponed", delayMs: 1 }, "applied"), "postponed"],
     [attempt(failed, { kind: "dead", error: "", counted: true }, "applied"), "dead"],
   ];
-  for (const [one, name] of ends) assert.equal(reportOf(one, new Timing(0)).outcome, name);
+  for (const [one, name] of ends) assert.equal(reportOf(one).outcome, name);
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { DurableContext } from "../../../src/delivery/executor/context.ts";
-import { commitReceiverWork } from "../../../src/delivery/completer/commit.ts";
+import type { DurableContext } from "../../../src/delivery/executor/context.ts";
+import { commit } from "../../../src/delivery/completer/commit.ts";
 import type { Acknowledgement, Storage } from "../../../src/storage/storage.ts";
 import { FakeTime, turn } from "../../support/fake_time.ts";
-import { attemptOf, coreOf } from "../given.ts";
+import { attemptOf, contextOf, coreOf } from "../given.ts";
 
 const silence = () => new Promise<never>(() => {});
 
@@ -13,8 +13,7 @@ function asked(verbs: Partial<Storage>) {
   const capabilities = { singleWriter: false, maxConcurrency: 10 };
   const core = coreOf({ capabilities, ...verbs });
   const { attempt } = attemptOf(core, 1);
-  const context = new DurableContext(core, attempt, undefined);
-  attempt.context = context;
+  const context = contextOf(core, attempt);
   const opened = context.transaction();
   opened.catch(() => {});
   return { core, attempt, opened };
@@ -39,14 +38,14 @@ describe("the end of an attempt", () => {
     using time = new FakeTime();
     const { core, attempt, opened, abandoned } = silent();
     await opened;
-    attempt.outcome = { kind: "succeeded" };
+    attempt.end({ kind: "succeeded" });
     let concluded = false;
-    void commitReceiverWork(core, attempt).then(() => concluded = true);
+    void commit(core, attempt)!.then(() => concluded = true);
     await time.pass(39_000);
     assert.equal(concluded, false);
     await time.pass(1000);
     assert.equal(concluded, true);
-    assert.equal(attempt.outcome.kind as string, "unrecorded");
+    assert.equal(attempt.outcome!.kind, "unrecorded");
     assert.deepEqual([attempt.settlement, attempt.answer, abandoned()], [null, undefined, 1]);
     assert.equal(time.timers, 0);
   });
@@ -56,11 +55,11 @@ describe("the end of an attempt", () => {
     const { core, attempt, opened } = silent();
     await opened;
     void (attempt.context as DurableContext).fireIn(silence);
-    attempt.outcome = { kind: "succeeded" };
-    const concluding = commitReceiverWork(core, attempt);
+    attempt.end({ kind: "succeeded" });
+    const concluding = commit(core, attempt);
     await time.pass(40_000);
     await concluding;
-    assert.equal(attempt.outcome.kind as string, "unrecorded");
+    assert.equal(attempt.outcome!.kind, "unrecorded");
   });
 
   it("is not a failure if it timed out waiting for its transaction", async () => {
@@ -69,9 +68,8 @@ describe("the end of an attempt", () => {
     await turn();
     const reason = new Error("timeout");
     attempt.interrupt({ kind: "timeout", reason });
-    attempt.outcome = { kind: "failed", error: reason };
-    await commitReceiverWork(core, attempt);
-    assert.equal(attempt.outcome.kind as string, "notOpened");
+    await commit(core, attempt);
+    assert.equal(attempt.outcome!.kind, "databaseOutage");
     assert.equal(attempt.settlement?.kind, "postponed");
   });
 
@@ -81,8 +79,7 @@ describe("the end of an attempt", () => {
     await opened;
     const reason = new Error("timeout");
     attempt.interrupt({ kind: "timeout", reason });
-    attempt.outcome = { kind: "failed", error: reason };
-    await commitReceiverWork(core, attempt);
+    await commit(core, attempt);
     assert.equal(attempt.settlement?.kind, "retryAt");
   });
 });

@@ -48,7 +48,7 @@ describe("deadlines", () => {
     const ended: string[] = [];
     for (const seconds of [30, 10, 20, 10]) {
       const { attempt } = withTimeout(seconds);
-      attempt.onInterrupt = () => ended.push(`${seconds} at ${time.now / 1000}`);
+      void attempt.ended.then(() => ended.push(`${seconds} at ${time.now / 1000}`));
       deadlines.add(attempt, performance.now());
     }
     assert.equal(time.timers, 1);

@@ -3,14 +3,13 @@ import { describe, it } from "node:test";
 import type { BatchContext } from "../../../src/declaration/batch.ts";
 import type { Attempt } from "../../../src/delivery/attempt.ts";
 import { OpenBatches } from "../../../src/delivery/executor/open_batches.ts";
-import { DurableContext } from "../../../src/delivery/executor/context.ts";
 import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts.ts";
-import { runHandler } from "../../../src/delivery/executor/run_handler.ts";
-import { commitReceiverWork } from "../../../src/delivery/completer/commit.ts";
+import { callHandler } from "../../../src/delivery/executor/call_handler.ts";
+import { commit } from "../../../src/delivery/completer/commit.ts";
 import { LeaseLost } from "../../../src/errors.ts";
 import type { Acknowledgement } from "../../../src/storage/storage.ts";
 import { FakeTime } from "../../support/fake_time.ts";
-import { attemptOf, coreOf } from "../given.ts";
+import { attemptOf, contextOf, coreOf } from "../given.ts";
 
 const silence = () => new Promise<never>(() => {});
 
@@ -34,18 +33,18 @@ function given(
     batching,
   );
   core.registry.replace("stock.reserve", handler as never);
-  const batches = new OpenBatches(new AttemptTimeouts());
+  const batches = new OpenBatches(new AttemptTimeouts(), () => {});
   const start = (id: number): Attempt => {
     const { attempt } = attemptOf(core, id);
     batches.join(attempt);
     return attempt;
   };
   /** Takes an attempt to its receiver. */
-  const follow = (attempt: Attempt) =>
-    new Promise<void>((ended) => {
-      attempt.context = new DurableContext(core, attempt, undefined);
-      runHandler(attempt, ended);
-    });
+  const follow = (attempt: Attempt) => {
+    contextOf(core, attempt);
+    callHandler(attempt);
+    return attempt.ended;
+  };
   return { core, batches, start, follow, opened: () => opened };
 }
 
@@ -73,7 +72,7 @@ describe("a batch", () => {
     const attempts = [1, 2, 3].map(start);
     batches.close();
     await Promise.all(attempts.map(follow));
-    const concluding = Promise.all(attempts.map((attempt) => commitReceiverWork(core, attempt)));
+    const concluding = Promise.all(attempts.map((attempt) => commit(core, attempt)));
     await time.pass(40_000);
     await concluding;
     assert.deepEqual(attempts.map(({ outcome }) => outcome!.kind), Array(3).fill("unrecorded"));

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { createOutbox, deliverPending, event, fireAll, receiver } from "@owed/outbox";
-import { AttemptTimeouts, pauseTimeout, resumeTimeout } from "../../../src/delivery/executor/attempt_timeouts.ts";
-import { TransactionSlots } from "../../../src/delivery/executor/transaction_slots.ts";
+import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts.ts";
+import { TransactionBudget, TransactionSlots } from "../../../src/delivery/executor/transaction_slots.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { range } from "../../suite/storage/samples.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -11,23 +11,52 @@ import { FakeTime } from "../../support/fake_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { attemptOf, coreOf } from "../given.ts";
 
+const slotsFor = (capacity: number, reserved: number, receivers: number) =>
+  new TransactionSlots(new TransactionBudget(capacity), receivers, reserved);
 const takeAll = (slots: TransactionSlots, key: string) => range(20).filter(() => slots.tryAcquire(key)).length;
 
 it("reserves slots only for other receivers that have none", () => {
-  assert.equal(takeAll(new TransactionSlots(15, 3, 1), "a"), 15);
-  assert.equal(takeAll(new TransactionSlots(15, 3, 2), "a"), 14);
-  const slots = new TransactionSlots(15, 3, 9);
+  assert.equal(takeAll(slotsFor(15, 3, 1), "a"), 15);
+  assert.equal(takeAll(slotsFor(15, 3, 2), "a"), 14);
+  const slots = slotsFor(15, 3, 9);
   assert.deepEqual(["a", "b", "c", "d", "e"].map((key) => takeAll(slots, key)), [12, 1, 1, 1, 0]);
 });
 
+it("reserves a slot for another outbox's receiver of the same name, until its relay stops", async () => {
+  const budget = new TransactionBudget(4);
+  const [first, second] = [new TransactionSlots(budget, 1, 2), new TransactionSlots(budget, 1, 2)];
+  const relay = second.addWorker();
+  assert.equal(takeAll(first, "a"), 3);
+  second.tryAcquire("a")!();
+  const waiting = first.wait("a", undefined);
+  relay[Symbol.dispose]();
+  assert.ok(await waiting);
+  assert.equal(budget.free, 0);
+});
+
+it("keeps nothing of a member that no longer holds a slot or waits for one", async () => {
+  const budget = new TransactionBudget(2);
+  const earlier = new TransactionSlots(budget, 5, 1);
+  const release = earlier.tryAcquire("a")!;
+  assert.equal(earlier.tryAcquire("a"), undefined);
+  const abort = new AbortController();
+  const [granted, aborted] = [earlier.wait("a", undefined), earlier.wait("a", abort.signal)];
+  abort.abort();
+  await aborted;
+  release();
+  (await granted)!();
+  assert.equal(budget.active.size, 0);
+  assert.equal(takeAll(new TransactionSlots(budget, 5, 0), "a"), 2);
+});
+
 it("keeps connections for a receiver's other targets", () => {
-  const slots = new TransactionSlots(15, 3, 1);
+  const slots = slotsFor(15, 3, 1);
   const taken = ["hung", "healthy"].map((target) => range(20).filter(() => slots.tryAcquire("a", target)).length);
   assert.deepEqual(taken, [12, 1]);
 });
 
 it("serves waiting receivers in turn", async () => {
-  const slots = new TransactionSlots(1, 0, 2);
+  const slots = slotsFor(1, 0, 2);
   const release = slots.tryAcquire("a")!;
   const served: string[] = [];
   const waits = ["a1", "a2", "a3", "b1", "b2"].map(async (name) => {
@@ -41,7 +70,7 @@ it("serves waiting receivers in turn", async () => {
 });
 
 it("keeps its capacity after an aborted wait and a repeated release", async () => {
-  const slots = new TransactionSlots(1, 0, 1);
+  const slots = slotsFor(1, 0, 1);
   const release = slots.tryAcquire("a")!;
   const abort = new AbortController();
   const wait = slots.wait("a", abort.signal);
@@ -55,11 +84,10 @@ it("keeps its capacity after an aborted wait and a repeated release", async () =
 it("a paused timeout keeps its remaining time", async () => {
   using time = new FakeTime();
   const { attempt, interruptions } = attemptOf(coreOf({}, {}, { timeout: { seconds: 5 } }), 1);
-  new AttemptTimeouts().add(attempt, performance.now());
+  const timeouts = new AttemptTimeouts();
+  timeouts.add(attempt, performance.now());
   await time.pass(2_000);
-  pauseTimeout(attempt);
-  await time.pass(61_000);
-  resumeTimeout(attempt);
+  await timeouts.excluding([attempt], time.pass(61_000));
   await time.pass(2_990);
   assert.equal(interruptions.length, 0);
   await time.pass(10);

@@ -1,7 +1,8 @@
 import { surviveDriverCrashes } from "../../../src/cli/crashes.ts";
-import type { Kind } from "../../e2e/deployment.ts";
+import type { BackendName } from "../backends.ts";
 import { Random } from "../random.ts";
 import { Explorer, type Injection } from "./explorer.ts";
+import { MYSQL_WRITES } from "./gated_mysql.ts";
 import { knownStatements } from "./statements.ts";
 import { SECTIONS } from "./workload.ts";
 
@@ -20,6 +21,8 @@ export interface Explored {
   readonly points: number;
   readonly kills: number;
   readonly cuts: number;
+  /** Points that their run did not reach. Other points take their place. */
+  readonly missed: number;
   readonly violations: readonly string[];
 }
 
@@ -33,6 +36,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "nextMessage",
     "isJoined",
     "endedTransactions",
+    "databaseId",
   ],
   "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
@@ -55,7 +59,10 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
 const WORKERS = 2;
 
 /** Injects faults between statements, one fault per run. */
-export async function explore(kind: Kind, { seed, faults = Infinity, onFault }: ExploreOptions): Promise<Explored> {
+export async function explore(
+  kind: BackendName,
+  { seed, faults = Infinity, onFault }: ExploreOptions,
+): Promise<Explored> {
   await using stack = new AsyncDisposableStack();
   // postgres.js throws from an internal timer when a connection is cut mid-statement.
   using _crashes = surviveDriverCrashes();
@@ -66,17 +73,21 @@ export async function explore(kind: Kind, { seed, faults = Infinity, onFault }: 
   const random = new Random(seed);
   const shuffled = (strikes: readonly Injection[]) =>
     strikes.map((strike) => ({ strike, at: random.next() })).sort((a, b) => a.at - b.at).map(({ strike }) => strike);
-  const strikes = [...shuffled(first), ...shuffled(more)].slice(0, faults);
+  const strikes = [...shuffled(first), ...shuffled(more)];
   const violations = unreached.map((name) => `No section runs the statement "${name}"`);
-  let [next, done] = [0, 0];
+  const counts = { kills: 0, cuts: 0, missed: 0 };
+  let next = 0;
   await Promise.all(explorers.map(async (explorer) => {
-    while (next < strikes.length) {
-      violations.push(...await explorer.strike(strikes[next++]!));
-      onFault?.(++done, strikes.length);
+    while (next < strikes.length && next - counts.missed < faults) {
+      const strike = strikes[next++]!;
+      const { wasInjected, wrong } = await explorer.strike(strike);
+      violations.push(...wrong);
+      counts[wasInjected ? `${strike.fault}s` as const : "missed"]++;
+      onFault?.(counts.kills + counts.cuts, Math.min(faults, strikes.length - counts.missed));
     }
   }));
-  const kills = strikes.filter(({ fault }) => fault === "kill").length;
-  return { points: first.length + more.length, kills, cuts: strikes.length - kills, violations };
+  if (counts.missed > counts.kills + counts.cuts) violations.push(`Most points were missed: ${counts.missed}`);
+  return { points: strikes.length, ...counts, violations };
 }
 
 /** Renewals run on a timer, and only these sections reliably last long enough for one. */
@@ -90,21 +101,25 @@ interface Survey {
   readonly unreached: readonly string[];
 }
 
-async function survey(kind: Kind, explorer: Explorer): Promise<Survey> {
+async function survey(kind: BackendName, explorer: Explorer): Promise<Survey> {
   const first = new Map<string, Injection>();
   const more = new Map<string, Injection>();
   for (const section of Object.keys(SECTIONS)) {
     // With one writer the ledger cannot be written while the caller's transaction is open.
     if (kind === "libSQL" && section.endsWith("Within")) continue;
+    // Elsewhere a hand-over is a settlement and a claim, and nothing fires from SQL.
+    if (kind !== "Postgres" && ["handOver", "intake"].includes(section)) continue;
     let before = "the start";
     for (const point of await explorer.pointsOf(section)) {
       const [phase, name] = point.split(" ") as [string, string];
       const lasting = RENEWED_IN.get(name);
       if (lasting !== undefined && (section !== lasting || !point.endsWith(" 1"))) continue;
+      // A relay's other statements run on timers.
+      if (section === "handOver" && name !== "handOver") continue;
       // Runs only when a settlement happens to race with a claim.
       if (name === "classify") continue;
-      // A kill after a response equals a kill before the next statement. Only Postgres has connections to cut.
-      const kinds = [...phase === "before" ? ["kill"] as const : [], ...kind === "Postgres" ? ["cut"] as const : []];
+      // A kill after a response equals a kill before the next statement. A file has no connection to cut.
+      const kinds = [...phase === "before" ? ["kill"] as const : [], ...kind !== "libSQL" ? ["cut"] as const : []];
       for (const fault of kinds) {
         const strike = { section, point, fault };
         const pair = `${fault} ${phase} ${name} behind ${before}`;
@@ -114,7 +129,8 @@ async function survey(kind: Kind, explorer: Explorer): Promise<Survey> {
       if (phase === "before") before = name;
     }
   }
+  const required = kind === "MySQL" ? MYSQL_WRITES : knownStatements(kind).methods;
   const leftOut = Object.values(LEFT_OUT).flat();
-  const unreached = knownStatements(kind).methods.filter((name) => !first.has(name) && !leftOut.includes(name));
+  const unreached = required.filter((name) => !first.has(name) && !leftOut.includes(name));
   return { first: [...first.values()], more: [...more.values()], unreached };
 }

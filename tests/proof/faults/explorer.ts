@@ -2,14 +2,14 @@ import { DatabaseUnreachable } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { systemClock } from "../../../src/util/clock.ts";
-import { execute } from "../../e2e/app.ts";
-import type { Kind } from "../../e2e/deployment.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { freshMysqlDatabase, queryOnce } from "../../support/mysql.ts";
 import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import type { BackendName } from "../backends.ts";
 import { readState } from "../database_state.ts";
 import { checkInvariants, formatViolations } from "../checker.ts";
-import { type DirectSql, directSqlOf, tablesOf } from "../ledger.ts";
+import { type DirectSql, directSqlIn, Ledger } from "../ledger.ts";
 import { type Fault, Gate } from "./gate.ts";
 import { checkMessages } from "./messages.ts";
 import { gatedWorkload } from "./gated_workload.ts";
@@ -24,36 +24,37 @@ export interface Injection {
 }
 
 const AHEAD_MS = LEASE_MS + expectations.longestWaitMs + 100;
-const TRIES = 3;
+const NEW_DATABASE = { Postgres: freshDatabase, libSQL: temporaryFile, MySQL: freshMysqlDatabase };
 
 /** Injects faults into one database in turn, clearing the tables between them. */
 export class Explorer implements AsyncDisposable {
-  readonly #kind: Kind;
+  readonly #kind: BackendName;
   readonly #url: string;
   readonly #beside: DirectSql;
   /** Recovers the work left by a fault. Its clock runs ahead, so every lease has expired. */
   readonly #finisher: Workload;
   readonly #stack: AsyncDisposableStack;
 
-  private constructor(kind: Kind, url: string, storage: Storage, stack: AsyncDisposableStack) {
+  private constructor(kind: BackendName, url: string, storage: Storage, stack: AsyncDisposableStack) {
     this.#kind = kind;
     this.#url = url;
     this.#stack = stack;
-    this.#beside = directSqlOf({ storage, table: tablesOf(storage), execute });
+    this.#beside = directSqlIn(storage);
     const clock = { ...systemClock, now: () => BigInt(Date.now() + AHEAD_MS) * 1000n };
     const begin = () => Promise.reject(new Error("The recovery process must not fire events"));
     this.#finisher = new Workload({ storage, direct: storage, begin, clock });
   }
 
-  static async open(kind: Kind): Promise<Explorer> {
+  static async open(kind: BackendName): Promise<Explorer> {
     await using stack = new AsyncDisposableStack();
-    const { url } = stack.use(kind === "Postgres" ? await freshDatabase() : temporaryFile());
+    const { url } = stack.use(await NEW_DATABASE[kind]());
     const { storage } = await openStorage(url);
     stack.defer(() => storage.close());
     await storage.migrate();
-    const explorer = new Explorer(kind, url, storage, stack.move());
-    await explorer.#finisher.ledger.create();
-    return explorer;
+    // MySQL's storage refuses DDL in its transactions.
+    const query = kind === "MySQL" && { query: (sql: string) => queryOnce(url, sql) };
+    await new Ledger({ ...directSqlIn(storage), ...query }).create();
+    return new Explorer(kind, url, storage, stack.move());
   }
 
   /** Lists a section's injection points in order, by running it without a fault. */
@@ -68,16 +69,12 @@ export class Explorer implements AsyncDisposable {
     return gate.passed;
   }
 
-  /** Injects a fault, runs recovery, and returns the violations. */
-  async strike(strike: Injection): Promise<readonly string[]> {
+  /** Injects a fault, runs recovery, and reports the violations. Concurrent statements can reorder and miss the point. */
+  async strike(strike: Injection): Promise<Struck> {
     const { section, point, fault } = strike;
-    // Concurrent statements can be reordered and miss the point, so retry.
-    for (let tries = 0; tries < TRIES; tries++) {
-      const { wasInjected, wrong } = fault === "kill" ? await this.#kill(strike) : await this.#cut(strike);
-      const all = [...wrong, ...await this.#finish(section)];
-      if (wasInjected || all.length > 0) return all.map((what) => `${fault} ${point} in ${section}: ${what}`);
-    }
-    return [`${fault} ${point} in ${section}: this point was never reached`];
+    const { wasInjected, wrong } = fault === "kill" ? await this.#kill(strike) : await this.#cut(strike);
+    const all = [...wrong, ...await this.#finish(section)];
+    return { wasInjected, wrong: all.map((what) => `${fault} ${point} in ${section}: ${what}`) };
   }
 
   async #kill({ section, point }: Injection): Promise<Struck> {
@@ -101,7 +98,8 @@ export class Explorer implements AsyncDisposable {
       if (!(error instanceof DatabaseUnreachable)) wrong.push(`the caller got ${error?.stack ?? error}`);
     });
     await workload.outbox.close();
-    const rows = await this.#beside.query(`select cast(id as varchar(36)) as id from ${this.#beside.table("events")}`);
+    const { query, table, textType } = this.#beside;
+    const rows = await query(`select cast(id as ${textType}) as id from ${table("events")}`);
     const there = new Set(rows.map(({ id }) => id));
     for (const [id, isThere] of workload.said) {
       if (there.has(id) !== isThere) {
@@ -123,7 +121,7 @@ export class Explorer implements AsyncDisposable {
       const { owed, scheduled } = await storage.health();
       return owed + scheduled === 0;
     };
-    await waitFor(isDrained, { what: "the backlog to drain", timeoutMs: 5_000 }).catch(() => {});
+    await waitFor(isDrained, { what: "the backlog to drain" }).catch(() => {});
     if (section === "consume") await finisher.reading.finish();
     if (section === "prune" || section === "deduplicate") await finisher.prune();
     const account = await readState(finisher.outbox, this.#beside, { leaseAndPollMs: AHEAD_MS });
@@ -138,6 +136,7 @@ export class Explorer implements AsyncDisposable {
       "ranks",
       "dead_messages",
       ...this.#beside.hasHistory ? ["history", "ordered_turns"] : [],
+      ...this.#kind === "MySQL" ? ["dedupe_keys", "locks", "ordered_turns"] : [],
     ];
     for (const name of tables) await query(`delete from ${table(name)}`);
     await finisher.ledger.clear();

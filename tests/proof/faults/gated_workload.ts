@@ -3,26 +3,29 @@ import postgres from "postgres";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
-import type { Kind } from "../../e2e/deployment.ts";
 import { type Phase, postgresWire } from "../../support/postgres_wire.ts";
+import type { BackendName } from "../backends.ts";
 import type { Gate } from "./gate.ts";
 import { gatedLibsql } from "./gated_libsql.ts";
+import { gatedMysql } from "./gated_mysql.ts";
 import { knownStatements } from "./statements.ts";
 import { Workload, type WorkloadOptions } from "./workload.ts";
 
 const { nameOf: nameOnPostgres } = knownStatements("Postgres");
 const { nameOf: nameOnLibsql } = knownStatements("libSQL");
 
+const OPENERS = { Postgres: onPostgres, libSQL: onLibsql, MySQL: gatedMysql };
+
 /** Opens a workload on a migrated database, routing every statement through the gate. */
 export async function gatedWorkload(
-  kind: Kind,
+  kind: BackendName,
   url: string,
   gate: Gate,
 ): Promise<AsyncDisposable & { readonly workload: Workload }> {
   await using stack = new AsyncDisposableStack();
   const { storage: direct } = await openStorage(url);
   stack.defer(() => direct.close());
-  const { storage, begin } = kind === "Postgres" ? await onPostgres(url, gate, stack) : onLibsql(url, gate, stack);
+  const { storage, begin } = await OPENERS[kind](url, gate, stack);
   const workload = new Workload({ storage, direct, begin });
   stack.defer(() => storage.close());
   stack.defer(() => workload.outbox.close());

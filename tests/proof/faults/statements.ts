@@ -1,4 +1,3 @@
-import { COMMIT_AND_BEGIN } from "../../../src/storage/postgres/connection/transaction_chain.ts";
 import { claimStatements as claimOnPostgres } from "../../../src/storage/postgres/statements/claim.ts";
 import { orderedStatements as orderedOnPostgres } from "../../../src/storage/postgres/statements/claim_ordered.ts";
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
@@ -6,7 +5,7 @@ import { inboxStatements as inboxOnPostgres } from "../../../src/storage/postgre
 import { pruneStatements as pruneOnPostgres } from "../../../src/storage/postgres/statements/prune.ts";
 import { reopenStatements as reopenOnPostgres } from "../../../src/storage/postgres/statements/reopen.ts";
 import { settleStatements as settleOnPostgres } from "../../../src/storage/postgres/statements/settle.ts";
-import { RESTORE_ROLE, schemaOf, switchRole } from "../../../src/storage/postgres/statements/shared.ts";
+import { RESTORE_ROLE, schemaOf, switchRole } from "../../../src/storage/postgres/statements/fragments.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { namesOf } from "../../../src/storage/sqlite/identifiers.ts";
 import { claimStatements } from "../../../src/storage/sqlite/statements/claim.ts";
@@ -16,7 +15,7 @@ import { inboxStatements } from "../../../src/storage/sqlite/statements/inbox.ts
 import { pruneStatements } from "../../../src/storage/sqlite/statements/prune.ts";
 import { reopenStatements } from "../../../src/storage/sqlite/statements/reopen.ts";
 import { settleStatements } from "../../../src/storage/sqlite/statements/settle.ts";
-import { tablesOf } from "../../../src/storage/sqlite/statements/shared.ts";
+import { tablesOf } from "../../../src/storage/sqlite/statements/fragments.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
 import type { Kind } from "../../e2e/deployment.ts";
 import { textsOf } from "../../support/statement_texts.ts";
@@ -46,6 +45,8 @@ export function knownStatements(kind: Kind): KnownStatements {
       if (!/^\s*(select|insert|update|delete|with)\b.*owed[._"]/is.test(sql) || sql.includes("ledger_")) {
         return /\w+/.exec(sql)?.[0].toLowerCase() ?? "nothing";
       }
+      // The reads that all backends share are built for each call.
+      if (sql.startsWith("select ")) return "read";
       const name = nearest(sql, [...texts, ...variants]);
       byText.set(sql, name);
       return name;
@@ -56,12 +57,7 @@ export function knownStatements(kind: Kind): KnownStatements {
 function onPostgres(): [object, object[]] {
   const schema = schemaOf("owed");
   return [
-    {
-      ...statementsOf("owed"),
-      takeRole: switchRole("none"),
-      giveRoleBack: RESTORE_ROLE,
-      commitAndBegin: COMMIT_AND_BEGIN,
-    },
+    { ...statementsOf("owed"), takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
     [
       fireOnPostgres,
       claimOnPostgres,
@@ -70,7 +66,6 @@ function onPostgres(): [object, object[]] {
       reopenOnPostgres,
       pruneOnPostgres,
       inboxOnPostgres,
-      () => ({ commitAndBegin: COMMIT_AND_BEGIN }),
     ]
       .map((of) => of(schema)),
   ];

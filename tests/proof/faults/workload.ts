@@ -15,13 +15,16 @@ import {
   receiver,
   type ReceiverOptions,
   replayEvents,
+  runRelay,
   type Storage,
   type TaskMessage,
 } from "../../../mod.ts";
+import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { isConnectionLoss } from "../../../src/storage/postgres/drivers/errors.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { execute } from "../../e2e/app.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { ledgerOf } from "../app.ts";
 import type { Expectations } from "../checker.ts";
 import type { Ledger, Owed } from "../ledger.ts";
@@ -29,7 +32,7 @@ import { Consumers } from "./messages.ts";
 
 export const LEASE_MS = 600;
 export const expectations: Expectations = {
-  transactional: ["stock", "flaky", "in-order", "in-batch", "long", "chained"],
+  transactional: ["stock", "flaky", "in-order", "in-batch", "long"],
   longestWaitMs: 1,
 };
 
@@ -43,7 +46,7 @@ const Eager = event<N>("faults.eager", { key: () => "one" });
 const Single = event<N>("faults.single");
 const Later = event<N>("faults.later");
 const Fanned = event<N>("faults.fanned");
-const Chained = event<N>("faults.chained");
+const Chained = event<N>("faults.chained", { key: () => "one" });
 const Gathered = event<N>("faults.gathered");
 
 const OWED = new Map<typeof Happened, Owed>([
@@ -56,8 +59,8 @@ const OWED = new Map<typeof Happened, Owed>([
   [Single, ["single"]],
   [Later, ["later"]],
   [Fanned, ["fanned a", "fanned-in-order a"]],
-  [Gathered, ["in-batch"]],
   [Chained, ["chained"]],
+  [Gathered, ["in-batch"]],
 ]);
 
 /** The limit makes even a drain claim by target. */
@@ -107,6 +110,7 @@ export class Workload {
     this.outbox = buildOutbox({
       storage: ways.storage,
       receivers: [
+        sqlIntake(),
         inTransaction("stock"),
         inTransaction("flaky"),
         inTransaction("in-order", { ordered: true }),
@@ -121,13 +125,10 @@ export class Workload {
           await takeTime(150);
           await ledger.worked(client, ctx);
         }),
-        receiver(Chained, "chained", async (_, ctx) => {
-          const { client } = await ctx.transaction();
-          await ledger.worked(client, ctx);
-        }),
         receiver(Eager, "at-once", outside, { eager: true }),
         receiver(Eager, "at-once-in-order", outside, { eager: true, ordered: true }),
         receiver(Single, "single", outside, { lane: "single" }),
+        receiver(Chained, "chained", outside, { ordered: true, lane: "chained" }),
         receiver(Fanned, "fanned", outside, BY_TARGET),
         receiver(Fanned, "fanned-in-order", outside, { ...BY_TARGET, ordered: true }),
         receiver(Later, "later", outside, { due: { milliseconds: 1 } }),
@@ -154,9 +155,9 @@ export class Workload {
       // Around each attempt, the publisher's included.
       aroundDelivery: async (ctx, next) => {
         if (ctx.receiverKey.startsWith("passing.")) return await next();
-        // A write to the ledger would come between one transaction and the next, and prevent chaining.
-        if (ctx.receiverKey === "chained" && !ways.storage.capabilities.singleWriter) await ctx.transaction();
         await ledger.began(ctx);
+        // The intake's real effect is the event's other deliveries, which the checker expects anyway.
+        if (ctx.receiverKey === "owed.fire") await ledger.workedOutside(ctx);
         this.#running.set(ctx.eventId, ctx);
         await next();
       },
@@ -171,7 +172,12 @@ export class Workload {
       const events = Array.from({ length: count }, (_, n) => of({ n }));
       const fired = count === 1 ? [await fire(tx, events[0]!)] : await fireAll(tx, events, { serialize: true });
       ids.push(...fired as string[]);
-      for (const id of ids) await this.ledger.changed(client, id, OWED.get(of)!);
+      for (const id of ids) {
+        await this.ledger.changed(client, id, OWED.get(of)!).catch((error) => {
+          // On MySQL, the application's own statement fails with the driver's error even if its session is gone.
+          throw error?.fatal === true ? new DatabaseUnreachable("write", "the database", error) : error;
+        });
+      }
     };
     const { outbox } = this;
     const done = joins
@@ -180,11 +186,21 @@ export class Workload {
     const say = (isThere: boolean) => ids.forEach((id) => this.said.set(id, isThere));
     await done.then(() => say(true), (error) => {
       // A native transaction throws the driver's error, which leaves the commit outcome unknown.
-      if (joins && isConnectionLoss(error)) throw new DatabaseUnreachable("join", "the database", error);
+      if (joins && (isConnectionLoss(error) || error?.fatal === true)) {
+        throw new DatabaseUnreachable("join", "the database", error);
+      }
       if (!(error instanceof OutcomeUnknown)) say(false);
       throw error;
     });
     return ids;
+  }
+
+  /** Fires an event with its change through the Postgres function. */
+  async fireFromSql(): Promise<void> {
+    await this.#ways.direct.transaction(async ({ client }) => {
+      const [row] = await execute(client, `select owed.fire('${Single.name}', '{"n":0}') as id`);
+      await this.ledger.changed(client, String(row!.id), ["owed.fire", ...OWED.get(Single)!]);
+    });
   }
 
   /** Runs due deliveries and enqueued tasks. */
@@ -200,6 +216,14 @@ export class Workload {
       await this.ledger.workedOutside(ctx);
     }, { lease: { milliseconds: LEASE_MS } });
     await drainOutbox(buildOutbox({ storage: this.#ways.storage, receivers: [single] }, systemClock));
+  }
+
+  /** Runs a relay, which alone hands keys over, until the lane's last event has begun. */
+  async relay(lane: string, eventIds: readonly string[]): Promise<void> {
+    const stop = new AbortController();
+    const running = runRelay(this.outbox, { lane, signal: stop.signal });
+    const hasBegun = waitFor(() => this.#running.has(eventIds.at(-1)!), { what: "the last delivery" });
+    await Promise.all([running, hasBegun.finally(() => stop.abort())]);
   }
 
   /** Prunes everything eligible, in batches small enough to split one event's rows. */
@@ -272,6 +296,13 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
     await workload.fire(Fanned, 1);
     await drainOutbox(workload.outbox);
   },
+  async handOver(workload) {
+    await workload.relay("chained", await workload.fire(Chained, 3));
+  },
+  async intake(workload) {
+    await workload.fireFromSql();
+    await workload.deliver();
+  },
   async renew(workload) {
     await workload.fire(Slow, 1);
     await workload.deliver();
@@ -279,11 +310,6 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   async workLong(workload) {
     await workload.fire(Long, 1);
     await workload.deliver();
-  },
-  // On Postgres, the second commit begins the third transaction, and the third leaves a spare one.
-  async chain(workload) {
-    await workload.fire(Chained, 3);
-    await deliverPending(workload.outbox, { concurrency: 1 });
   },
   async take(workload) {
     await workload.fire(Handed, 1);

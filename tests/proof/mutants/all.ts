@@ -2,6 +2,7 @@ import { connectionMutants } from "./connections.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
 import { mysqlMutants } from "./mysql.ts";
+import { mysqlFaultMutants } from "./mysql_faults.ts";
 import { mysqlOperationMutants } from "./mysql_operations.ts";
 import { mysqlTransactionMutants } from "./mysql_transactions.ts";
 import { pauseMutants } from "./pauses.ts";
@@ -18,6 +19,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...postgresMutants,
   ...sqliteMutants,
   ...mysqlMutants,
+  ...mysqlFaultMutants,
   ...mysqlOperationMutants,
   ...mysqlTransactionMutants,
   ...ruleMutants,

@@ -7,7 +7,7 @@ const RUNNING = "a running delivery keeps its key";
 const LAPSED = "revoked once it lapses";
 const REOPENED = "an erased event is never owed again";
 const STRANDED = "a running delivery keeps its claim";
-const MARK = "retention_seconds = ${ERASING_SECONDS}, delete_when";
+const UNLISTED = "the only link to an unlisted event";
 
 /** The guards that make an erasure safe beside running work. */
 export const erasureMutants: readonly Mutant[] = [
@@ -27,7 +27,12 @@ export const erasureMutants: readonly Mutant[] = [
       "an event that commits meanwhile",
       LOCKS,
     ],
-    ["Postgres: an erased event is marked", MARK, "delete_when", REOPENED],
+    [
+      "Postgres: an erased event is marked",
+      "retention_seconds = $3::text::bigint, delete_when",
+      "delete_when",
+      REOPENED,
+    ],
     [
       "Postgres: an erasure stays open while a delivery remains",
       "d.event_id = e.id and ${deliveryRemains}",
@@ -47,15 +52,24 @@ export const erasureMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sqlite/statements/erasure.ts", SQLITE, [
     ["SQLite: an erasure skips a leased row", "status <> 'succeeded' and ${isIdle}", "status <> 'succeeded'", RUNNING],
     ["SQLite: an erasure clears a lapsed claim", "iif(completed_at is null, null, claimed_by)", "claimed_by", LAPSED],
-    ["SQLite: an erased event is marked", MARK, "delete_when", REOPENED],
+    [
+      "SQLite: an erased event is marked",
+      "retention_seconds = cast(?3 as integer), delete_when",
+      "delete_when",
+      REOPENED,
+    ],
     ["SQLite: an erasure stays open while a delivery remains", "= e.id and ${remains}", "= e.id and false", RUNNING],
     ["SQLite: a leased row without an event is kept", "'dead') and ${isIdle}", "'dead') and ?2 is null", STRANDED],
+  ]),
+  ...mutantsOf("src/operations/remove/erasure_run.ts", SQLITE, [
+    ["maintenance records that effects are unreported", "hasEffects ? digests : undefined", "undefined", UNLISTED],
   ]),
   ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
     ["a claim cancels a row of an erased event", "!isErased(delivery.event)", "true", RUNNING],
   ]),
-  ...mutantsOf("src/operations/erase.ts", POSTGRES, [
+  ...mutantsOf("src/operations/remove/erasure_run.ts", POSTGRES, [
     ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],
+    ["an erasure stays open until its effects are reported", "effects.length > 0", "false", "events of every batch"],
     [
       "a confirmed erasure keeps to its preview",
       "confirmed?.includes(nameOf(row)) ?? true",

@@ -43,12 +43,9 @@ export const limitMutants: readonly Mutant[] = [
       "undefined, local",
       "obeys a target's limits",
     ],
-    [
-      "a target's lapsed slot is taken over",
-      "this.#lapsedOfTargets.size === 0",
-      "due.length === limit",
-      "fill every claim",
-    ],
     ["a late start is recorded again", "this.#receiverLedger.correct(row, true);", "", "lingering batch from its call"],
+  ]),
+  ...mutantsOf("src/delivery/fetcher/target_claims.ts", SQLITE, [
+    ["a target's lapsed slot is taken over", "lapsed.slice(0, left.limit)", "[]", "fill every claim"],
   ]),
 ];

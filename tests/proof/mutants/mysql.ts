@@ -78,7 +78,7 @@ export const mysqlMutants: readonly Mutant[] = [
       "a joined transaction cannot claim",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/fragments.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/fragments.ts", RACES, [
     [
       "MySQL: a claim skips live leases",
       "d.leased_until is null or d.leased_until <= ${now}",
@@ -240,7 +240,7 @@ export const mysqlMutants: readonly Mutant[] = [
       "a caught statement error fails the work",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/outbox.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/queries.ts", RACES, [
     [
       "MySQL: a release rechecks the claim",
       'columns("d.id"), isClaimed)',
@@ -270,7 +270,7 @@ export const mysqlMutants: readonly Mutant[] = [
       "an expired release",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/limits.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/limits.ts", RACES, [
     [
       "MySQL: a limit's write checks the version",
       "locked.get(key) === version",
@@ -299,7 +299,7 @@ export const mysqlMutants: readonly Mutant[] = [
       OUTBOX,
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/relay.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/relay.ts", RACES, [
     ["MySQL: a pause's write checks the version", " and version = ${expected}", "", "two later writes of a pause"],
     [
       "MySQL: an expired heartbeat is rechecked when it is deleted",

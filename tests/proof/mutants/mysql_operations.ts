@@ -41,7 +41,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       SUITE,
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/operations.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/operations.ts", RACES, [
     ["MySQL: an unblocking locks its rows", "'blocking' for update of d", "'blocking'", "two unblockings"],
     [
       "MySQL: an unblocking rechecks its rows",
@@ -90,7 +90,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ],
     ["MySQL: a prune keeps an event whose key it missed", "!missed.has(id)", "true", "a prune and a duplicate fire"],
   ]),
-  ...mutantsOf("src/storage/mysql/prune.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/prune.ts", RACES, [
     [
       "MySQL: a prune rechecks its events under the lock",
       " where ${isPrunable(tables, arm, stopping)}",
@@ -132,7 +132,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "a prune of a target's pause",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/batches.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/batches.ts", RACES, [
     [
       "MySQL: a batch is rechecked under its locks",
       "selected, search.condition)",
@@ -140,7 +140,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "two claims of a message",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/erasure.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/erasure.ts", RACES, [
     [
       "MySQL: an erasure skips a leased row",
       "${REMAINS} and ${isFree(clock(now))}",
@@ -163,15 +163,15 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ],
     [
       "MySQL: an erased event is marked",
-      " e.retention_seconds = ${ERASING_SECONDS}, e.delete_when",
+      " e.retention_seconds = ${BigInt(mark)}, e.delete_when",
       " e.delete_when",
       "an erased event is never owed again",
       OUTBOX,
     ],
     [
       "MySQL: an erasure stays open while a delivery remains",
-      "${isErasing} and ${nothingRemains}",
-      "${isErasing}",
+      "${precedes(mark)} and ${nothingRemains}",
+      "${precedes(mark)}",
       "a running delivery keeps its key",
       OUTBOX,
     ],
@@ -225,7 +225,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "a message's claim and a late renewal",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/queries/inbox.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/inbox.ts", RACES, [
     [
       "MySQL: a message's fence checks the claim",
       "(d.id, d.claimed_by, d.claimed_at) in (${fences})",

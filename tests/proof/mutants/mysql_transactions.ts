@@ -3,11 +3,12 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const RACES = "tests/proof/mysql_races.test.ts";
 const FENCES = "tests/proof/mysql_fences.test.ts";
 const SUITE = "tests/storage/mysql_conformance.test.ts";
+const POOLED = "tests/storage/mysql/pooled_state.test.ts";
 const TRANSACTIONS = "tests/storage/mysql/transactions.test.ts";
 
 /** What keeps an event or acknowledgement from committing without its change on MySQL. */
 export const mysqlTransactionMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/mysql/connection/xa_transaction.ts", TRANSACTIONS, [
+  ...mutantsOf("src/storage/mysql/connection/managed_transaction.ts", TRANSACTIONS, [
     ["MySQL: transactions read committed rows", "'READ-COMMITTED'", "'REPEATABLE-READ'", "two requeues", RACES],
     [
       "MySQL: a failed statement is remembered",
@@ -23,6 +24,28 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       'true ? ""',
       "a hung transaction is terminated",
       SUITE,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/connection/connections.ts", TRANSACTIONS, [
+    [
+      "MySQL: the application's statements run under XA",
+      '"work", xaCommands()',
+      '"work", ORDINARY',
+      "commits nothing after",
+    ],
+    [
+      "MySQL: the storage sends nothing behind a deadlock",
+      "last = last.then(send, send)",
+      "last = send()",
+      "writes nothing behind a deadlock",
+    ],
+    ["MySQL: statements name the storage's database", "inDatabase(text, database)", "text", "after a USE", POOLED],
+    [
+      "MySQL: a lone statement needs autocommit",
+      " && isAutocommitting(reply)",
+      "",
+      "is replaced if it was released",
+      POOLED,
     ],
   ]),
   ...mutantsOf("src/storage/mysql/connection/guarded_connection.ts", SUITE, [

@@ -7,19 +7,21 @@ const CLAIMED = "rows claimed before a pause";
 
 /** The checks that enforce pauses. */
 export const pauseMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/postgres/statements/pauses.ts", "tests/outbox/pg.test.ts", [
+  ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/outbox/pg.test.ts", [
     ["Postgres: a pause's write checks the version", "where p.version = $3::text::bigint", "", RACE],
   ]),
-  ...mutantsOf("src/storage/sqlite/statements/pauses.ts", SQLITE, [
+  ...mutantsOf("src/storage/sqlite/statements/relay.ts", SQLITE, [
     ["SQLite: a pause's write checks the version", " where version = ?3", "", RACE],
   ]),
+  ...mutantsOf("src/delivery/admission/admission.ts", SQLITE, [
+    ["claims omit paused receivers", "this.inputs.isPaused(key) || ", "", ENTRY_POINTS],
+  ]),
   ...mutantsOf("src/delivery/fetcher/fetcher.ts", SQLITE, [
-    ["claims omit paused receivers", "keys = this.#unpaused(receivers)", "keys = receivers", ENTRY_POINTS],
-    ["claims by id omit paused receivers", "unpaused = this.#unpaused(keys)", "unpaused = keys", ENTRY_POINTS],
+    ["claims by id omit paused receivers", "unpaused = pauses.unpaused(keys, now())", "unpaused = keys", ENTRY_POINTS],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", SQLITE, [
-    ["a paused row does not start", "this.#admission.refusalOf(state, attempt.delivery.target)", "false", CLAIMED],
-    ["old pauses are reread before a start", "this.#fetcher.pauses.refreshForStart()", "undefined", CLAIMED],
+    ["a paused row does not start", "refusalOf(this.#admission, state, attempt.delivery.target)", "false", CLAIMED],
+    ["old pauses are reread before a start", "this.#dependencies.pauses.refreshForStart()", "undefined", CLAIMED],
   ]),
   ...mutantsOf("src/delivery/pauses/pause_cache.ts", "tests/delivery/pauses.test.ts", [
     ["an older read of the pauses is ignored", "if (read < this.#latestRead) return;", "", "a slow read"],

@@ -99,7 +99,7 @@ export const postgresMutants: readonly Mutant[] = [
       cases("take"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/shared.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/fragments.ts`, SUITE, [
     [
       "Postgres: the fence checks the worker",
       "and d.claimed_by = ${by} and",
@@ -280,8 +280,15 @@ export const postgresMutants: readonly Mutant[] = [
       "order by e.id`",
       cases("(reopen|prune) races"),
     ],
+    [
+      "Postgres: the SQL intake locks its events",
+      "order by e.id for no key update)",
+      "order by e.id)",
+      "waits for an erasure",
+      "tests/firing/from_sql/intake.test.ts",
+    ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/requeue.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "Postgres: a requeue locks its events",
       "order by e.id for no key update`",
@@ -290,7 +297,7 @@ export const postgresMutants: readonly Mutant[] = [
       EVENT_LOCKS,
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/cancel.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "Postgres: cancel skips running deliveries",
       "in ('pending', 'failed') and ${isFree(clock(2))} and",
@@ -409,8 +416,8 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: the head of a key is the oldest",
-      'where ${isOwedOf("d", k, o)} order by d.order_key, d.id limit 1`',
-      'where ${isOwedOf("d", k, o)} order by d.order_key, d.id desc limit 1`',
+      "${filter} order by d.order_key, d.id limit 1`",
+      "${filter} order by d.order_key, d.id desc limit 1`",
       cases("claimOrdered"),
     ],
     [
@@ -418,6 +425,30 @@ export const postgresMutants: readonly Mutant[] = [
       "and z.status = 'dead' and z.passed_at is null)`",
       "and z.status = 'dead' and false)`",
       cases("(claimOrdered|blocked keys)"),
+    ],
+    [
+      "Postgres: a hand-over is fenced",
+      '${fence("s.i", "$2::text", "s.c")}',
+      '${fence("s.i", "$2::text", "d.claimed_at")}',
+      cases("handOver"),
+    ],
+    [
+      "Postgres: a hand-over skips a locked row",
+      "limit 1 for no key update skip locked) held))",
+      "limit 1 for no key update nowait) held))",
+      cases("handOver"),
+    ],
+    [
+      "Postgres: a hand-over waits for another running row of the key",
+      '"and d.id <> won.id")}) is null',
+      '"and false")}) is null',
+      cases("handOver"),
+    ],
+    [
+      "Postgres: a hand-over stops at a dead row",
+      "and not (jsonb_exists(",
+      "and not (false and jsonb_exists(",
+      cases("handOver"),
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/inbox.ts`, SUITE, [

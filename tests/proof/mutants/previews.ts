@@ -5,14 +5,14 @@ const REPLAYED = "fired or replayed after the preview";
 
 /** The checks that keep a confirmed action to its preview. */
 export const previewMutants: readonly Mutant[] = [
-  ...mutantsOf("src/operations/preview.ts", FORMS, [
+  ...mutantsOf("src/operations/shared/preview.ts", FORMS, [
     ["a preview includes only its own rows", "this.#rows.has(key)", "true", "a lower id that commits"],
     ["a preview excludes a second death", "since > this.takenAt", "false", "died after the preview"],
   ]),
-  ...mutantsOf("src/operations/cancel.ts", FORMS, [
+  ...mutantsOf("src/operations/recover/cancel.ts", FORMS, [
     ["a confirmed cancel skips reopened rows", "confirmed?.takenAt", "undefined", REPLAYED],
   ]),
-  ...mutantsOf("src/operations/unblock.ts", FORMS, [
+  ...mutantsOf("src/operations/recover/unblock.ts", FORMS, [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
   ...mutantsOf("src/storage/sql/prune.ts", "tests/operations/preview.test.ts", [

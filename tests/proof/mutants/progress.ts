@@ -1,17 +1,33 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const TEST = "tests/proof/progress.test.ts";
-const UNIT_TEST = "tests/delivery/admission/admission.test.ts";
+const UNIT_TEST = "tests/delivery/admission/policy.test.ts";
 
 /** The admission rules that keep due deliveries moving. */
 export const progressMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", TEST, [
     ["a hung receiver leaves a slot free", "Math.min(this.reserved, owners)", "0", "a receiver beside a hung one"],
-    ["a target's reserve is kept once", "other.hasTargets && this.reserved > 0", "false", "a busy target with a limit"],
+    [
+      "a target's reserve is kept once",
+      "other.hasTargets && this.reserved > 0",
+      "false",
+      "only one slot free",
+      UNIT_TEST,
+    ],
   ]),
   ...mutantsOf("src/delivery/admission/admission.ts", TEST, [
-    ["a backlogged receiver gets its share", "state.pool.backlogged.add(state);", "", "beside a slow backlog"],
-    ["nothing is claimed ahead of slow handlers", "if (!isSlow)", "if (true)", "with one slot"],
+    ["a backlogged receiver gets its share", "state.pool.backlogged.add(state);", "return;", "beside a slow backlog"],
+  ]),
+  ...mutantsOf("src/delivery/fetcher/fetcher.ts", TEST, [
+    ["a released key keeps its turn", "this.#options.keyCursor.rewind(row);", "", "two ordering keys beside"],
+  ]),
+  ...mutantsOf("src/delivery/admission/policy.ts", TEST, [
+    [
+      "no global slot waits behind its own receiver",
+      "Math.min(state.cap, state.pool.size)",
+      "state.cap",
+      "has one slot",
+    ],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
@@ -22,8 +38,18 @@ export const progressMutants: readonly Mutant[] = [
     ["a slow target is tried alone", "this.#trial = slot;", "void 0;", "finds the slow target"],
     ["a fast target leaves slow batches", "this.#leaveSharedSlots(target);", "void 0;", "finds the slow target"],
   ]),
-  ...mutantsOf("src/delivery/fetcher/target_claims.ts", TEST, [
-    ["a target whose row is released keeps its turn", "hasLostTurn = true", "hasLostTurn = false", "race for a global"],
+  ...mutantsOf("src/delivery/admission/policy.ts", UNIT_TEST, [
+    ["claims take turns", "byTurn(a.states.at(-1)!, b.states.at(-1)!)", "0", "each kind of claim its turn"],
+    ["targets take turns", "lastStart: target.lastStart", "lastStart: 0", "keeps a target's turn"],
+  ]),
+  ...mutantsOf("src/delivery/limits/limiter.ts", TEST, [
+    ["global slots keep a reserve", "targets && this.#options.reservesForTargets", "false", "under a global limit"],
+    [
+      "full targets are read together",
+      "left.size === 0 ? [...quotas.keys()] : candidates",
+      "[...quotas.keys()]",
+      "five targets",
+    ],
   ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],
@@ -36,18 +62,31 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/admission/circuit_breaker.ts", TEST, [
     ["only the receiver that deferred is probed", "causes.size === 0 ||", "true ||", "slow delivery after a deferral"],
+    [
+      "nothing waits for an outdated probe",
+      "    suspension.probe = undefined;\n    if (rec",
+      "    if (rec",
+      "slow probe runs",
+    ],
   ]),
   ...mutantsOf("src/delivery/executor/open_batches.ts", TEST, [
     ["linger ends within the rate period", "periodMs / 2", "Infinity", "a linger longer than"],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", TEST, [
-    ["a crash suspect keeps its turn", "isOlder(delivery, suspect.delivery)", "true", "a crash suspect beside"],
+    [
+      "a crash suspect keeps its turn",
+      "byClaimOrder(delivery, suspect.delivery) < 0",
+      "true",
+      "a crash suspect runs before",
+      "tests/outbox/libsql_file.test.ts",
+    ],
+    ["a crash suspect keeps its place in a rate limit", "periodMs / 2", "Infinity", "a crash suspect"],
   ]),
-  ...mutantsOf("src/delivery/pipeline.ts", TEST, [
+  ...mutantsOf("src/delivery/attempt_runner.ts", TEST, [
     ["a lingering batch obeys a pause", 'hold === "paused" || ', "", "a pause while a batch lingers"],
     [
       "a lingering batch obeys a deferral",
-      'hold === "suspended" && !probes',
+      'hold === "suspended"',
       "false",
       "a deferral while a batch lingers",
     ],

@@ -7,15 +7,14 @@ const SCHEDULED = "scheduled deliveries early only";
 
 /** The guards of `retryNow` and `replayDeliveries`. */
 export const retryMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/postgres/statements/requeue.ts", POSTGRES, [
+  ...mutantsOf("src/storage/postgres/statements/operations.ts", POSTGRES, [
     ["a Postgres retry skips leased rows", "coalesce(d.leased_until <= ${now}, true)", "true", CHANGED],
     ["a Postgres retry skips due rows", "d.available_at > ${now}", "true", CHANGED],
     ["a Postgres retry skips rescheduled rows", " and d.available_at = r.at", "", CHANGED],
     ["a Postgres retry skips settled rows", 'r.at and ${isAbsent("d.completed_at")}', "r.at", CHANGED],
-    ["a Postgres retry skips scheduled rows", "coalesce(d.due_at <= ${clock(1)}, true)", "true", SCHEDULED],
     ["a Postgres retry skips locked rows", " skip locked) x)", ") x)", "does not wait for a locked row"],
   ]),
-  ...mutantsOf("src/storage/sqlite/statements/requeue.ts", SQLITE, [
+  ...mutantsOf("src/storage/sqlite/statements/operations.ts", SQLITE, [
     ["a SQLite retry skips leased rows", "coalesce(leased_until <= ${now}, true)", "true", CHANGED],
     ["a SQLite retry skips due rows", "available_at > ${now}", "true", CHANGED],
     [
@@ -25,12 +24,19 @@ export const retryMutants: readonly Mutant[] = [
       CHANGED,
     ],
     ["a SQLite retry skips settled rows", "completed_at is null and ", "", CHANGED],
-    ["a SQLite retry skips scheduled rows", "coalesce(due_at <= ${nowOr(1)}, true)", "true", SCHEDULED],
   ]),
-  ...mutantsOf("src/operations/retry.ts", SQLITE, [
+  ...mutantsOf("src/storage/sql/operations.ts", SQLITE, [
+    [
+      "a retry skips scheduled rows",
+      'includeScheduled ? raw("false") : isScheduled(db, now)',
+      'raw("false")',
+      SCHEDULED,
+    ],
+  ]),
+  ...mutantsOf("src/operations/recover/retry.ts", SQLITE, [
     ["a confirmed retry skips a second failure", "row.id, row.changedAt", "row.id", "failed after the preview"],
   ]),
-  ...mutantsOf("src/operations/reopen_preview.ts", SQLITE, [
+  ...mutantsOf("src/operations/recover/reopen_preview.ts", SQLITE, [
     [
       "a confirmed replay skips a second settlement",
       "(delivery), settledAt)",

@@ -15,9 +15,29 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "a scope finishes before its work commits",
-      "    await transaction?.scope.finish();\n",
+      "  if (attempts.some(hasSucceeded)) await scope?.finish().catch(fail);\n",
       "",
       "(unawaited|inline receivers|ctx.transaction)",
+    ],
+  ]),
+  ...mutantsOf("src/delivery/hand_over.ts", OUTBOX, [
+    [
+      "a release of lost claims waits for a hand-over",
+      "return this.#inTurn(async () => {\n      await release();",
+      "return this.#latest = Promise.resolve().then(async () => {\n      await release();",
+      "while a hand-over is in flight",
+    ],
+    [
+      "a hand-over waits for a release of lost claims",
+      "return this.#inTurn(async () => {\n      await release();",
+      "return this.#latest.then(async () => {\n      await release();",
+      "while lost claims are released",
+    ],
+    [
+      "the rows of a hand-over without a reply are released",
+      "      this.mayHaveLostClaims = true;\n",
+      "",
+      "a hand-over without a reply",
     ],
   ]),
   ...mutantsOf("src/storage/shared/guard.ts", "tests/storage/guard.test.ts", [
@@ -36,7 +56,7 @@ export const ruleMutants: readonly Mutant[] = [
       "settle",
     ],
   ]),
-  ...mutantsOf("src/delivery/executor/context.ts", "tests/outbox/pg.test.ts", [
+  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/outbox/pg.test.ts", [
     [
       "an ordered receiver's own transaction cannot claim its key",
       "const writesSuccessFirst = !receiver?.policy.ordered &&",
@@ -64,11 +84,11 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", OUTBOX, [
     ["slots are reserved for idle receivers", "this.#free - reserve", "this.#free", "beside hung receivers"],
   ]),
-  ...mutantsOf("src/delivery/pipeline.ts", OUTBOX, [
+  ...mutantsOf("src/delivery/attempt_runner.ts", OUTBOX, [
     [
       "running deliveries renew their leases",
-      "if (!this.#options.within) this.fetcher.leases.add(attempts, sentAt);",
-      "if (this.#options.within) this.fetcher.leases.add(attempts, sentAt);",
+      "if (!this.#options.within) this.#leases.add(attempts, claimedAt);",
+      "if (this.#options.within) this.#leases.add(attempts, claimedAt);",
       "leases",
       OUTBOX,
     ],
@@ -76,8 +96,8 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/executor/decode.ts", CRASHES, [
     [
       "a row that lapses too often is dead",
-      "if (delivery.lapses > core.settings.maxLapses) {",
-      "if (delivery.lapses > core.settings.maxLapses + 1_000) {",
+      "if (delivery.lapses > core.settings.maxLapses)",
+      "if (delivery.lapses > core.settings.maxLapses + 1_000)",
       "a receiver that kills its process every time ends dead",
     ],
   ]),
@@ -112,8 +132,8 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "a claim that may have lapsed is renewed before its receiver starts",
-      "now - lease.renewedAt < lease.leaseMs * 0.8;",
-      "now - lease.renewedAt < lease.leaseMs * 80;",
+      "lease.leaseMs * 0.8",
+      "lease.leaseMs * 80",
       ".",
     ],
   ]),
@@ -167,8 +187,8 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/firing/after_commit.ts", OUTBOX, [
     [
       "events rolled back by a driver savepoint trigger no follow-up work",
-      "all.some((one) => one.firedIn.hadForeignSavepoints) ? await filterCommitted(core, all) : all;",
-      "all.some((one) => one.firedIn.hadForeignSavepoints) ? all : all;",
+      "(committed) => run(core, committed)",
+      "() => run(core, fired)",
       ".",
       "tests/firing/driver_savepoints.test.ts",
     ],
@@ -206,8 +226,8 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "a message of a lower rank is stale",
-      "        if (await isStale(consumer, work, scope, worker.stop)) {\n          await inbox.outrank(tx, row, clock.now());",
-      "        if (await isStale(consumer, work, scope, worker.stop) === null) {\n          await inbox.outrank(tx, row, clock.now());",
+      "        if (await isStale(work, scope)) {\n          await inbox.outrank(tx, row, clock.now());",
+      "        if (await isStale(work, scope) === null) {\n          await inbox.outrank(tx, row, clock.now());",
       "ranks",
     ],
   ]),
@@ -290,11 +310,11 @@ export const ruleMutants: readonly Mutant[] = [
       "in a file acknowledgeAll ",
     ],
   ]),
-  ...mutantsOf("src/delivery/executor/batch.ts", "tests/delivery/executor/batch.test.ts", [
+  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/delivery/executor/batch.test.ts", [
     [
       "a batch that lost a claim opens no transaction",
-      "attempts.every(({ outcome }) => outcome === undefined)",
-      "attempts.length > 0",
+      "this.attempts.some(({ interruption }) => interruption)",
+      "this.attempts.length === 0",
       ".",
     ],
   ]),

@@ -142,7 +142,7 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("releaseUnknown"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/shared.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/fragments.ts`, SUITE, [
     [
       "SQLite: reopening a row invalidates its last claim",
       "owed_since = ${now}, claimed_by = null,",
@@ -164,7 +164,7 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("reopen"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/requeue.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "SQLite: requeue selects only dead rows",
       "where id in (select value from json_each(?1)) and status = 'dead'\n",
@@ -172,11 +172,11 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("requeue"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/cancel.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "SQLite: cancel skips running deliveries",
-      'where ${listed("id", 1)} and ${isIdle(nowOr(2))}',
-      'where ${listed("id", 1)} and completed_at is null',
+      "(leased_until is null or leased_until <= ${nowOr(2)})",
+      "true",
       cases("cancel"),
     ],
     [

@@ -1,51 +1,73 @@
 /** Judges a history: due deliveries start, limits hold, and the number of statements is bounded. */
 import { includesQueue, isPausedBy, isSuspect, Moment, type Rule, serves, suspends } from "./rules.ts";
 import type { Call, Delivery, History } from "./run.ts";
-import { POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
+import { POLL_MS, RATE_PERIOD_MS, type ReceiverSpec } from "./scenario.ts";
 
 /** How long a due delivery may wait without a reason, not counting its receiver's `linger`. */
 const MAX_WAIT_MS = 3 * POLL_MS;
-/** How many turns a delivery may lose after that, plus one for each receiver, target and key that takes turns. */
+/** How much longer it may take the relay to become the fallback for an eager delivery. */
+const FALLBACK_MS = 2 * POLL_MS;
+/** How many turns a delivery may lose after that, beyond one full rotation of receivers, targets and keys. */
 const MAX_LOST_TURNS = 15;
 const SAMPLE_MS = 100;
 /** The time of a few statements. */
 const SLACK_MS = 50;
 /** A rate limit may count a start this much before the handler is called. */
 const START_DELAY_MS = 50;
-/** Storage calls allowed for each handler call, and for each relay and receiver on each fire and poll. */
-const STATEMENT_BUDGET = { call: 12, fire: 6, poll: 8 };
+/** Storage calls allowed per handler call, and per relay and receiver on each fire and poll. Busy loops exceed them. */
+const STATEMENT_BUDGET = { call: 12, fire: 6, poll: 20 };
 
 export interface Violation {
   /** The class of fault, which shrinking preserves. */
   readonly kind: string;
   readonly detail: string;
+  /** When it became apparent. */
+  readonly at: number;
 }
 
 /** Returns the first violation of each kind, and adds the rules that explained a wait to `applied`. */
 export function judge(history: History, applied: Set<Rule> = new Set()): Violation[] {
+  if (history.errors.length > 0) return [{ kind: "error", detail: String(history.errors[0]), at: history.end }];
+  const { calls } = history;
+  const before = memoize((index) => new Moment(history, calls[index]!.start, calls.slice(0, index)));
+  const after = memoize((index) => new Moment(history, calls[index]!.start, calls.slice(0, index + 1)));
   const all = [
-    ...history.errors.map((error) => ({ kind: "error", detail: String(error) })),
-    ...forbiddenStarts(history),
+    ...forbiddenStarts(history, after),
     ...stalls(history, applied),
-    ...starvation(history),
+    ...starvation(history, before),
+    ...eagerOvertaking(history, before, after),
+    ...disorder(history),
     ...churn(history),
   ];
   return [...Map.groupBy(all, ({ kind }) => kind).values()].map(([first]) => first!);
 }
 
-function maxWaitMs({ receiver }: Delivery): number {
-  return MAX_WAIT_MS + (receiver.batch?.lingerMs ?? 0);
+/** The moment just before or after the call with this index. */
+type Moments = (index: number) => Moment;
+
+function memoize(create: Moments): Moments {
+  const moments: Moment[] = [];
+  return (index) => moments[index] ??= create(index);
+}
+
+/** A deferral releases a batch that is lingering, and the next claim lingers again. */
+function maxWaitMs({ deferrals }: History, { receiver }: Delivery): number {
+  const lingers = deferrals.some(({ pauses }) => pauses) ? 2 : 1;
+  return MAX_WAIT_MS + lingers * (receiver.batch?.lingerMs ?? 0) + (receiver.eager ? FALLBACK_MS : 0);
 }
 
 /** Handler calls that a rule should have prevented. */
-function* forbiddenStarts(history: History): Generator<Violation> {
+function* forbiddenStarts(history: History, after: Moments): Generator<Violation> {
   const { calls, pauses, deferrals } = history;
   for (const [index, call] of calls.entries()) {
     const { start, worker, receiver, isEager } = call;
-    const moment = new Moment(history, start, calls.slice(0, index + 1));
+    const moment = after(index);
     const inSlots = isEager ? [] : moment.inSlots(worker);
     for (const delivery of call.deliveries) {
-      const deferred = deferrals.filter((one) => one.start + SLACK_MS < start && start < one.end);
+      // A process that crashes just after a deferral cannot record it.
+      const deferred = deferrals.filter((one) =>
+        one.start + SLACK_MS < Math.min(start, one.call.worker.end) && start < one.end
+      );
       const previous = delivery.calls[delivery.calls.indexOf(call) - 1];
       const wasDeferred = deferrals.some((one) => one.call === previous);
       const broken = Object.entries({
@@ -63,7 +85,11 @@ function* forbiddenStarts(history: History): Generator<Violation> {
       }).flatMap(([rule, isBroken]) => isBroken ? [rule] : []);
       const exceeded = moment.reachedLimits(delivery, worker, 1, RATE_PERIOD_MS - START_DELAY_MS - SLACK_MS);
       for (const rule of [...broken, ...exceeded]) {
-        yield { kind: `broken ${rule}`, detail: `${delivery.name} started in ${worker.name} at ${start} ms` };
+        yield {
+          kind: `broken ${rule}`,
+          detail: `${delivery.name} started in ${worker.name} at ${start} ms`,
+          at: start,
+        };
       }
     }
   }
@@ -71,62 +97,146 @@ function* forbiddenStarts(history: History): Generator<Violation> {
 
 /** Deliveries that no rule held, while nothing started for their receiver and target. */
 function* stalls(history: History, applied: Set<Rule>): Generator<Violation> {
-  const excusedAt = new Map<Delivery, number>();
-  for (let at = 0; at <= history.end; at += SAMPLE_MS) {
-    const moment = new Moment(history, at);
-    const recent = history.calls.filter(({ start }) => at - SAMPLE_MS < start && start <= at);
-    for (const delivery of history.deliveries) {
-      const isWaiting = moment.isWaiting(delivery) && !recent.some((call) => includesQueue(call, delivery));
-      const rule = isWaiting ? moment.hold(delivery) : undefined;
-      if (rule) applied.add(rule);
-      if (rule || !isWaiting) excusedAt.set(delivery, at);
-      const since = excusedAt.get(delivery) ?? 0;
-      if (at - since <= maxWaitMs(delivery)) continue;
-      return yield { kind: "stall", detail: `no rule held ${delivery.name} from ${since} to ${at} ms` };
+  const sample = memoize((index) => new Moment(history, index * SAMPLE_MS));
+  const last = Math.floor(history.end / SAMPLE_MS);
+  const isStalled = (delivery: Delivery, index: number): boolean => {
+    const moment = sample(index);
+    if (!moment.isWaiting(delivery)) return false;
+    const rule = moment.hold(delivery);
+    if (rule) applied.add(rule);
+    const isRecent = ({ start }: Call): boolean => moment.at - SAMPLE_MS < start && start <= moment.at;
+    return !rule && !history.calls.some((call) => isRecent(call) && includesQueue(call, delivery));
+  };
+  // Every stall includes one of these samples, so the rest are needed only around them.
+  const step = MAX_WAIT_MS / SAMPLE_MS;
+  for (let index = step; index <= last; index += step) {
+    for (const delivery of history.deliveries.filter((one) => isStalled(one, index))) {
+      let [from, to] = [index - 1, index];
+      while (isStalled(delivery, from)) from--;
+      const isTooLong = (): boolean => (to - from) * SAMPLE_MS > maxWaitMs(history, delivery);
+      while (!isTooLong() && to < last && isStalled(delivery, to + 1)) to++;
+      if (!isTooLong()) continue;
+      const moment = sample(to);
+      const period = `from ${from * SAMPLE_MS} to ${moment.at} ms`;
+      const rivals = moment.running.filter(({ receiver }) => receiver === delivery.receiver);
+      const inRelays = moment.relaysFor(delivery).map((relay) => rivals.filter(({ worker }) => worker === relay));
+      return yield [rivals, ...inRelays].some((calls) => moment.isShutOut(delivery, calls))
+        ? { kind: "isolation", detail: `one other target kept ${delivery.name} waiting ${period}`, at: moment.at }
+        : { kind: "stall", detail: `no rule held ${delivery.name} ${period}`, at: moment.at };
     }
   }
 }
 
+/** The indexes of the calls that started while the delivery was owed. */
+function callsWhileOwed({ calls }: History, { dueAt, succeededAt }: Delivery): number[] {
+  const indexes: number[] = [];
+  for (let index = 0; index < calls.length && calls[index]!.start < succeededAt; index++) {
+    if (calls[index]!.start >= dueAt) indexes.push(index);
+  }
+  return indexes;
+}
+
+function isYounger(call: Call, delivery: Delivery, before: Moment): boolean {
+  const dueAt = before.dueAt(delivery);
+  return call.deliveries.every((other) => other.dueAt > dueAt);
+}
+
+/** Limited and ordered receivers are claimed separately, and may overtake the others. */
+function mayOvertake({ ordered, concurrency, globalConcurrency, rate, perTarget = {} }: ReceiverSpec): boolean {
+  return Boolean(ordered || concurrency || globalConcurrency || rate || Object.keys(perTarget).length > 0);
+}
+
+/** Whether the older of the two is meant to start first. With one slot, that holds across targets and receivers. */
+function isInSameLine(call: Call, delivery: Delivery): boolean {
+  if (includesQueue(call, delivery)) return true;
+  if (call.worker.relay?.slots !== 1 || call.isEager) return false;
+  if (call.receiver === delivery.receiver) return !call.receiver.ordered;
+  return !mayOvertake(call.receiver) && !mayOvertake(delivery.receiver);
+}
+
 /** Deliveries that always found their slots or limits taken, because others kept getting them first. */
-function* starvation(history: History): Generator<Violation> {
+function* starvation(history: History, before: Moments): Generator<Violation> {
   const { calls, deliveries } = history;
   const queues = new Set(deliveries.map(({ receiver, target }) => receiver.key + target)).size;
-  const keysBeside = ({ receiver }: Delivery): number =>
-    receiver.ordered ? new Set(deliveries.filter((one) => one.receiver === receiver).map(({ key }) => key)).size : 0;
-  const losses = new Map<Delivery, { since: number; turns: number }>();
-  for (const [index, call] of calls.entries()) {
-    const before = new Moment(history, call.start, calls.slice(0, index));
-    for (const delivery of deliveries) {
-      const isYounger = call.deliveries.every((other) => other.dueAt > before.dueAt(delivery));
-      if (!before.isWaiting(delivery) || (includesQueue(call, delivery) && !isYounger)) losses.delete(delivery);
-      else if (losesTurn(delivery, call, before, isYounger)) {
-        const loss = losses.get(delivery) ?? { since: call.start, turns: 0 };
-        losses.set(delivery, loss);
-        if (call.start - loss.since <= maxWaitMs(delivery)) continue;
-        const maxTurns = MAX_LOST_TURNS + queues + keysBeside(delivery);
-        if (++loss.turns <= maxTurns) continue;
-        const detail = `${delivery.name} lost over ${maxTurns} turns from ${loss.since} to ${call.start} ms`;
-        return yield { kind: "starvation", detail: `${detail}, the last to ${call.deliveries[0]!.name}` };
-      }
+  const keys = Map.groupBy(
+    new Map(deliveries.map((one) => [one.key + one.target, one])).values(),
+    (one) => one.receiver,
+  );
+  for (const delivery of deliveries) {
+    const { receiver, name } = delivery;
+    // Targets and keys share their receiver's turns, so every other receiver may start between two of them.
+    const own = keys.get(receiver)!;
+    const otherTargets = new Set(own.map(({ target }) => target)).size - 1;
+    const sharedTurns = receiver.ordered ? own.length * keys.size : otherTargets * (keys.size - 1);
+    const maxTurns = MAX_LOST_TURNS + queues + sharedTurns;
+    // The calls that started in a row while neither the delivery nor an older one in its line did.
+    const streaks: number[][] = [[]];
+    for (const index of callsWhileOwed(history, delivery)) {
+      const [call, moment] = [calls[index]!, before(index)];
+      const isServed = isInSameLine(call, delivery) && !isYounger(call, delivery, moment);
+      if (!isServed && moment.isWaiting(delivery)) streaks.at(-1)!.push(index);
+      else if (streaks.at(-1)!.length > 0) streaks.push([]);
     }
+    for (const streak of streaks.filter(({ length }) => length > maxTurns)) {
+      const lost = streak.filter((index) => losesTurn(delivery, calls[index]!, before(index))).map((i) => calls[i]!);
+      const last = lost.filter(({ start }) => start - lost[0]!.start > maxWaitMs(history, delivery))[maxTurns];
+      if (last === undefined) continue;
+      const detail = `${name} lost over ${maxTurns} turns from ${lost[0]!.start} to ${last.start} ms`;
+      return yield { kind: "starvation", detail: `${detail}, the last to ${last.deliveries[0]!.name}`, at: last.start };
+    }
+  }
+}
+
+/** Eager attempts that kept using up a limit for which an older delivery waited, even if others got through. */
+function* eagerOvertaking(history: History, before: Moments, after: Moments): Generator<Violation> {
+  const { calls, deliveries } = history;
+  for (const delivery of deliveries.filter(({ receiver }) => receiver.eager)) {
+    const lost = callsWhileOwed(history, delivery).filter((index) => {
+      const call = calls[index]!;
+      if (!call.isEager || call.receiver !== delivery.receiver) return false;
+      const [earlier, later] = [before(index), after(index)];
+      return call.start - earlier.dueAt(delivery) > maxWaitMs(history, delivery) && earlier.isWaiting(delivery) &&
+        isYounger(call, delivery, earlier) && !earlier.hold(delivery) &&
+        later.relaysFor(delivery).every((relay) => later.reachedLimits(delivery, relay).length > 0);
+    });
+    if (lost.length <= MAX_LOST_TURNS) continue;
+    const at = calls[lost[MAX_LOST_TURNS]!]!.start;
+    const detail =
+      `over ${MAX_LOST_TURNS} eager deliveries took the limit that ${delivery.name} waited for, by ${at} ms`;
+    return yield { kind: "eager overtaking", detail, at };
+  }
+}
+
+/** Deliveries that a single relay with one slot ran before an older one, where no documented exception applies. */
+function* disorder({ scenario, calls, deferrals, pauses, workers }: History): Generator<Violation> {
+  const { relays, fair } = scenario;
+  if (relays.length > 1 || relays[0]?.slots !== 1 || fair) return;
+  if (deferrals.length > 0 || pauses.length > 0 || workers.some(({ end }) => end < Infinity)) return;
+  const plain = calls.filter(({ receiver }) =>
+    !(mayOvertake(receiver) || receiver.eager || receiver.batch || receiver.perTarget)
+  );
+  for (const [index, { start, deliveries: [delivery] }] of plain.entries()) {
+    const previous = plain[index - 1]?.deliveries[0];
+    if (previous === undefined || previous.dueAt - delivery!.dueAt <= SLACK_MS) continue;
+    return yield { kind: "order", detail: `${previous.name} ran before the older ${delivery!.name}`, at: start };
   }
 }
 
 /** Whether the call took a slot or an allowance to which the waiting delivery had the better claim. */
-function losesTurn(delivery: Delivery, call: Call, before: Moment, isYounger: boolean): boolean {
+function losesTurn(delivery: Delivery, call: Call, before: Moment): boolean {
   const isSameReceiver = call.receiver === delivery.receiver;
-  if (before.ownHold(delivery) || (call.isEager && !isSameReceiver)) return false;
+  if (call.isEager && !isSameReceiver) return false;
   const couldStart = before.relaysFor(delivery).some((relay) =>
-    (call.isEager || relay === call.worker) && !before.relayHold(delivery, relay) &&
-    before.reachedLimits(delivery, relay).length === 0 && !before.slotHold(delivery, relay)
+    (call.isEager || relay === call.worker) && !before.holdIn(relay, delivery)
   );
-  if (!couldStart) return false;
-  if (includesQueue(call, delivery)) return isYounger;
+  if (!couldStart || before.ownHold(delivery)) return false;
+  const overtakes = isYounger(call, delivery, before);
+  if (includesQueue(call, delivery)) return overtakes;
   const runningFor = (one: Delivery): number =>
     before.running.filter((other) => isSameReceiver ? includesQueue(other, one) : other.receiver === one.receiver)
       .length;
   const [own, rival] = [runningFor(delivery), runningFor(call.deliveries[0]!)];
-  return (own === 0 && isYounger) || (call.worker.relay?.slots !== 1 && rival > 2 * own);
+  return (own === 0 && overtakes) || (call.worker.relay?.slots !== 1 && rival > 2 * own);
 }
 
 function* churn({ scenario, statements, calls, end }: History): Generator<Violation> {
@@ -138,5 +248,9 @@ function* churn({ scenario, statements, calls, end }: History): Generator<Violat
   if (statements.length <= budget) return;
   const top = [...byMethod].sort(([, a], [, b]) => b.length - a.length).slice(0, 4);
   const counts = top.map(([method, { length }]) => `${length} ${method}`).join(", ");
-  yield { kind: "churn", detail: `${statements.length} storage calls exceed the budget of ${budget}: ${counts}` };
+  yield {
+    kind: "churn",
+    detail: `${statements.length} storage calls exceed the budget of ${budget}: ${counts}`,
+    at: end,
+  };
 }

@@ -2,43 +2,35 @@
  * Replays a scenario of the progress checker, and prints its timeline and violations.
  * Usage: replay.ts BACKEND SCENARIO [--statements]
  *
- * SCENARIO is JSON or a seed. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
+ * SCENARIO is JSON, a seed or the title of an example. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
  * @module
  */
 import { run } from "./run.ts";
 import process from "node:process";
-import { backendNamed } from "../backends.ts";
 import { serversForProof } from "../servers.ts";
+import { openerOf } from "./check.ts";
+import { EXAMPLES } from "./examples.ts";
 import { judge } from "./oracle.ts";
-import { generate } from "./scenario.ts";
+import { generate, type Scenario } from "./scenario.ts";
+import { timeline } from "./timeline.ts";
+
+function scenarioOf(text = ""): Scenario | undefined {
+  if (/^\d+$/.test(text)) return generate(Number(text));
+  return text.startsWith("{") ? JSON.parse(text) : EXAMPLES[text];
+}
 
 async function main([name, text, flag]: string[]): Promise<number> {
-  const backend = backendNamed(name);
-  if (!backend || !text) {
-    console.error("Usage: replay.ts Postgres|libSQL|MySQL JSON|SEED [--statements]");
+  const [open, scenario] = [openerOf(name), scenarioOf(text)];
+  if (!open || !scenario) {
+    console.error("Usage: replay.ts memory|Postgres|libSQL|MySQL JSON|SEED|TITLE [--statements]");
     return 2;
   }
-  await using servers = backend.name === "libSQL" ? undefined : await serversForProof(backend.name === "MySQL");
+  await using servers = name === "Postgres" || name === "MySQL" ? await serversForProof(name === "MySQL") : undefined;
   Object.assign(process.env, servers?.env);
-  await using database = await backend.openForOne();
-  const given = JSON.parse(text);
-  const history = await run(database.storage, typeof given === "number" ? generate(given) : given);
-
-  const lines: [at: number, text: string][] = [];
-  for (const { at, worker, method, rows } of flag === "--statements" ? history.statements : []) {
-    lines.push([at, `  ${worker.name} ${method} ${rows ?? ""}`]);
-  }
-  for (const { start, end, worker, isEager, deliveries } of history.calls) {
-    const names = deliveries.map(({ name }) => name).join(" ");
-    lines.push([start, `${worker.name} runs ${names}${isEager ? " eagerly" : ""} until ${end}`]);
-  }
-  for (const { start, end, delivery } of history.deferrals) lines.push([start, `${delivery.name} defers until ${end}`]);
-  for (const { start, end, subject } of history.pauses) {
-    lines.push([start, `${JSON.stringify(subject)} is paused until ${end}`]);
-  }
-  for (const { name, end } of history.workers) if (end < Infinity) lines.push([end, `${name} crashes`]);
-  console.log(JSON.stringify(history.scenario));
-  for (const [at, line] of lines.sort(([a], [b]) => a - b)) console.log(`${at}`.padStart(6), line);
+  await using database = await open();
+  const history = await run(database.storage, scenario);
+  console.log(JSON.stringify(scenario));
+  console.log(timeline(history, { statements: flag === "--statements" }).join("\n"));
   const violations = judge(history);
   console.log(violations.map(({ kind, detail }) => `${kind}: ${detail}`).join("\n") || "No violations");
   return violations.length === 0 ? 0 : 1;

@@ -4,8 +4,6 @@ import { LEASE_MS, type Limits, RATE_PERIOD_MS, type ReceiverSpec } from "./scen
 
 /** A target counts as slow once an attempt has run this long. */
 const SLOW_MS = 1_000;
-/** How long a firing process keeps eager deliveries for which it has no slot. */
-const EAGER_WAIT_MS = 1_000;
 /** How long it takes to record a start against a rate limit. */
 const RECORD_MS = 10;
 
@@ -13,7 +11,6 @@ export const RULES = [
   "pause",
   "ordering key",
   "lease of a crashed process",
-  "claim of a firing process",
   "no relay",
   "deferral",
   "trial delivery",
@@ -75,6 +72,8 @@ export class Moment {
   readonly #history: History;
   readonly #started: readonly Call[];
   readonly running: readonly Call[];
+  /** The results of `holdIn` by relay, receiver and target. */
+  readonly #holds = new Map<string, Rule | undefined>();
 
   /** @param started the calls so far, to tell apart those of one millisecond */
   constructor(history: History, readonly at: number, started = history.calls.filter(({ start }) => start <= at)) {
@@ -85,7 +84,7 @@ export class Moment {
 
   /** Whether the delivery is due and not running. */
   isWaiting(delivery: Delivery): boolean {
-    return this.at < delivery.succeededAt && this.dueAt(delivery) <= this.at &&
+    return this.at < delivery.succeededAt && delivery.dueAt <= this.at && this.dueAt(delivery) <= this.at &&
       !delivery.calls.some((call) => contains(call, this.at));
   }
 
@@ -108,10 +107,20 @@ export class Moment {
   hold(delivery: Delivery): Rule | undefined {
     const own = this.ownHold(delivery);
     if (own) return own;
-    const holds = this.relaysFor(delivery).map((relay) =>
-      this.relayHold(delivery, relay) ?? this.reachedLimits(delivery, relay)[0] ?? this.slotHold(delivery, relay)
-    );
+    const holds = this.relaysFor(delivery).map((relay) => this.holdIn(relay, delivery));
     return holds.includes(undefined) ? undefined : holds[0] ?? "no relay";
+  }
+
+  /** The rule that keeps this relay from starting anything for the delivery's receiver and target, if any. */
+  holdIn(relay: Worker, delivery: Delivery): Rule | undefined {
+    const key = `${relay.name} ${delivery.receiver.key} ${delivery.target}`;
+    if (!this.#holds.has(key)) {
+      this.#holds.set(
+        key,
+        this.relayHold(delivery, relay) ?? this.#limitHold(delivery, relay) ?? this.#slotHold(delivery, relay),
+      );
+    }
+    return this.#holds.get(key);
   }
 
   /** Rules that apply in every relay. */
@@ -119,17 +128,18 @@ export class Moment {
     const { deliveries, pauses, workers } = this.#history;
     if (pauses.some((pause) => contains(pause, this.at) && isPausedBy(pause, delivery))) return "pause";
     if (this.isBehindKey(delivery)) return "ordering key";
-    const isFiredWith = (call: Call): boolean => call.isEager && call.deliveries[0]!.dueAt === delivery.dueAt;
-    if (this.at < delivery.dueAt + EAGER_WAIT_MS && this.running.some(isFiredWith)) return "claim of a firing process";
     // A relay keeps its claim on a suspect, and the suspect's global slot, while its other handlers end.
     const isDraining = (relay: Worker): boolean => this.relayHold(delivery, relay) === "crash suspect";
     const { globalConcurrency, perTarget } = delivery.receiver;
     const needsGlobalSlot = globalConcurrency || perTarget?.globalConcurrency;
-    const blockers = needsGlobalSlot ? deliveries.filter(({ receiver }) => receiver === delivery.receiver) : [delivery];
-    const hasSuspect = blockers.some((one) => one.suspectedAt <= this.at && this.at < one.succeededAt);
+    const isSuspected = (one: Delivery): boolean =>
+      one.suspectedAt <= this.at && this.at < one.succeededAt && one.receiver === delivery.receiver;
+    const hasSuspect = needsGlobalSlot ? deliveries.some(isSuspected) : isSuspected(delivery);
     if (hasSuspect && this.relaysFor(delivery).some(isDraining)) return "crash suspect";
-    // The process may have held this delivery, or a global slot that it needs.
-    const since = needsGlobalSlot ? 0 : delivery.dueAt;
+    // The process may have held this delivery, an earlier one of its key, or a global slot that it needs.
+    const isOfKey = (one: Delivery): boolean => one.key === delivery.key && sameQueue(one, delivery);
+    const first = delivery.receiver.ordered ? deliveries.find(isOfKey)! : delivery;
+    const since = needsGlobalSlot ? 0 : first.dueAt;
     if (workers.some(({ end }) => since <= end && contains({ start: end, end: end + LEASE_MS }, this.at))) {
       return "lease of a crashed process";
     }
@@ -188,39 +198,72 @@ export class Moment {
     return reached;
   }
 
+  /** Rules about a receiver's limits. They do not excuse one target that has taken all of the receiver's slots. */
+  #limitHold(delivery: Delivery, worker: Worker): Rule | undefined {
+    const { receiver } = delivery;
+    const all = this.running.filter((call) => call.receiver === receiver);
+    const local = all.filter((call) => call.worker === worker);
+    const isExcused = (rule: Rule): boolean =>
+      !(rule === "concurrency" && this.isShutOut(delivery, local)) &&
+      !(rule === "globalConcurrency" && this.isShutOut(delivery, all));
+    return this.reachedLimits(delivery, worker).find(isExcused) ??
+      this.#targetHold(delivery, worker, local, receiver.concurrency ?? Infinity) ??
+      this.#targetHold(delivery, worker, all, receiver.globalConcurrency ?? Infinity);
+  }
+
+  /** Whether these calls of the delivery's receiver are all for one other target, and so use its reserve. */
+  isShutOut(delivery: Delivery, calls: readonly Call[]): boolean {
+    const targets = new Set(calls.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
+    return calls.length > 1 && targets.size === 1 && !targets.has(delivery.target) && !this.#wasSlow(delivery) &&
+      calls.every(({ worker }) => this.#reservedSlots(worker) > 0);
+  }
+
   /** Rules about a relay's slots. They do not excuse one receiver or target that has taken them all. */
-  slotHold(delivery: Delivery, worker: Worker): Rule | undefined {
+  #slotHold(delivery: Delivery, worker: Worker): Rule | undefined {
     const { slots } = worker.relay!;
-    const { receivers, reservedSlots = Math.min(3, Math.floor(slots / 2)) } = this.#history.scenario;
+    const reservedSlots = this.#reservedSlots(worker);
     const running = this.inSlots(worker);
-    const own = running.filter(({ receiver }) => receiver === delivery.receiver);
-    const busy = new Set(running.map(({ receiver }) => receiver));
+    const byReceiver = Map.groupBy(running, ({ receiver }) => receiver);
+    const own = byReceiver.get(delivery.receiver) ?? [];
     const free = slots - running.length;
-    const isIsolated = slots > 1 && reservedSlots > 0 && busy.size === 1;
-    if (own.length === 0) return free === 0 && !isIsolated ? "no free slot" : undefined;
+    const isAlone = slots > 1 && reservedSlots > 0 && byReceiver.size === 1;
+    if (own.length === 0) return free === 0 && !isAlone ? "no free slot" : undefined;
+    if (isAlone && this.isShutOut(delivery, own)) return undefined;
+    if (free === 0) return isAlone && this.#isBehindCrowd(delivery, own) ? undefined : "no free slot";
 
-    const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
-    if (isIsolated && own.length > 1 && targets.size === 1 && !targets.has(delivery.target)) return undefined;
-    if (free === 0) return isIsolated && this.#isBehindCrowd(delivery, own) ? undefined : "no free slot";
+    const others = this.#history.scenario.receivers.filter((one) => one !== delivery.receiver && serves(worker, one));
     // A busy fan-out receiver may have an idle target.
-    const idle = receivers.filter((other) =>
-      other !== delivery.receiver && serves(worker, other) && (!busy.has(other) || other.perTarget)
-    );
-    const available = free - Math.min(reservedSlots, idle.length);
-    // A smaller rival with a backlog keeps an equal share, which includes a slot for its own idle targets.
-    const rivals = idle.filter((other) => {
-      const held = running.filter(({ receiver }) => receiver === other).length;
-      return held > 0 && held < Math.min(own.length, capOf(other) - 1) &&
-        this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
-    });
-    if (available <= rivals.length) return "reserved slots";
-    if (available <= rivals.length + this.#lingering(worker, delivery.receiver)) return "no free slot";
-    if (!delivery.receiver.perTarget) return undefined;
+    const idle = others.filter((other) => !byReceiver.has(other) || other.perTarget);
+    // While it has a backlog and its limits let it grow, it also keeps its share, of which a fifth stays free.
+    let keptForTargets = 0;
+    for (const other of idle) {
+      const held = byReceiver.get(other)?.length ?? 0;
+      const hasBacklog = this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
+      if (hasBacklog && held < capOf(other) - 1) keptForTargets += Math.ceil(held / 4);
+    }
+    const unreserved = free - Math.min(reservedSlots, idle.length) - keptForTargets;
+    if (unreserved <= 0) return "reserved slots";
+    const available = unreserved - this.#lingering(worker, delivery.receiver);
+    if (available <= 0) return "no free slot";
+    return this.#targetHold(delivery, worker, own, Math.min(own.length + available, capOf(delivery.receiver)));
+  }
 
-    const share = Math.min(own.length + available, capOf(delivery.receiver));
-    const wasSlow = this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
-    if ((targets.has(delivery.target) || wasSlow) && own.length >= Math.floor(share / 2)) return "target's share";
-    if (share - own.length === 1 && this.#isInCrowd(delivery, worker)) return "last slot";
+  /** Rules about how targets share some slots of their receiver, of which `calls` use a part. */
+  #targetHold(delivery: Delivery, worker: Worker, calls: readonly Call[], slots: number): Rule | undefined {
+    if (!delivery.receiver.perTarget || calls.length === 0 || calls.length >= slots) return undefined;
+    if (calls.length >= Math.floor(slots / 2)) {
+      if (calls.some((call) => includesQueue(call, delivery)) || this.#wasSlow(delivery)) return "target's share";
+    }
+    if (slots - calls.length === 1 && this.#isInCrowd(delivery, worker)) return "last slot";
+  }
+
+  #reservedSlots({ relay }: Worker): number {
+    if (relay?.slots === 1) return 0;
+    return this.#history.scenario.reservedSlots ?? Math.min(3, Math.floor((relay?.slots ?? Infinity) / 2));
+  }
+
+  #wasSlow(delivery: Delivery): boolean {
+    return this.#started.some((call) => call.end - call.start >= SLOW_MS && includesQueue(call, delivery));
   }
 
   /** How many of the relay's slots may be held by other receivers' batches that are still filling. */
@@ -234,15 +277,17 @@ export class Moment {
   /** Whether the calls are the only ones so far, all for other targets that appeared together and far outnumber them. */
   #isBehindCrowd(delivery: Delivery, calls: readonly Call[]): boolean {
     const { load } = calls[0]!.deliveries[0]!;
-    const isCrowd = !load.everyMs && Math.min(load.count, load.targets ?? 1) >= 2 * calls.length;
+    const isCrowd = !load.everyMs && !load.backToBack && Math.min(load.count, load.targets ?? 1) >= 2 * calls.length;
     return isCrowd && calls.length > 2 && load !== delivery.load && !delivery.receiver.batch &&
       this.#started.every((call) => calls.includes(call) && call.deliveries[0]!.load === load);
   }
 
-  /** Whether the relay has not tried the delivery's target, and has chosen several others while it waited. */
+  /** Whether the delivery's target is new to the relay, and several others have started while it waited. */
   #isInCrowd(delivery: Delivery, worker: Worker): boolean {
-    const calls = this.#started.filter((call) => call.worker === worker && call.receiver === delivery.receiver);
-    if (calls.some((call) => call.end <= this.at && includesQueue(call, delivery))) return false;
+    const calls = this.#started.filter((call) => call.receiver === delivery.receiver);
+    if (calls.some((call) => call.worker === worker && call.end <= this.at && includesQueue(call, delivery))) {
+      return false;
+    }
     const { dueAt } = this.#history.deliveries.find((other) => sameQueue(other, delivery))!;
     const chosen = calls.filter(({ start }) => start >= dueAt).flatMap(({ deliveries }) => deliveries);
     return new Set(chosen.map(({ target }) => target)).size >= 2;

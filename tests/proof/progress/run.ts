@@ -2,10 +2,11 @@
 import { Process, Simulation, sleep } from "./simulation.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as owed from "../../../mod.ts";
+import type { ClaimedDelivery } from "../../../src/storage/records.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { realSleep } from "../../../src/util/clock.ts";
-import { HORIZON_MS, LEASE_MS, POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
+import { eventCount, HORIZON_MS, LEASE_MS, POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
 import type { Limits, Load, ReceiverSpec, RelaySpec, Scenario } from "./scenario.ts";
 
 const RESTART_MS = 100;
@@ -81,12 +82,12 @@ function limitOptions({ concurrency, globalConcurrency, rate }: Limits): object 
   };
 }
 
-function receiverOptions(spec: ReceiverSpec): object {
+function receiverOptions(spec: ReceiverSpec, mayBeEager: boolean): object {
   const { lane = "default", ordered = false, eager = false, dueMs, perTarget } = spec;
   return {
     lane,
     ordered,
-    eager,
+    eager: eager && mayBeEager,
     giveUpAfter: { days: 1 },
     ...limitOptions(spec),
     ...dueMs && { due: ms(dueMs) },
@@ -99,14 +100,21 @@ function receiverOptions(spec: ReceiverSpec): object {
 export async function run(storage: Storage, scenario: Scenario): Promise<History> {
   const simulation = new Simulation(realSleep);
   const history = new History(scenario);
+  // Eager delivery yields only to relays with a recent heartbeat, and later heartbeats run in real time.
+  const report = JSON.stringify({ kind: "relay", lanes: ["default", "other"] });
+  await storage.heartbeats!.write("previous relay", report, HORIZON_MS, simulation.clock.now());
   const byName = new Map<string, Delivery>();
   const events = new Map(
     scenario.receivers.map((spec) => [spec, owed.event<Payload>(`${spec.key}.fired`, { key: ({ key }) => key })]),
   );
-  const spawn = (process: Process, work: () => Promise<unknown>): void =>
-    void process.run(work).catch((error) => history.errors.push(error));
+  const onError = (error: unknown): void => void history.errors.push(error);
+  const spawn = (process: Process, work: () => Promise<unknown>): Promise<unknown> => process.run(work).catch(onError);
+  /** Fired deliveries that have yet to start their last attempt. */
+  const unstarted = new Set<Delivery>();
+  const total = eventCount(scenario);
+  const ended = new AbortController();
   const operator = start(undefined);
-  let producer = start(undefined, !scenario.firesInRelay);
+  let producer = scenario.firesInRelay ? operator : start(undefined, true);
 
   function start(relay: RelaySpec | undefined, isProducer = false): { process: Process; outbox: owed.Outbox } {
     const process = new Process(simulation);
@@ -117,7 +125,10 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
     function crash(): Promise<never> {
       process.hasCrashed = true;
       worker.end = simulation.now;
-      for (const call of history.calls) if (call.worker === worker) call.end = Math.min(call.end, worker.end);
+      for (const call of history.calls.filter((one) => one.worker === worker && one.end === Infinity)) {
+        call.end = worker.end;
+        for (const delivery of call.deliveries) unstarted.add(delivery);
+      }
       inRelay.exit(() =>
         spawn(operator.process, async () => {
           await sleep(RESTART_MS);
@@ -133,9 +144,12 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
       const { receiver } = deliveries[0]!;
       const call = { worker, receiver, deliveries, isEager: !inRelay.getStore(), start: simulation.now, end: Infinity };
       for (const { calls } of [history, ...deliveries]) calls.push(call);
+      // A crash may have lost an earlier success.
+      for (const delivery of deliveries) delivery.succeededAt = Infinity;
       if (deliveries.some(({ isFirst, calls, load }) => isFirst && calls.length <= (load.crashes ?? 0))) {
         await sleep(1).then(crash);
       }
+      for (const delivery of deliveries) if (!delivery.isFirst || !delivery.load.defers) unstarted.delete(delivery);
       await sleep(Math.max(...deliveries.map(({ load }) => load.takesMs ?? 5)));
       call.end = simulation.now;
       for (const [index, delivery] of deliveries.entries()) {
@@ -144,22 +158,26 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
           const { pauses, forMs } = defers;
           history.deferrals.push({ call, delivery, pauses, start: call.end, end: call.end + forMs });
           fail(index, new owed.RetryAfter(ms(forMs), { counts: false, pauses }));
-        } else delivery.succeededAt = call.end;
+        } else {
+          delivery.succeededAt = call.end;
+          unstarted.delete(delivery);
+        }
       }
     }
 
     const receivers = [...events].map(([spec, event]) => {
       const { key, batch } = spec;
-      if (!batch) return owed.receiver(event, key, (payload) => handle([payload], rethrow), receiverOptions(spec));
+      const options = receiverOptions(spec, isProducer || relay !== undefined);
+      if (!batch) return owed.receiver(event, key, (payload) => handle([payload], rethrow), options);
       return owed.receiver(event, key, (payloads, ctx) => handle(payloads, (i, error) => ctx.fail(i, error)), {
-        ...receiverOptions(spec),
+        ...options,
         batch: { max: batch.max, ...batch.lingerMs && { linger: ms(batch.lingerMs) } },
       });
     });
     const { reservedSlots, batchSize = 100, fair } = scenario;
     const outbox = process.run(() =>
       testOutbox({
-        storage: process.connect(storage, (method, result) => onStatement(worker, method, result)),
+        storage: process.connect(storage, (method, result) => onStatement(worker, method, result), onError),
         clock: simulation.clock,
         receivers,
         lanes: fair ? { default: { order: "fair" } } : {},
@@ -174,13 +192,13 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
     );
     if (relay) {
       const options = { concurrency: relay.slots, lane: relay.defaultLaneOnly ? "default" : null, workerId: name };
-      spawn(process, () => inRelay.run(true, () => owed.runRelay(outbox, options)));
+      spawn(process, () => inRelay.run(true, () => owed.runRelay(outbox, { ...options, signal: ended.signal })));
     }
     return { process, outbox };
   }
 
   function onStatement(worker: Worker, method: string, result: unknown): void {
-    const rows = [result, ...Object.values(result ?? {})].find(Array.isArray);
+    const rows: ClaimedDelivery[] | undefined = Array.isArray(result) ? result : Object(result).rows;
     history.statements.push({ at: simulation.now, worker, method, rows: rows?.length });
     // Handlers cannot see lapses, which a delivery also collects while it is only prefetched.
     for (const row of rows ?? []) {
@@ -197,10 +215,11 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
       key: `${prefix}/${i % (load.keys ?? Infinity)}`,
     }));
     await sleep(load.at ?? 0);
-    for (const group of load.everyMs ? payloads.map((payload) => [payload]) : [payloads]) {
+    for (const group of load.everyMs || load.backToBack ? payloads.map((payload) => [payload]) : [payloads]) {
       while (producer.process.hasCrashed) await sleep(RESTART_MS);
-      spawn(producer.process, () =>
-        producer.outbox.transaction(async (tx) => {
+      const { process, outbox } = load.notEager ? operator : producer;
+      const firing = spawn(process, () =>
+        outbox.transaction(async (tx) => {
           await owed.fireAll(tx, group.map((payload) => events.get(receiver)!(payload)));
           for (const payload of group) {
             const times = {
@@ -211,9 +230,10 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
             const delivery = { ...payload, ...times, receiver, load, isFirst: payload === payloads[0], calls: [] };
             history.deliveries.push(delivery);
             byName.set(payload.name, delivery);
+            unstarted.add(delivery);
           }
         }));
-      await sleep(load.everyMs ?? 0);
+      await (load.backToBack ? firing : sleep(load.everyMs ?? 0));
     }
   }
 
@@ -240,20 +260,18 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
     if (i === 0 && scenario.firesInRelay) producer = start(relay, true);
     else start(relay);
   }
-  let expected = 0;
   for (const receiver of scenario.receivers) {
     for (const [i, load] of receiver.loads.entries()) {
-      expected += load.count;
       for (const script of [fireLoad, pauseLoad]) {
         spawn(operator.process, () => script(receiver, load, receiver.key + i));
       }
     }
   }
-  await simulation.runUntil(() =>
-    simulation.now >= HORIZON_MS ||
-    (byName.size === expected && history.deliveries.every(({ succeededAt }) => succeededAt < Infinity))
-  );
+  const isDone = (): boolean => (byName.size === total && unstarted.size === 0) || history.errors.length > 0;
+  await simulation.runUntil(scenario.endMs ?? HORIZON_MS, isDone);
   history.end = simulation.now;
+  // Time has stopped, so nothing more happens. Bun would keep a relay whose signal has not aborted in memory.
+  operator.process.run(() => ended.abort());
   return history;
 }
 

@@ -6,6 +6,8 @@
  * @module
  */
 import { AsyncLocalStorage } from "node:async_hooks";
+import { getBuiltinModule, nextTick, versions } from "node:process";
+import nodeTimers from "node:timers";
 import type { Storage } from "../../../src/storage/storage.ts";
 import type { Clock } from "../../../src/util/clock.ts";
 import { turn } from "../../support/fake_time.ts";
@@ -17,10 +19,14 @@ const EPOCH_MS = Date.UTC(2100, 0, 1);
 const TURNS_PER_EVENT = 4;
 const STORAGE_LATENCY_MS = 2;
 
+const canCountImmediates = "bun" in versions;
+/** How many `setImmediate` callbacks have yet to run, where they can be counted. */
+let immediates = 0;
 const current = new AsyncLocalStorage<Process | undefined>();
 
 class Timer {
-  constructor(readonly process: Process, readonly at: number, readonly run: () => unknown) {}
+  /** @param run undefined once the timer is cleared */
+  constructor(readonly process: Process, public run: (() => unknown) | undefined) {}
   unref(): this {
     return this;
   }
@@ -31,30 +37,49 @@ export class Simulation {
   /** Virtual milliseconds since the start. */
   now = 0;
   readonly random: Random = new Random(1);
-  readonly timers: Set<Timer> = new Set();
-  /** Storage calls in progress. Time stands still until they return. */
-  readonly pending: Set<Promise<unknown>> = new Set();
+  /** By the time at which they fire. */
+  readonly timers: Map<number, Timer[]> = new Map();
   readonly listeners: (() => void)[] = [];
   readonly clock: Clock;
+  /** Storage calls that reach the database in this millisecond. */
+  readonly #statements: (() => Promise<void>)[] = [];
 
   constructor(sleep: Clock["sleep"]) {
     this.clock = { now: () => BigInt(EPOCH_MS + this.now) * 1000n, monotonic: () => this.now, sleep };
   }
 
-  /** Runs timers in order until the condition holds or none is left. */
-  async runUntil(isDone: () => boolean): Promise<void> {
-    while (true) {
-      do {
-        await Promise.allSettled(this.pending);
-        for (let i = 0; i < TURNS_PER_EVENT; i++) await turn();
-      } while (this.pending.size > 0);
-      if (isDone() || this.timers.size === 0) return;
-      const next = [...this.timers].reduce((first, timer) => timer.at < first.at ? timer : first);
-      this.timers.delete(next);
-      this.now = next.at;
-      if (!next.process.hasCrashed) next.run();
+  /** Runs a storage call by itself at the end of this millisecond. Time stands still until it returns. */
+  send(statement: () => Promise<void>): void {
+    this.#statements.push(statement);
+  }
+
+  /** Runs each millisecond's timers, immediates and storage calls, until the condition holds or `endMs` is reached. */
+  async runUntil(endMs: number, isDone: () => boolean): Promise<void> {
+    await microtasks();
+    while (!isDone() && this.now < endMs) {
+      const timers = this.timers.get(++this.now);
+      if (timers === undefined) continue;
+      for (const timer of timers) {
+        if (timer.run === undefined || timer.process.hasCrashed) continue;
+        timer.run();
+        await microtasks();
+      }
+      this.timers.delete(this.now);
+      for (let turns = 0; mayHaveImmediates(turns); turns++) await turn();
+      if (this.#statements.length === 0) continue;
+      for (const statement of this.#statements.splice(0)) await statement();
+      for (let turns = 0; mayHaveImmediates(turns); turns++) await turn();
     }
   }
+}
+
+function mayHaveImmediates(turnsSoFar: number): boolean {
+  return turnsSoFar < TURNS_PER_EVENT && (immediates > 0 || !canCountImmediates);
+}
+
+/** Resolves when no microtask is left, at half the cost of a turn of the event loop. */
+function microtasks(): Promise<void> {
+  return new Promise((resolve) => nextTick(resolve));
 }
 
 /** A simulated process. After a crash its timers never fire and its storage calls never return. */
@@ -67,30 +92,61 @@ export class Process {
     return current.run(this, work);
   }
 
-  /** Wraps a real storage so that calls take virtual time and never overlap. Notifications are simulated. */
-  connect(storage: Storage, onCall: (method: string, result: unknown) => void): Storage {
-    const { listeners, pending } = this.simulation;
-    const call = async (method: string, send: () => unknown): Promise<unknown> => {
+  /** Calls back in this process after at least a millisecond. */
+  after(ms: number, run: () => unknown): Timer {
+    const { now, timers } = this.simulation;
+    const at = now + Math.max(1, Math.ceil(ms));
+    const timer = new Timer(this, run);
+    if (!timers.get(at)?.push(timer)) timers.set(at, [timer]);
+    return timer;
+  }
+
+  /**
+   * Wraps a storage so that calls take virtual time and never overlap. Notifications are simulated.
+   * Failures are reported too, because a relay would only log them.
+   */
+  connect(
+    storage: Storage,
+    onCall: (method: string, result: unknown) => void,
+    onError: (error: unknown) => void,
+  ): Storage {
+    const { simulation } = this;
+    const execute = async (method: string, send: () => unknown): Promise<unknown> => {
+      try {
+        const result = await send();
+        onCall(method, result);
+        return result;
+      } catch (error) {
+        onError(error);
+        throw error;
+      }
+    };
+    const call = (method: string, send: () => unknown): Promise<unknown> => {
       // Calls inside a transaction run outside the process, as part of the `transaction` call.
-      const isOutermost = current.getStore() !== undefined;
-      if (isOutermost) await sleep(STORAGE_LATENCY_MS / 2);
-      const reply = current.run(undefined, async () => await send());
-      pending.add(reply);
-      onCall(method, await reply.finally(() => pending.delete(reply)));
-      if (isOutermost) await sleep(STORAGE_LATENCY_MS / 2);
-      return await reply;
+      if (current.getStore() === undefined) return execute(method, send);
+      return new Promise((resolve, reject) => {
+        const reply = (settle: (value: unknown) => void) => (value: unknown) =>
+          void this.after(STORAGE_LATENCY_MS / 2, () => settle(value));
+        const statement = () => execute(method, send).then(reply(resolve), reply(reject));
+        this.after(STORAGE_LATENCY_MS / 2, () => simulation.send(statement));
+      });
     };
     const wrap = <T extends object>(target: T, prefix: string, overrides: Partial<T> = {}): T =>
-      new Proxy({} as T, {
-        get: (_, name: string) => {
-          if (name in overrides) return Reflect.get(overrides, name);
-          const member: unknown = Reflect.get(target, name);
+      new Proxy(overrides as T, {
+        get: (members, name) => {
+          if (name in members) return Reflect.get(members, name);
+          let member: unknown = Reflect.get(target, name);
           if (typeof member === "function") {
-            return (...args: unknown[]) => call(prefix + name, () => member.apply(target, args));
+            const [method, label] = [member, prefix + String(name)];
+            member = (...args: unknown[]) => call(label, () => method.apply(target, args));
+          } else if (member && typeof member === "object" && !Array.isArray(member)) {
+            member = wrap(member, `${String(name)}.`);
           }
-          return member && typeof member === "object" && !Array.isArray(member) ? wrap(member, `${name}.`) : member;
+          Reflect.set(members, name, member);
+          return member;
         },
       });
+    const { listeners } = simulation;
     return wrap(storage, "", {
       // Calls never overlap, so one connection serves any concurrency.
       capabilities: { singleWriter: storage.capabilities.singleWriter, maxConcurrency: 1000 },
@@ -117,13 +173,9 @@ Object.assign(globalThis, {
   setTimeout: (callback: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => {
     const process = current.getStore();
     if (process === undefined) return realSetTimeout(callback, ms, ...args);
-    const { now, timers } = process.simulation;
-    const timer = new Timer(process, now + Math.max(1, Math.ceil(ms)), AsyncLocalStorage.bind(() => callback(...args)));
-    timers.add(timer);
-    return timer;
+    return process.after(ms, AsyncLocalStorage.bind(() => callback(...args)));
   },
-  clearTimeout: (timer: Timer | number) =>
-    timer instanceof Timer ? timer.process.simulation.timers.delete(timer) : realClearTimeout(timer),
+  clearTimeout: (timer: Timer | number) => timer instanceof Timer ? timer.run = undefined : realClearTimeout(timer),
 });
 Date.now = virtualize(Date.now, ({ now }) => EPOCH_MS + now);
 Math.random = virtualize(Math.random, ({ random }) => random.next());
@@ -131,3 +183,18 @@ Object.defineProperty(performance, "now", {
   value: virtualize(performance.now.bind(performance), ({ now }) => now),
   configurable: true,
 });
+
+// The library imports `setImmediate`, and only Bun can replace a built-in module's export. Counting its calls saves
+// the turns of the event loop in which nothing would run.
+if (canCountImmediates) {
+  const { mock } = getBuiltinModule("bun:test") as { mock: { module(name: string, exports: () => object): void } };
+  const setImmediate = (callback: (...args: unknown[]) => void, ...args: unknown[]): unknown => {
+    immediates++;
+    return nodeTimers.setImmediate(() => {
+      immediates--;
+      callback(...args);
+    });
+  };
+  const exports = { ...nodeTimers, default: nodeTimers, setImmediate };
+  mock.module("node:timers", () => exports);
+}

@@ -1,7 +1,7 @@
 /** Stops one storage call before each of its statements in turn, and runs a competing call at that point. */
 import assert from "node:assert/strict";
 import { createPool } from "mysql2";
-import { callObserved } from "../../../src/storage/mysql/connection/driver.ts";
+import { callObserved } from "../../../src/storage/mysql/drivers/mysql2.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { Given } from "../../suite/storage/given.ts";

@@ -9,7 +9,11 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { customerWebhookBroker, type CustomerWebhookBrokerOptions } from "../../../src/brokers/webhook/mod.ts";
+import {
+  customerWebhookBroker,
+  type CustomerWebhookBrokerOptions,
+  webhookBroker,
+} from "../../../src/brokers/webhook/mod.ts";
 import { hookServer } from "../../support/hook_server.ts";
 import { startProcess, thisRuntime } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -205,18 +209,42 @@ describe("a customer's server", () => {
     await server.disconnected();
   });
 
-  const malformed = {
-    "oversized headers": `HTTP/1.1 200 OK\r\nx-long: ${"x".repeat(20_000)}\r\n\r\n`,
-    "a protocol upgrade": "HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
-    "another protocol": "220 mail ready\r\n",
+  const malformed: Record<string, [text: string, result: RegExp]> = {
+    "oversized headers": [`HTTP/1.1 200 OK\r\nx-long: ${"x".repeat(20_000)}\r\n\r\n`, /^sent$|^Error: .*invalid HTTP/],
+    "a 200 with an invalid header": ["HTTP/1.1 200 OK\r\nx-a : b\r\n\r\n", /^sent$/],
+    "a 500 with an invalid header": ["HTTP/1.1 500 No\r\nx-a: \x01\r\n\r\n", /^Error: .*answered 500/],
+    "a protocol upgrade": [
+      "HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
+      /unreachable \((?!no answer)|answered 101/,
+    ],
+    "another protocol": ["220 mail ready\r\n", /^Error: .*invalid HTTP/],
   };
-  for (const [what, text] of Object.entries(malformed)) {
+  for (const [what, [text, result]] of Object.entries(malformed)) {
     it(`is disconnected after ${what}`, async () => {
       await using server = await rawServer((socket) => socket.write(text));
-      await assert.rejects(send(brokerWith({ allowAddress }), server.url), /unreachable \((?!no answer)|answered 101/);
+      assert.match(await send(brokerWith({ allowAddress }), server.url).then(() => "sent", String), result);
       await server.disconnected();
     });
   }
+
+  it("fails the attempt of webhookBroker, whose fetch hides the status, with an invalid header", async () => {
+    await using server = await rawServer((socket) => socket.write("HTTP/1.1 200 OK\r\nx-a : b\r\n\r\n"));
+    await assert.rejects(send(webhookBroker(server.url, { secret }), "a"), /^Error: .*answered with invalid HTTP/);
+  });
+
+  it("gets no second copy of a request that is aborted on a reused connection", async () => {
+    const stop = new AbortController();
+    let requests = 0;
+    await using server = await rawServer((socket) =>
+      ++requests === 2 ? stop.abort(new Error("stopping")) : socket.write("HTTP/1.1 204 No Content\r\n\r\n")
+    );
+    const broker = brokerWith({ allowAddress });
+    await send(broker, server.url);
+    await assert.rejects(send(broker, server.url, stop.signal), /stopping/);
+    await server.disconnected();
+    await send(broker, server.url);
+    assert.equal(requests, 3);
+  });
 
   it("times out, as does its name server", async () => {
     await using server = await rawServer(() => {});

@@ -89,6 +89,12 @@ const BOUNDED: Calls = {
   cancel: ({ operations }) => operations.cancel([FAILED], "not wanted"),
 };
 
+/** A page must not read the other pages. */
+const OF_ERASED_EVENTS: Calls = {
+  "the first page": ({ operations }) => operations.erasure!.erasedEvents("finished", null, 5),
+  "a later page": ({ operations }) => operations.erasure!.erasedEvents("finished", eventId(MANY / 8), 5),
+};
+
 /** These read every owed row. */
 const OF_THE_BACKLOG: Calls = {
   health: (storage) => storage.health(),
@@ -100,8 +106,12 @@ const OF_THE_BACKLOG: Calls = {
   releaseUnknown: (storage) => storage.releaseUnknown("worker", []),
 };
 
+const READING_EACH_ROW_ONCE: Calls = {
+  targets: ({ operations }) => operations.deliveryLog!.targets({}),
+};
+
 /** Runs the calls on one connection, and returns those that read too many rows. */
-async function costly(database: MysqlDatabase, calls: Calls): Promise<string[]> {
+async function costly(database: MysqlDatabase, calls: Calls, maxReads = MAX_READS): Promise<string[]> {
   await using cleanup = new AsyncDisposableStack();
   const pool = cleanup.adopt(createPool({ uri: database.url, connectionLimit: 1 }), (pool) => pool.end());
   const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
@@ -118,7 +128,7 @@ async function costly(database: MysqlDatabase, calls: Calls): Promise<string[]> 
     await call(storage);
     const count = await reads() - before - overhead;
     assert.ok(count > 0, `${name} was not counted`);
-    if (count > MAX_READS) found.push(`${name}: ${count}`);
+    if (count > maxReads) found.push(`${name}: ${count}`);
   }
   return found;
 }
@@ -142,6 +152,9 @@ describe("the cost of administrative queries, MySQL", () => {
       await insert(database, 2 * MANY, MANY, { status: "pending", receiver: "stock" });
       await analyze();
       assert.deepEqual(await costly(database, BOUNDED), []);
+      assert.deepEqual(await costly(database, READING_EACH_ROW_ONCE, MANY + MAX_READS), []);
+      await database.query(`update owed_events set retention_seconds = -1 where id < '${eventId(MANY / 4)}'`);
+      assert.deepEqual(await costly(database, OF_ERASED_EVENTS), []);
     });
   }
 });

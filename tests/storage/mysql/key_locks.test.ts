@@ -5,7 +5,7 @@ import { Connections } from "../../../src/storage/mysql/connection/connections.t
 import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { sessionOver } from "../../../src/storage/mysql/session.ts";
-import { mysqlTables } from "../../../src/storage/mysql/tables.ts";
+import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";

@@ -2,16 +2,19 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createConnection, createPool, type Pool } from "mysql2/promise";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
-import { migrationLock, MysqlMigrator } from "../../../src/storage/mysql/migrations/migrator.ts";
+import { migrationLock, mysqlMigrations, MysqlMigrator } from "../../../src/storage/mysql/migrations/migrator.ts";
 import { objectsCreatedBy } from "../../../src/storage/mysql/migrations/schema_objects.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { mysqlTables, TABLE_NAMES } from "../../../src/storage/mysql/tables.ts";
+import { mysqlTables, TABLE_NAMES } from "../../../src/storage/mysql/identifiers.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-function migratorOn(pool: Pool, { prefix = "owed_", lockTimeoutMs = 60_000 } = {}): MysqlMigrator {
-  return new MysqlMigrator(new Connections(pool, mysqlTables(prefix), 2, undefined), lockTimeoutMs);
+function migratorOn(
+  pool: Pool,
+  { prefix = "owed_", lockTimeoutMs = 60_000, migrations = mysqlMigrations(prefix) } = {},
+): MysqlMigrator {
+  return new MysqlMigrator(new Connections(pool, mysqlTables(prefix), 2, undefined), lockTimeoutMs, migrations);
 }
 
 function statementsOf(script: string): string[] {
@@ -41,6 +44,24 @@ describe("migrating, MySQL", () => {
     assert.deepEqual(await schemaOf(scripted), await schemaOf(migrated));
     assert.deepEqual(await migratorOn(scripted.pool).apply(), []);
   });
+
+  for (const how of ["migrate", "the script"]) {
+    it(`this release still starts after ${how} has applied a later migration`, async () => {
+      await using database = await freshMysqlDatabase();
+      const current = migratorOn(database.pool);
+      await current.apply();
+      const last = current.migrations.length;
+      const later = { version: last + 1, name: "later", sql: "create table owed_later (id int primary key);\n" };
+      const newer = migratorOn(database.pool, { migrations: [...current.migrations, later] });
+      assert.deepEqual(await newer.pending(), [later]);
+      if (how === "migrate") await newer.apply();
+      else for (const statement of statementsOf(newer.script(last))) await database.query(statement);
+      assert.deepEqual(await database.query("select id from owed_later"), []);
+      assert.deepEqual(await newer.pending(), []);
+      assert.deepEqual(await current.pending(), []);
+      assert.deepEqual(await current.apply(), []);
+    });
+  }
 
   it("the objects that check expects are exactly those that exist", async () => {
     await using database = await freshMysqlDatabase();

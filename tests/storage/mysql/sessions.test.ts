@@ -30,6 +30,7 @@ import {
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, mysqlUrl } from "../../support/mysql.ts";
+import { nowAssertion } from "../../support/assert_now.ts";
 
 interface Setup {
   /** Options of `create database`. */
@@ -50,6 +51,7 @@ const SETUPS: Readonly<Record<string, Setup>> = {
   "ANSI mode without backslash escapes": { session: "sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,PAD_CHAR_TO_FULL_LENGTH'" },
   "safe updates": { session: "sql_safe_updates = 1" },
   "serializable transactions": { session: "transaction_isolation = 'SERIALIZABLE'" },
+  "chained transactions": { session: "completion_type = 'CHAIN'" },
   "a typeCast function": { pool: { typeCast: (field) => `cast: ${field.string()}` } },
   "typeCast off": { pool: { typeCast: false } },
   rowsAsArray: { pool: { rowsAsArray: true } },
@@ -100,6 +102,7 @@ function openPool(uri: string, { pool: options, session }: Setup): Pool {
 }
 
 async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void> {
+  const assertNow = nowAssertion();
   const broker = inProcessBroker();
   const delivered: unknown[] = [];
   const receivers = [
@@ -129,7 +132,7 @@ async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void
   const { deliveries: scheduled } = await listDeliveries(outbox, { receivers: ["later"] });
   assert.deepEqual(scheduled.map(({ availableAt }) => availableAt), KEYS.map(() => DUE_AT));
   // The smallest offset that a time zone could add is fifteen minutes.
-  assert.ok(scheduled.every(({ owedSince }) => Math.abs(owedSince.getTime() - Date.now()) < 600_000));
+  for (const { owedSince } of scheduled) assertNow(owedSince);
   assert.deepEqual(await drainOutbox(outbox, { now: new Date(DUE_AT.getTime() - 1) }), {});
   assert.deepEqual(await drainOutbox(outbox, { now: DUE_AT }), { succeeded: KEYS.length });
 
@@ -150,7 +153,7 @@ async function fireEachKey(outbox: Outbox, pool: Pool): Promise<void> {
       try {
         await connection.beginTransaction();
         assert.equal(await fire(join(connection), Noted(payloadOf(key)), { ...options, onDuplicate: "ignore" }), id);
-        await connection.commit();
+        await connection.query("commit and no chain");
       } finally {
         connection.release();
       }

@@ -3,6 +3,8 @@ import { describe, it } from "node:test";
 import { createPool, type PoolConnection, type PoolOptions } from "mysql2/promise";
 import { createOutbox, event, fire, type Receiver, receiver } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import { range } from "../../suite/storage/samples.ts";
+import { describeSharedPool, TENANTS } from "../../suite/storage/shared_pool.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
@@ -20,6 +22,12 @@ async function open(options: PoolOptions, receivers: Receiver[] = []) {
   };
   return { db, pool, outbox, [Symbol.asyncDispose]: close };
 }
+
+describeSharedPool("mysql2", async (stack, connectionLimit) => {
+  const db = stack.use(await freshMysqlDatabase());
+  const pool = stack.adopt(createPool({ uri: db.url, connectionLimit }), (pool) => pool.end());
+  return range(TENANTS).map((n) => mysqlStorage(pool, { prefix: `tenant${n}_` }));
+});
 
 describe("a MySQL pool with no connection to spare", () => {
   it("makes an ordered receiver's first claim in the caller's transaction", async () => {

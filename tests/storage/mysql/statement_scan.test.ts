@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { boundaryIn, implicitCommitIn } from "../../../src/storage/shared/boundaries.ts";
+import { boundaryIn, implicitCommitIn, maySetSavepoint } from "../../../src/storage/shared/boundaries.ts";
 
 describe("scanning MySQL statements", () => {
   it("finds the commands that begin or end a transaction", () => {
@@ -15,6 +15,19 @@ describe("scanning MySQL statements", () => {
       "select 1 as `a;\ncommit`": undefined,
     };
     for (const [text, command] of Object.entries(found)) assert.equal(boundaryIn(text, "mysql"), command, text);
+  });
+
+  it("finds the statements that may set a savepoint", () => {
+    const found = {
+      "do 0; SAVEPOINT a": true,
+      "# retry\nsavepoint`a`": true,
+      "/*!50000savepoint a*/": true,
+      "call begin_attempt()": true,
+      "execute prepared": true,
+      "insert into notes values ('a\\'; savepoint a')": false,
+      "select `call`, savepoint from a": false,
+    };
+    for (const [text, expected] of Object.entries(found)) assert.equal(maySetSavepoint(text, "mysql"), expected, text);
   });
 
   it("finds the commands that commit implicitly", () => {

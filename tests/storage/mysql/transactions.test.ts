@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { createPool, type PoolConnection } from "mysql2/promise";
-import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
+import { checkOutbox, createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
 import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { mysqlTables } from "../../../src/storage/mysql/tables.ts";
+import { raw } from "../../../src/storage/mysql/sql.ts";
+import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -46,7 +47,7 @@ async function inTransaction<R>(work: (connection: PoolConnection) => Promise<R>
 }
 
 /** Returns a function whose statement deadlocks. InnoDB rolls back the smaller transaction, which is the victim's. */
-async function prepareDeadlock(victim: PoolConnection): Promise<() => Promise<unknown>> {
+async function prepareDeadlock(victim: { query(text: string): Promise<unknown> }): Promise<() => Promise<unknown>> {
   await victim.query("update accounts set n = n + 1 where id = 1");
   const rival = await db.pool.getConnection();
   await rival.beginTransaction();
@@ -147,6 +148,11 @@ describe("transactions on MySQL", () => {
     "a procedure that commits": async (connection, write) => {
       await write();
       await connection.query("call commits()").catch(ignore);
+    },
+    "a COMMIT through EXECUTE": async (connection, write) => {
+      await write();
+      await connection.query("prepare hidden from 'commit'");
+      await connection.query("execute hidden").catch(ignore);
     },
   };
 
@@ -266,6 +272,37 @@ describe("transactions on MySQL", () => {
         await waitForLockWaits(0);
       });
       assert.deepEqual(sent.get(1)!.filter(isRowWait), []); // the relay's pool has one connection
+    });
+  });
+
+  describe("the storage's own transaction", () => {
+    it("writes nothing behind a deadlock, and runs again", async () => {
+      const session = new Connections(db.pool, mysqlTables("owed_"), 4, undefined).session("test", "work");
+      let attempt = 0;
+      await session.atomically(async (tx) => {
+        const query = (text: string) => tx.execute(raw(text));
+        const first = ++attempt === 1 ? await prepareDeadlock({ query }) : ignore;
+        await Promise.all([first(), query(`insert into orders values (${attempt})`)]);
+      });
+      assert.deepEqual(await db.query("select id from orders"), [{ id: 2 }]);
+    });
+
+    it("is an ordinary one in the binary log", async () => {
+      await using outbox = outboxOf();
+      const { Log_name: log, File_size: start } = (await db.query("show binary logs")).at(-1)!;
+      await outbox.joining((join) => inTransaction((connection) => fire(join(connection), Placed({ n: 1 }))));
+      assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+      assert.equal((await pruneEvents(outbox, { now: new Date("2100-01-01") })).events, 1);
+
+      // Other tests write to the same log.
+      const openings = new Set<unknown>();
+      let opening: unknown;
+      for (const { Event_type: type, Info } of await db.query(`show binlog events in '${log}' from ${start}`)) {
+        if (type === "Query") opening = Info;
+        if (type === "Table_map" && String(Info).includes(`(${db.name}.`)) openings.add(opening);
+      }
+      assert.deepEqual([...openings], ["BEGIN"]);
+      assert.deepEqual((await checkOutbox(outbox)).filter(({ level }) => level === "info"), []);
     });
   });
 

@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { sentToPostgres } from "../../support/sent_statements.ts";
 
 /** The default `jit_above_cost`. A costlier plan is compiled on every execution, taking 50 ms or more. */
 const COMPILED_ABOVE = 100_000;
@@ -12,21 +13,22 @@ for (const { version, url } of postgresUrls()) {
     await using place = await freshSchema(url);
     const { schema, sql } = place;
     await postgresStorage(sql, { schema }).migrate();
-    const { claimOrdered, nextDueInOrder, nextDue, strangers, health, endStalled } = statementsOf(schema);
+    const { claimOrdered, handOver, nextDueInOrder, endStalled } = statementsOf(schema);
     const keys = Array.from({ length: 10 }, (_, n) => `r${n}`);
     const receivers = JSON.stringify(keys.map((k) => ({ k, b: true, h: ["k5"] })));
     const leases = JSON.stringify(Object.fromEntries(keys.map((key) => [key, 60_000])));
-    const looks = [
-      [claimOrdered, [receivers, "w", 100, null, leases, 128, "false", "8000000"]],
-      [nextDueInOrder, [receivers, 1024, 64, null]],
-      [nextDue, [receivers, null]],
-      [strangers, ["[]", 1000, null]],
-      [health, [null]],
-      [endStalled, [leases]],
-    ] as const;
+    const looks = {
+      claimOrdered: { ...claimOrdered, values: [receivers, "w", 100, null, leases, 128, "false", "8000000"] },
+      handOver: { ...handOver, values: ["[]", "w", JSON.stringify(keys), null, leases, "8000000"] },
+      nextDueInOrder: { ...nextDueInOrder, values: [receivers, 1024, 64, null] },
+      endStalled: { ...endStalled, values: [leases] },
+      nextDue: await sentToPostgres(url, schema, (storage) => storage.nextDue(keys)),
+      strangers: await sentToPostgres(url, schema, (storage) => storage.strangers([], 1000)),
+      health: await sentToPostgres(url, schema, (storage) => storage.health()),
+    };
     const costs = async () => {
       const dear: string[] = [];
-      for (const [{ name, text }, values] of looks) {
+      for (const [name, { text, values }] of Object.entries(looks)) {
         const [row] = await sql.unsafe(`explain (format json) ${text}`, [...values]);
         const cost = row!["QUERY PLAN"][0].Plan["Total Cost"];
         if (cost >= COMPILED_ABOVE) dear.push(`${name}: ${cost}`);

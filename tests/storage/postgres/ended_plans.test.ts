@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
+import type { StorageOperations } from "../../../src/storage/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import type { Statement } from "../../../src/storage/postgres/drivers/client.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { type SentToPostgres, sentToPostgres } from "../../support/sent_statements.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -18,6 +19,7 @@ interface Node {
 
 const RELAY = "set jit = off; set enable_seqscan = off; set enable_bitmapscan = off; set enable_sort = off";
 const CLIENT = "set enable_seqscan = on; set enable_bitmapscan = on; set enable_sort = on";
+const FAR_FUTURE = BigInt(Date.UTC(9000, 0)) * 1000n;
 
 function nodesOf(node: Node): Node[] {
   return [node, ...(node.Plans ?? []).flatMap(nodesOf)];
@@ -54,8 +56,11 @@ for (const { version, url } of postgresUrls()) {
       await place[Symbol.asyncDispose]();
     });
 
+    const sent = (call: (operations: StorageOperations) => Promise<unknown>): Promise<SentToPostgres> =>
+      sentToPostgres(url, place.schema, ({ operations }) => call(operations));
+
     /** Returns the delivery rows a statement reads and the indexes it uses, without changing data. */
-    async function read({ text }: Statement, values: (string | number | null)[]) {
+    async function read({ text, values }: SentToPostgres) {
       let rows: postgres.Row[] = [];
       await sql.begin(async (tx) => {
         rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
@@ -85,15 +90,15 @@ for (const { version, url } of postgresUrls()) {
         const [{ id }] = await sql.unsafe(
           `select id::text from ${place.schema}.deliveries where receiver_key = 'bdead' order by id offset 9000 limit 1`,
         ) as unknown as [{ id: string }];
-        for (const from of [["", "0"], ["bdead", id]] as const) {
-          for (const receiver of [[], ["bdead"]]) {
-            const statement = receiver.length === 0 ? statements.ended : statements.endedOf;
-            const { count, indexes } = await read(statement, ["dead", ...from, 500, ...receiver]);
+        for (const from of [{}, { after: { receiverKey: "bdead", id } }]) {
+          for (const receiver of [{}, { receiverKey: "bdead" }]) {
+            const page = await sent((on) => on.ended({ status: "dead", limit: 500, ...from, ...receiver }));
+            const { count, indexes } = await read(page);
             assert.deepEqual(indexes, ["deliveries_ended", "events_pkey"]);
             assert.ok(count <= 1000, `it read ${count} rows for 500`);
           }
         }
-        const named = await read(statements.endedNamed, ["dead", "", "0", 500, null, JSON.stringify(ids)]);
+        const named = await read(await sent((on) => on.ended({ status: "dead", deliveryIds: ids, limit: 500 })));
         assert.deepEqual([named.indexes, named.count], [["deliveries_pkey", "events_pkey"], 500]);
       });
 
@@ -101,7 +106,8 @@ for (const { version, url } of postgresUrls()) {
       it(`a page of failed rows is read by the index of owed ones, ${when}`, async () => {
         await sql.unsafe(statistics ? CLIENT : RELAY);
         for (const [receiver, most] of [["", 21_000], ["x", 11_000], ["y", 1_000]] as const) {
-          const { indexes, count } = await read(statements.failed, [receiver, "infinity", "0", 500, null]);
+          const after = { receiverKey: receiver, availableAt: FAR_FUTURE, id: "0" };
+          const { indexes, count } = await read(await sent((on) => on.failed({ after, limit: 500 })));
           assert.deepEqual(indexes, ["deliveries_owed", "events_pkey"]);
           assert.ok(count <= most, `it read ${count} rows behind ${receiver}`);
         }
@@ -112,22 +118,24 @@ for (const { version, url } of postgresUrls()) {
         const given = JSON.stringify(ids);
         const events = await sql.unsafe(`select id::text from ${place.schema}.events`);
         const locked = JSON.stringify(events.map((row) => row.id));
-        const some = JSON.stringify(events.slice(0, 50).map((row) => row.id));
-        const none = [null, null, 1000, null];
-        const expected: [Statement, (string | number | null)[], string[]][] = [
-          [statements.lockDead, [given], ["deliveries_pkey", "events_pkey"]],
-          [statements.requeue, [given, null, locked], ["deliveries_pkey"]],
-          [statements.retryable, [null, "", "-infinity", "0", "500", null, null, given, "true"], ["deliveries_pkey"]],
-          [statements.retry, [JSON.stringify(ids.map((i) => ({ i, at: "2030-01-01Z" }))), null], ["deliveries_pkey"]],
-          [statements.cancelOwed, [given, null, "why", null], ["deliveries_pkey"]],
-          [statements.cancellable, [...none, null, null, given, null, null], ["deliveries_pkey"]],
-          [statements.cancellable, [...none, some, null, null, null, null], ["deliveries_event"]],
+        const eventIds = events.slice(0, 50).map((row) => row.id);
+        const retried = JSON.stringify(ids.map((i) => ({ i, at: "2030-01-01Z" })));
+        const expected: [SentToPostgres, string[]][] = [
+          [{ ...statements.lockDead, values: [given] }, ["deliveries_pkey", "events_pkey"]],
+          [{ ...statements.requeue, values: [given, null, locked] }, ["deliveries_pkey"]],
+          [{ ...statements.retry, values: [retried, null] }, ["deliveries_pkey"]],
+          [{ ...statements.cancelOwed, values: [given, null, "why", null] }, ["deliveries_pkey"]],
+          [await sent((on) => on.retryable!({ deliveryIds: ids, includeScheduled: true, limit: 500 })), [
+            "deliveries_pkey",
+          ]],
+          [await sent((on) => on.cancellable({ deliveryIds: ids, limit: 1000 })), ["deliveries_pkey"]],
+          [await sent((on) => on.cancellable({ eventIds, limit: 1000 })), ["deliveries_event"]],
         ];
-        for (const [statement, values, by] of expected) {
-          const { indexes, count } = await read(statement, values);
-          assert.deepEqual(indexes, by, statement.name);
+        for (const [statement, by] of expected) {
+          const { indexes, count } = await read(statement);
+          assert.deepEqual(indexes, by, statement.text);
           // A bitmap is read twice.
-          assert.ok(count <= 1000, `${statement.name} read ${count} rows for 500`);
+          assert.ok(count <= 1000, `read ${count} rows for 500: ${statement.text}`);
         }
       });
     }

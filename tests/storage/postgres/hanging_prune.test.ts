@@ -12,8 +12,10 @@ import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const Placed = event<{ n: number }>("orders.placed");
+// Version 3 never awaits its query for types, whose failure after a cut would end the process.
 const factories = {
-  "postgres.js": (url: string) => (options: object) => postgres(url, { ...options, onnotice: () => {} }),
+  "postgres.js": (url: string) => (options: object) =>
+    postgres(url, { ...options, onnotice: () => {}, fetch_types: false }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
 const { version, url } = postgresUrls()[0]!;

@@ -51,11 +51,25 @@ it("infers the transaction of a client with types of the user's", () => {
   assert.ok(storage.capabilities.maxConcurrency >= 1);
 });
 
+it("infers when it is passed as a value, and assumes no driver for an untyped client", async () => {
+  const pool = new Pool({ connectionString: url });
+  const chained = await Promise.resolve(pool).then(postgresStorage);
+  const wrapper: typeof postgresStorage = (source, options) => postgresStorage(source, options);
+  const wrapped = wrapper(pool);
+  const untyped = postgresStorage(pool as ReturnType<typeof JSON.parse>);
+  const cast = postgresStorage(pool as never);
+  same<Same<ClientOf<typeof chained | typeof wrapped>, PoolClient>>();
+  same<Same<ClientOf<typeof untyped>, unknown>>();
+  same<Same<ClientOf<typeof cast>, unknown>>();
+  assert.equal(wrapped.address, chained.address);
+  await pool.end();
+});
+
 it("refuses what is neither a client nor a function", () => {
   assert.throws(() => postgresStorage({} as never), {
     name: "TypeError",
     message:
-      "Cannot make a Postgres storage: expected a postgres.js Sql, a pg Pool, a Bun SQL, or a function that makes one",
+      "Cannot make a Postgres storage: expected a URL string, a postgres.js Sql, a pg Pool, a Bun SQL, or a function that makes one",
   });
 });
 

@@ -21,7 +21,10 @@ const factories = {
     new Pool({ connectionString: url, application_name: name, ...options }),
 };
 
+const HOUR_MS = 3_600_000;
 const quick: ListenTimes = { subscribing: 2_000, selfTest: 200, heartbeat: 300, retry: [20, 100] };
+/** Sends one test notification, and never gives up on it. */
+const patient: ListenTimes = { ...quick, subscribing: HOUR_MS, selfTest: HOUR_MS };
 
 /** A listener on a channel of its own. */
 class TestListener implements AsyncDisposable {
@@ -79,7 +82,7 @@ class TestListener implements AsyncDisposable {
 for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
   describe(`listening, Postgres ${version}, ${driver}`, () => {
     it("a listener still wakes after each of twenty terminations", async () => {
-      await using ear = await TestListener.open(driver, url, { ...quick, heartbeat: 30_000 });
+      await using ear = await TestListener.open(driver, url, patient);
       for (let times = 0; times < 20; times++) {
         const [pid] = await waitFor(async () => {
           const pids = await ear.backends();
@@ -96,12 +99,15 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
     });
 
     it("notifications arrive only when sent", async () => {
-      await using ear = await TestListener.open(driver, url);
+      await using ear = await TestListener.open(driver, url, patient);
+      const tested = () =>
+        ear.place.sql`
+        select from pg_stat_activity where application_name = ${ear.place.schema} and query ~ 'notify' and state = 'idle'`;
+      await waitFor(async () => (await tested()).length > 0, { what: "the test notification" });
+      // Notifications arrive in order, so the test notification comes before this one.
       await ear.roundTrip();
-      const before = ear.heard;
-      await takeTime(quick.selfTest + quick.heartbeat * 2);
-      assert.equal(ear.heard, before, "its own tests of itself are no wakes");
       await ear.roundTrip();
+      assert.equal(ear.heard, 2, "its own tests of itself are no wakes");
     });
 
     it("replaces a connection that stops receiving, and logs once", async () => {

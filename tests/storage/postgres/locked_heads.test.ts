@@ -30,8 +30,8 @@ for (const { version, url } of postgresUrls()) {
         await given.fire(8);
         const held = await given.claim(8, 1);
         const opened = await Promise.all(held.map(({ fence }) => storage.acknowledge(fence, { timeoutMs: 30_000 })));
-        const lapsed = async () => (await storage.health()).lapsed === 8;
-        await waitFor(lapsed, { what: "the leases to lapse" });
+        const expired = `select from ${given.table("deliveries")} where leased_until < now()`;
+        await waitFor(async () => (await given.query(expired)).length === 8, { what: "the leases to expire" });
 
         assert.deepEqual(await given.claim(1, 60_000, keys), []);
         assert.equal(await storage.nextDue(keys), null, "nobody can have the rows that are locked");

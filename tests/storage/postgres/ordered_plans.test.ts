@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import type { Parameter, Statement } from "../../../src/storage/postgres/drivers/client.ts";
+import { stamp } from "../../../src/storage/postgres/rows.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 
@@ -47,15 +49,13 @@ for (const { version, url } of postgresUrls()) {
               ${keyOf}, 1, case when ${wait} then now() + interval '1 hour' else now() - interval '${age}' end, now()
             from generate_series(1, 100000) n;
           insert into ${schema}.ordered_turns values ('r', 0)`);
-        const { claimOrdered, nextDueInOrder } = statementsOf(schema);
+        const { claimOrdered, handOver, nextDueInOrder } = statementsOf(schema);
         const receivers = JSON.stringify([{ k: "r", b: true, h: ["k5"] }]);
         const claim = [receivers, "w", 100, null, '{"r":60000}', 128, "false", "8000000"];
         const options = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
         const relay = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
         try {
-          for (
-            const [statement, values] of [[claimOrdered, claim], [nextDueInOrder, [receivers, 1024, 64, null]]] as const
-          ) {
+          const checkPlan = async (statement: Statement, values: readonly Parameter[]): Promise<void> => {
             let rows: postgres.Row[] = [];
             await relay.begin(async (tx) => {
               rows = await tx.unsafe(`explain (analyze, timing off, format json) ${statement.text}`, [...values]);
@@ -72,7 +72,9 @@ for (const { version, url } of postgresUrls()) {
                 (scan["Actual Loops"] ?? 1);
             }
             assert.ok(read < reads, `${statement.name} read ${read} rows of 100,000`);
-          }
+          };
+          await checkPlan(claimOrdered, claim);
+          await checkPlan(nextDueInOrder, [receivers, 1024, 64, null]);
           const claimed = await storage.claimOrdered({
             worker: "w",
             receivers: [{ key: "r", leaseMs: 60_000, blocksOnDead: true }],
@@ -80,6 +82,8 @@ for (const { version, url } of postgresUrls()) {
             window: 128,
           });
           assert.equal(claimed.rows.length, heads);
+          const successes = claimed.rows.map(({ fence }, n) => ({ n, i: fence.id, c: stamp(fence.claimedAt) }));
+          await checkPlan(handOver, [JSON.stringify(successes), "w", '["r"]', null, '{"r":60000}', "8000000"]);
         } finally {
           await relay.end({ timeout: 1 });
         }

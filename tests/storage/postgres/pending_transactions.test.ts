@@ -22,8 +22,8 @@ describe("a transaction waiting for BEGIN when a connection is lost", () => {
     });
     beginnings.connectionLost();
     // The timeout's timer is unref'd, and no connection keeps this process alive.
-    const alive = takeTime(1_000);
-    await Promise.race([assert.rejects(running, NoAnswer), alive.then(() => assert.fail("It was never given up"))]);
+    const alive = setInterval(() => {}, 1_000);
+    await assert.rejects(running, NoAnswer).finally(() => clearInterval(alive));
     late.resolve();
     await takeTime(0);
     assert.equal(worked, false);

@@ -8,7 +8,7 @@ import { type Statements, statementsOf } from "../../../src/storage/postgres/sta
 import type { PostgresTransaction } from "../../../src/storage/postgres/transaction.ts";
 import { choose } from "../../../src/storage/sql/prune.ts";
 import type { PruneArm } from "../../../src/storage/operations.ts";
-import { prune } from "../../../src/operations/prune.ts";
+import { prune } from "../../../src/operations/remove/prune.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { coreOf } from "../../delivery/given.ts";

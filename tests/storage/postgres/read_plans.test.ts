@@ -2,9 +2,14 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Row } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import {
+  allSentToPostgres,
+  type SentToPostgres,
+  sentToPostgres,
+  type StorageCall,
+} from "../../support/sent_statements.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -39,12 +44,10 @@ const KEYS = 10;
 for (const { version, url } of postgresUrls()) {
   describe(`read-only queries with 1,000,000 settled rows, Postgres ${version}`, () => {
     let place: FreshSchema;
-    let statements: Statements;
 
     before(async () => {
       place = await freshSchema(url);
       await postgresStorage(place.sql, { schema: place.schema }).migrate();
-      statements = statementsOf(place.schema);
       const { schema, sql } = place;
       // Analyze while every row is owed, then settle most of them. Successes move to the history table.
       const ended = (status: string, count: number) => `
@@ -71,7 +74,11 @@ for (const { version, url } of postgresUrls()) {
     });
     after(() => place[Symbol.asyncDispose]());
 
-    async function explained(text: string, values: (string | number | null)[]): Promise<Map<string, number>> {
+    async function explained(call: StorageCall): Promise<Map<string, number>> {
+      return await readsBy(await sentToPostgres(url, place.schema, call));
+    }
+
+    async function readsBy({ text, values }: SentToPostgres): Promise<Map<string, number>> {
       const settings = "explain (analyze, timing off, costs off, format json)";
       return readsOf(await place.sql.unsafe(`${settings} ${text}`, values));
     }
@@ -79,14 +86,25 @@ for (const { version, url } of postgresUrls()) {
     for (const statistics of ["of another hour", "of this moment"]) {
       it(`health reads only owed and dead rows through partial indexes; statistics ${statistics}`, async () => {
         if (statistics === "of this moment") await place.sql.unsafe(`analyze ${place.schema}.deliveries`);
-        const reads = await explained(statements.health.text, [null]);
+        const reads = await explained((storage) => storage.health());
         assert.deepEqual([...reads.keys()].sort(), ["deliveries_ended", "deliveries_owed"], [...reads].join(" "));
         assert.ok(reads.get("deliveries_owed")! <= OWED + 2 * KEYS + 1, `${reads.get("deliveries_owed")} owed`);
         assert.ok(reads.get("deliveries_ended")! <= 2 * (DEAD + KEYS) + 1, `${reads.get("deliveries_ended")} ended`);
       });
 
+      it(`health counts one receiver at a time, without joining its rows; statistics ${statistics}`, async () => {
+        const { text, values } = await sentToPostgres(url, place.schema, (storage) => storage.health());
+        const [row] = await place.sql.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
+        const joins = [...nodesOf(row!["QUERY PLAN"][0].Plan)].filter((node) => node["Node Type"] === "Nested Loop");
+        const joined = Math.max(...joins.map((node) => node["Actual Rows"]));
+        assert.ok(joined >= KEYS && joined <= 2 * KEYS, `${joined} rows joined`);
+      });
+
       it(`check reads only owed rows and their events; statistics ${statistics}`, async () => {
-        const reads = await explained(statements.owing.text, []);
+        const sent = await allSentToPostgres(url, place.schema, ({ operations }) => operations.inspect());
+        const [owing, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
+        assert.deepEqual(others, []);
+        const reads = await readsBy(owing!);
         assert.deepEqual([...reads.keys()].sort(), ["deliveries_owed", "events_pkey"], [...reads].join(" "));
         assert.ok(reads.get("deliveries_owed")! <= OWED + 2 * KEYS + 1, `${reads.get("deliveries_owed")} owed`);
         assert.equal(reads.get("events_pkey"), OWED);
@@ -94,45 +112,46 @@ for (const { version, url } of postgresUrls()) {
     }
 
     it("a search reads only its window of events, even without statistics", async () => {
-      const window = [ALL_EVENTS.above, ALL_EVENTS.below, 9_998] as const;
-      const reads = await explained(statements.windowEnd(...window, "desc").text, [...window]);
+      const range = { ...ALL_EVENTS, order: "desc" } as const;
+      const reads = await explained(({ operations }) => operations.eventLog!.windowEnd(range, 9_999));
       assert.deepEqual([...reads], [["events_pkey", 10_000]]);
     });
 
     it("counting a receiver's running deliveries reads no successes", async () => {
-      const reads = await explained(statements.countByStatus.text, ['["r1"]', null, null, null, null, null]);
+      const reads = await explained(({ operations }) => operations.eventLog!.countByStatus({ receiverKeys: ["r1"] }));
       assert.deepEqual([...reads.keys()], ["deliveries_owed"]);
     });
 
     it("lookups by id use indexes under the relay's generic plans", async () => {
       const id = "01890a5d-ac96-774b-bcce-b302099a8057";
-      const { findEvents, findDeliveries } = statements;
-      const lookups = [
-        [findEvents(null, [id]), `null, '["${id}"]'`, "events_pkey"],
-        [findDeliveries(id, null, null, null), `'${id}', null, null, null`, "deliveries_event,history_event"],
-        [findDeliveries(null, null, "7", null), "null, null, '7', null", "deliveries_pkey,history_id"],
-      ] as const;
+      const lookups: [StorageCall, string][] = [
+        [(storage) => storage.findEvents({ ids: [id] }), "events_pkey"],
+        [(storage) => storage.findDeliveries({ eventId: id }), "deliveries_event,deliveries_pkey,history_event"],
+        [(storage) => storage.findDeliveries({ deliveryId: "7" }), "deliveries_pkey,history_id"],
+      ];
       await place.sql.begin(async (tx) => {
-        for (const [{ name, text }, values, indexes] of lookups) {
-          await tx.unsafe(`set local plan_cache_mode = force_generic_plan; prepare ${name} as ${text}`);
-          const reads = readsOf(await tx.unsafe(`explain (analyze, format json) execute ${name}(${values})`));
+        for (const [n, [call, indexes]] of lookups.entries()) {
+          const { text, values } = await sentToPostgres(url, place.schema, call);
+          const literals = values.map((value) => value === null ? "null" : `'${value}'`);
+          await tx.unsafe(`set local plan_cache_mode = force_generic_plan; prepare lookup_${n} as ${text}`);
+          const reads = readsOf(await tx.unsafe(`explain (analyze, format json) execute lookup_${n}(${literals})`));
           assert.equal([...reads.keys()].sort().join(), indexes);
         }
       });
     });
 
     it("child events are found through the causation index", async () => {
-      const reads = await explained(statements.causedBy.text, ["an id", 10]);
+      const reads = await explained(({ operations }) => operations.causedBy("an id", 10));
       assert.deepEqual([...reads.keys()], ["events_causation"]);
     });
 
     it("latest events and unknown ids are found through id indexes", async () => {
-      const latest = await explained(statements.latestEvents.text, [null, 10]);
+      const latest = await explained(({ operations }) => operations.latestEvents(10));
       assert.deepEqual([...latest], [["events_pkey", 10]]);
       const id = "01890a5d-ac96-774b-bcce-b302099a8057";
-      const events = await explained(statements.unknownEvents.text, [JSON.stringify([id])]);
+      const events = await explained(({ operations }) => operations.unknownEvents([id]));
       assert.deepEqual([...events.keys()].sort(), ["events_pkey"]);
-      const deliveries = await explained(statements.unknownDeliveries.text, [JSON.stringify(["0"])]);
+      const deliveries = await explained(({ operations }) => operations.unknownDeliveries(["0"]));
       assert.deepEqual([...deliveries.keys()].sort(), ["deliveries_pkey", "history_id"]);
     });
   });

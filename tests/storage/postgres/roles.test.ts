@@ -4,10 +4,13 @@ import type { Sql } from "postgres";
 import { createOutbox, event, fire, fireAll, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
 import { openAsRole } from "../../suite/outbox/open_as_role.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { allSentToPostgres } from "../../support/sent_statements.ts";
 import { textsOf } from "../../support/statement_texts.ts";
 
 const MIGRATING: readonly (keyof Statements)[] = ["createMigrations", "recordMigration"];
@@ -19,11 +22,27 @@ const FIRING: readonly (keyof Statements)[] = [
   "markJoined",
   "isJoined",
   "endedTransactions",
+  "databaseId",
   "findEvents",
   "announce",
   // Needed for the readiness probe.
   "appliedMigrations",
 ];
+
+/** Reads every table by the statements that are built for each call. */
+async function readEverything(storage: Storage): Promise<void> {
+  const { operations, samples, inbox } = storage;
+  await storage.health();
+  await storage.findDeliveries({});
+  await storage.pauses!.read();
+  await storage.heartbeats!.read();
+  await operations.inspect();
+  await operations.eventLog!.headers(ALL_EVENTS, {}, 1);
+  await operations.deliveryLog!.list({}, 1);
+  await operations.erasure!.findRanks("key");
+  await samples!.messages(1);
+  await inbox.seen();
+}
 
 const undone = new Error("only looked");
 
@@ -60,9 +79,10 @@ for (const { version, url } of postgresUrls()) {
         const schema = database.table("events").split(".")[0]!;
         // As after a restore without privileges.
         await database.query(`revoke all on all tables in schema ${schema} from public`);
+        const reads = role === "relay" ? await allSentToPostgres(url, schema, readEverything) : [];
         const texts = Object.entries(statementsOf(schema)).filter(([name]) => does(name))
           .flatMap(([name, made]) => textsOf(name, made)).map(([, text]) => text)
-          .filter((text) => text.includes(`"${schema}".`));
+          .filter((text) => text.includes(`"${schema}".`)).concat(reads.map(({ text }) => text));
         assert.equal(await refused(database, texts), undefined);
         for (const [table, rights] of grants) {
           for (const right of rights) {

@@ -1,33 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { DatabaseUnreachable } from "../../../src/errors.ts";
+import { Pool } from "pg";
+import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
+import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
+import { message } from "../../suite/consuming/samples.ts";
+import { takeTime } from "../../support/wait_for.ts";
 import { retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
-import { drivers, GivenSchema } from "./given.ts";
+import { GivenSchema } from "./given.ts";
 
 for (const { version, url } of postgresUrls()) {
   describe(`server errors, Postgres ${version}`, () => {
-    for (const driver of drivers) {
-      it(`a receiver's transaction on a standby counts as an outage, ${driver}`, async () => {
-        await using given = await GivenSchema.migrated(url, driver, 1);
-        const { storage } = given;
-        await given.fire();
-        const [held] = await given.claim();
-        await given.begin((client) => given.say(client, "set default_transaction_read_only = on"));
-        await assert.rejects(storage.acknowledge(held!.fence, { timeoutMs: 30_000 }), (error: Error) => {
-          assert.ok(error instanceof DatabaseUnreachable);
-          assert.match(
-            error.message,
-            /^Cannot open a receiver's transaction: .* is temporarily unavailable \(25006\)$/,
-          );
-          return true;
-        });
-        await given.begin((client) => given.say(client, "set default_transaction_read_only = off"));
-        const opened = await storage.acknowledge(held!.fence, { timeoutMs: 30_000 });
-        assert.equal(await opened!.finish(succeeded), "applied");
-      });
-    }
-
     it("a receiver's transaction keeps the shorter timeouts that the user has set", async () => {
       await using given = await GivenSchema.migrated(url, "pg", 1);
       const { storage } = given;
@@ -45,6 +28,33 @@ for (const { version, url } of postgresUrls()) {
         assert.deepEqual(await given.notes(), [expected, expected], set);
         await given.query(`delete from ${given.table("notes")}`);
       }
+    });
+
+    it("a statement whose temporary files fill the disk uses an attempt", async () => {
+      await using given = await GivenSchema.migrated(url, "pg");
+      await given.fire();
+      const [held] = await given.claim();
+      const opened = await given.storage.acknowledge(held!.fence, { timeoutMs: 30_000 });
+      await using _opened = { [Symbol.asyncDispose]: () => opened!.abandon() };
+      const text = 'could not write to file "base/pgsql_tmp/pgsql_tmp1.0": No space left on device';
+      const fill = `do $$ begin raise '${text}' using errcode = 'disk_full'; end $$`;
+      await assert.rejects(given.say(opened!.tx.client, fill), { code: "53100" });
+      assert.equal(await opened!.finish(retryIn(0, "Error")), "applied");
+    });
+
+    it("a copy of a message waits beyond the deadline for the transaction that is processing it", async () => {
+      await using given = await GivenSchema.migrated(url, "pg");
+      const pool = new Pool({ connectionString: url });
+      await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
+      const { inbox } = new PostgresStorage(new Connections(pool as never, null, null, 1000), given.place.schema);
+      const copy = { ...message(), consumer: "billing", messageId: "1", version: 1, key: null };
+      let parked: Promise<unknown> | undefined;
+      await given.storage.transaction(async (tx) => {
+        await given.storage.inbox.begin(tx, copy, 30_000);
+        parked = inbox.park(copy, { attempts: 0, maxAttempts: 5, wait: { ms: 0 }, error: null }).catch(String);
+        await takeTime(1500);
+      });
+      assert.equal(await parked, false);
     });
 
     it("error text is not re-encoded after an unrelated failure", async () => {

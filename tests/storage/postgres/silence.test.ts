@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
 import { DatabaseUnreachable, OutcomeUnknown } from "../../../src/errors.ts";
-import { isConnectionLoss } from "../../../src/storage/postgres/drivers/errors.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import type { ClaimedDelivery } from "../../../src/storage/records.ts";
@@ -13,6 +12,7 @@ import { type FreshSchema, freshSchema, postgresUrls } from "../../support/datab
 import { drivers, GivenSchema } from "./given.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
+import { timingOut } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const { version, url } = postgresUrls()[0]!;
@@ -32,18 +32,18 @@ class Given implements AsyncDisposable {
   readonly #more: Storage[] = [];
   readonly storage: Storage;
 
-  constructor(place: FreshSchema, proxy: TcpProxy, driver: keyof typeof factories, deadlineMs?: number) {
+  constructor(place: FreshSchema, proxy: TcpProxy, driver: keyof typeof factories) {
     this.#place = place;
     this.#proxy = proxy;
     this.#open = () => {
-      const connections = new Connections<unknown>(factories[driver](proxy.url) as never, null, null, deadlineMs);
+      const connections = new Connections<unknown>(factories[driver](proxy.url) as never, null, null);
       return new PostgresStorage(connections, place.schema);
     };
     this.storage = this.#open();
   }
 
-  static async migrated(driver: keyof typeof factories, deadlineMs?: number): Promise<Given> {
-    const given = new Given(await freshSchema(url), await tcpProxy(url), driver, deadlineMs);
+  static async migrated(driver: keyof typeof factories): Promise<Given> {
+    const given = new Given(await freshSchema(url), await tcpProxy(url), driver);
     await given.storage.migrate();
     return given;
   }
@@ -113,32 +113,24 @@ for (const driver of drivers) {
       await using given = await Given.migrated(driver);
       const opened = await given.acknowledge(await given.held());
       given.silence();
-      const finished = opened.finish(succeeded).catch((error) => isConnectionLoss(error) ? "lost" : error);
+      const finished = opened.finish(succeeded).catch((error) => error instanceof DatabaseUnreachable ? "lost" : error);
       await opened.abandon();
       assert.equal(await finished, "lost");
       await given.fire();
     });
 
     it("times out in finish, replacing the pool", async () => {
-      await using given = await Given.migrated(driver, 1_000);
+      await using given = await Given.migrated(driver);
       const opened = await given.acknowledge(await given.held());
       given.silence();
-      await assert.rejects(opened.finish(succeeded), (error) => isConnectionLoss(error));
-      await given.fire();
-    });
-
-    it("times out on begin and reports the database as unreachable", async () => {
-      await using given = await Given.migrated(driver, 1_000);
-      const held = await given.held();
-      given.silence();
-      await assert.rejects(given.acknowledge(held), DatabaseUnreachable);
+      await assert.rejects(timingOut(opened.finish(succeeded)), DatabaseUnreachable);
       await given.fire();
     });
 
     for (const how of ["silence", "cut"] as const) {
       it(`reports an unknown outcome when the commit response is lost, by a ${how}`, async () => {
-        await using given = await Given.migrated(driver, 1_000);
-        await assert.rejects(given.fire(given.losingCommit(how)), (error) => {
+        await using given = await Given.migrated(driver);
+        const firing = assert.rejects(given.fire(given.losingCommit(how)), (error) => {
           assert.ok(error instanceof OutcomeUnknown, String(error));
           assert.match(
             error.message,
@@ -146,17 +138,18 @@ for (const driver of drivers) {
           );
           return true;
         });
-        // The server may still be committing after the connection is lost.
         await waitFor(async () => await given.events() === 1, { what: "the commit" });
+        await timingOut(firing);
         const [row] = await given.storage.findDeliveries({});
-        await assert.rejects(given.losingCommit(how).operations.cancel([row!.id], "no"), OutcomeUnknown);
+        const cancelling = assert.rejects(given.losingCommit(how).operations.cancel([row!.id], "no"), OutcomeUnknown);
         const statusNow = async () => (await given.storage.findDeliveries({ deliveryId: row!.id }))[0]!.status;
         await waitFor(async () => await statusNow() === "cancelled", { what: "the second commit" });
+        await timingOut(cancelling);
       });
     }
 
     it("a connection lost before the commit has a known outcome", async () => {
-      await using given = await Given.migrated(driver, 1_000);
+      await using given = await Given.migrated(driver);
       const lost = given.storage.transaction(async (tx) => {
         await given.storage.append(tx, [anEvent()], []);
         given.cut();

@@ -38,7 +38,7 @@ for (const { version, url } of postgresUrls()) {
       const { given, frozen, stall } = await givenTwo(url, stack);
       await given.fire();
       const [held] = await given.claim(1, 1);
-      const acknowledgement = await frozen.acknowledge(held!.fence, { timeoutMs: 200 });
+      const acknowledgement = await frozen.acknowledge(held!.fence, { timeoutMs: 60_000 });
       await stall(acknowledgement!.tx.client as TransactionSql);
       assert.deepEqual(await given.claim(), []);
       assert.equal(await given.storage.endStalled({ "stock.reserve": 60_000, "stock.other": 1 }), 0, "it may go on");

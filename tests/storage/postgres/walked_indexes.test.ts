@@ -67,6 +67,7 @@ function queued(statements: Statements): Statement[] {
     claimOrdered,
     claimDeliveriesInOrder,
     claimEventsInOrder,
+    statements.handOver,
   ];
 }
 

@@ -1,22 +1,38 @@
+// First, so that the modules that capture the clock get this one.
+import { StoppedClock } from "../../support/manual_time.ts";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Transaction } from "@libsql/client";
+import type { Transaction, TransactionMode } from "@libsql/client";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { DatabaseUnreachable } from "../../../src/errors.ts";
 import { range } from "../../suite/storage/samples.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 
 /** Only timers release the lock, so a fire that blocked the event loop would time out instead. */
 async function fireBehind(holder: Transaction, storage: Storage): Promise<void> {
   const order: string[] = [];
   const release = async () => {
-    for (const _ of range(40)) await takeTime(10);
+    for (const _ of range(10)) await takeTime(10);
     order.push("released");
     await holder.commit();
   };
   await Promise.all([fire(storage).then(() => order.push("fired")), release()]);
   assert.deepEqual(order, ["released", "fired"]);
+}
+
+/** A storage, and a way to let time pass while it retries a lock. */
+function retrying(given: GivenFile, clock: StoppedClock) {
+  const client = given.client();
+  const begin = client.transaction.bind(client);
+  let attempts = 0;
+  client.transaction = (mode?: TransactionMode) => (attempts++, begin(mode));
+  const advance = async (ms: number) => {
+    const before = attempts;
+    await waitFor(() => attempts > before + 1, { what: "another attempt" });
+    clock.advance(ms);
+  };
+  return { storage: given.storage(client), advance };
 }
 
 describe("libSQL: a busy database", () => {
@@ -98,12 +114,15 @@ describe("libSQL: a busy database", () => {
   });
 
   it("counts as an outage when a receiver's transaction cannot begin", async () => {
+    using clock = new StoppedClock();
     await using given = await GivenFile.migrated();
-    const storage = given.storage();
+    const { storage, advance } = retrying(given, clock);
     await fire(storage);
     const [row] = await claim(storage);
     const holder = await given.client().transaction("write");
-    await assert.rejects(storage.acknowledge(row!.fence, { timeoutMs: 30_000 }), DatabaseUnreachable);
+    const refused = assert.rejects(storage.acknowledge(row!.fence, { timeoutMs: 30_000 }), DatabaseUnreachable);
+    await advance(10_000);
+    await refused;
     await holder.rollback();
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
     assert.equal(await opened!.finish({ kind: "succeeded" }), "applied");
@@ -140,10 +159,11 @@ describe("libSQL: a busy database", () => {
   });
 
   it("times out after ten seconds with advice", async () => {
+    using clock = new StoppedClock();
     await using given = await GivenFile.migrated();
-    const storage = given.storage();
+    const { storage, advance } = retrying(given, clock);
     const holder = await given.client().transaction("write");
-    await assert.rejects(fire(storage), (error: Error) => {
+    const refused = assert.rejects(fire(storage), (error: Error) => {
       assert.equal(error.name, "DatabaseUnreachable");
       assert.match(
         error.message,
@@ -152,6 +172,9 @@ describe("libSQL: a busy database", () => {
       assert.match(error.message, /joining/);
       return true;
     });
+    await advance(9_999);
+    await advance(1);
+    await refused;
     await holder.rollback();
     await fire(storage);
     assert.equal((await claim(storage)).length, 1);

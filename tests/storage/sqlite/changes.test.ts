@@ -1,23 +1,31 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createOutbox, event, fireAll, receiver, runRelay } from "../../../mod.ts";
+import { createOutbox, type Duration, event, fireAll, receiver, runRelay } from "../../../mod.ts";
+import { buildOutbox } from "../../../src/outbox.ts";
 import type { LibsqlClient, LibsqlTransaction } from "../../../src/storage/sqlite/drivers/libsql.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { ManualClock } from "../../../src/testing/manual_clock.ts";
+import { systemClock } from "../../../src/util/clock.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { GivenFile } from "./given.ts";
 
 const Fired = event<{ n: number }>("changes.fired");
 
 /** A relay that polls so rarely that only change detection can wake it. Records its statements. */
-async function relayOn(given: GivenFile, wake: "notify" | "poll" = "notify", poll = { seconds: 60 }) {
+async function relayOn(
+  given: GivenFile,
+  wake: "notify" | "poll" = "notify",
+  poll: Duration = { hours: 1 },
+  clock = systemClock,
+) {
   const sent: string[] = [];
   const client = counted(given.client() as unknown as LibsqlClient, sent);
   const ran: number[] = [];
-  const outbox = createOutbox({
+  const outbox = buildOutbox({
     storage: libsqlStorage(client),
-    receivers: [receiver(Fired, "count", () => void ran.push(performance.now()))],
+    receivers: [receiver(Fired, "count", ({ n }) => void ran.push(n))],
     settings: { wake, poll },
-  });
+  }, clock);
   const stop = new AbortController();
   const ready = Promise.withResolvers<void>();
   const relay = runRelay(outbox, { signal: stop.signal, onReady: ready.resolve });
@@ -70,23 +78,21 @@ describe("libSQL: another process's commit", () => {
     assert.equal(relay.ran.length, 10);
   });
 
-  it("costs an idle relay one pragma per check", async (t) => {
+  it("costs an idle relay one pragma per check", async () => {
     await using given = await GivenFile.migrated();
-    await using relay = await relayOn(given);
+    await using relay = await relayOn(given, "notify", { hours: 1 }, new ManualClock());
     await waitFor(() => relay.sent.filter((sql) => sql === "pragma data_version").length > 5, { what: "looks" });
     const before = relay.sent.length;
-    const began = performance.now();
-    await takeTime(2_000);
-    const seconds = (performance.now() - began) / 1000;
+    // These timers are shorter than the interval between checks, so at most one check runs per timer.
+    for (let timers = 0; timers < 10; timers++) await takeTime(45);
     const sent = relay.sent.slice(before);
     assert.ok(sent.every((sql) => sql === "pragma data_version"), sent.join("\n"));
-    assert.ok(sent.length / seconds <= 22, `${sent.length / seconds} statements a second`);
-    t.diagnostic?.(`${(sent.length / seconds).toFixed(1)} statements a second`);
+    assert.ok(sent.length <= 11, `${sent.length} checks`);
   });
 
   it("is not watched for in polling mode", async () => {
     await using given = await GivenFile.migrated();
-    await using relay = await relayOn(given, "poll", { seconds: 1 });
+    await using relay = await relayOn(given, "poll", { milliseconds: 200 });
     await fireElsewhere(given, 1);
     await waitFor(() => relay.ran.length === 1, { what: "the poll" });
     assert.deepEqual(relay.sent.filter((sql) => sql === "pragma data_version"), []);

@@ -16,7 +16,7 @@ describe("libSQL: database errors", () => {
     await fire(storage);
     const { rows } = await client.execute("pragma page_count");
     await client.execute(`pragma max_page_count = ${rows[0]!.page_count}`);
-    await assert.rejects(fire(storage, 5_000), /Cannot write to the database at .*: it is full .*max_page_count/);
+    await assert.rejects(fire(storage, 5_000), /Cannot write to the database: .* is full .*max_page_count/);
     assert.equal((await storage.health()).owed, 1);
     await client.execute("pragma max_page_count = 100000");
     await fire(storage, 5_000);
@@ -42,7 +42,7 @@ describe("libSQL: database errors", () => {
     assert.equal((await storage.findDeliveries({}))[0]!.status, "claimed");
   });
 
-  it("rolls back work that fills the database and records the failure", async () => {
+  it("rolls back work that fills the database and reports an outage", async () => {
     await using given = await GivenFile.migrated();
     const client = given.client({ concurrency: 1 });
     const storage = given.storage(client);
@@ -54,10 +54,9 @@ describe("libSQL: database errors", () => {
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
     const tx = opened!.tx.client as { execute(sql: string): Promise<unknown> };
     await assert.rejects(tx.execute("insert into notes select hex(randomblob(1000000))"));
-    const answer = await opened!.finish({ kind: "retryAt", delayMs: 0, error: "Error: full" });
-    assert.equal(answer, "applied");
-    const [delivery] = await storage.findDeliveries({});
-    assert.deepEqual([delivery!.status, delivery!.attempts], ["failed", 1]);
+    const finished = opened!.finish({ kind: "retryAt", delayMs: 0, error: "Error: full" });
+    await assert.rejects(finished, /^DatabaseUnreachable: .* is full/);
+    assert.equal((await storage.findDeliveries({}))[0]!.attempts, 0);
     assert.equal((await client.execute("select count(*) as n from notes")).rows[0]!.n, 0);
   });
 
@@ -73,7 +72,7 @@ describe("libSQL: database errors", () => {
       remedy: "Let this process write to the file and its directory",
       hides: false,
     }]);
-    await assert.rejects(fire(storage), /Cannot write to the database at .*: it is read-only/);
+    await assert.rejects(fire(storage), /Cannot write to the database: .* is read-only/);
     await assert.rejects(claim(storage), /read-only/);
     assert.equal((await storage.health()).owed, 1);
     await client.execute("pragma query_only = 0");

@@ -30,8 +30,8 @@ it("libSQL: another user's file is readable, and writes fail with the reason", a
   await asStranger(dirname(given.file.path), async () => {
     const stranger = given.storage();
     assert.equal((await stranger.health()).owed, 1);
-    await assert.rejects(fire(stranger), /Cannot write to the database at .*: it is read-only/);
-    await assert.rejects(claim(stranger), /it is read-only/);
+    await assert.rejects(fire(stranger), /Cannot write to the database: .* is read-only/);
+    await assert.rejects(claim(stranger), /is read-only/);
     const [missing] = await stranger.operations.missingRights({ prunes: true, ordered: false });
     assert.equal(missing?.what, "write: the database is read-only");
   });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Client } from "@libsql/client";
+import type { Client, InArgs } from "@libsql/client";
+import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
 import { namesOf } from "../../../src/storage/sqlite/identifiers.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
 import {
@@ -12,16 +13,59 @@ import {
   settlementsText,
 } from "../../../src/storage/sqlite/values.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
+import { sentToLibsql, type StorageCall } from "../../support/sent_statements.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 
 const sql = statementsFor(namesOf("owed_"));
 const receivers = range(3).map((n) => ({ key: `r${n}`, leaseMs: 60_000 }));
 const fence = { id: "1", claimedBy: "worker-a", claimedAt: 1n };
 
-async function plan(client: Client, text: string, args: (string | bigint | null)[]): Promise<string[]> {
+async function plan(client: Client, text: string, args: InArgs): Promise<string[]> {
   const { rows } = await client.execute({ sql: `explain query plan ${text}`, args });
   return rows.map((row) => String(row.detail));
 }
+
+/** The plans of everything that a call reads. */
+async function planOf(client: Client, call: StorageCall): Promise<string[]> {
+  const steps: string[] = [];
+  for (const { text, values } of await sentToLibsql(client, call)) steps.push(...await plan(client, text, values));
+  return steps;
+}
+
+const FILTERS = { names: ["n"], key: "k", correlationId: "c", occurredSince: 1n, occurredUntil: 2n };
+const AFTER = { receiverKey: "a", availableAt: 1n, id: "7" };
+
+/** These neither scan nor sort. */
+const SEEKS: Record<string, StorageCall> = {
+  windowEnd: ({ operations }) => operations.eventLog!.windowEnd({ ...ALL_EVENTS, order: "desc" }, 10),
+  correlatedIds: ({ operations }) => operations.eventLog!.correlatedIds("a", 9),
+  headers: ({ operations }) => operations.eventLog!.headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
+  "headers by id": ({ operations }) => operations.eventLog!.headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
+  backlog: ({ operations }) => operations.eventLog!.backlog("r1", 9),
+  nextDue: (storage) => storage.nextDue(["r1"]),
+  firstDue: (storage) => storage.firstDue(["r1"]),
+  causedBy: ({ operations }) => operations.causedBy("a", 10),
+};
+
+/** Lookups by id and pages are small, so they may sort. */
+const LOOKUPS: Record<string, StorageCall> = {
+  findEvents: (storage) => storage.findEvents({ ids: ["a"] }),
+  "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: "a", receiverKey: "r1" }),
+  "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "1" }),
+  unknownEvents: ({ operations }) => operations.unknownEvents(["a"]),
+  unknownDeliveries: ({ operations }) => operations.unknownDeliveries(["1"]),
+  ended: ({ operations }) => operations.ended({ status: "dead", limit: 500 }),
+  "ended of a receiver": ({ operations }) =>
+    operations.ended({ status: "dead", receiverKey: "a", after: AFTER, limit: 500 }),
+  "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: ["1"], limit: 500 }),
+  failed: ({ operations }) => operations.failed({ after: AFTER, limit: 500 }),
+  ...Object.fromEntries(
+    [{ receiverKeys: ["r1"] }, { eventIds: ["a"] }, { deliveryIds: ["1"] }].map((by): [string, StorageCall] => [
+      `cancellable by ${Object.keys(by)}`,
+      ({ operations }) => operations.cancellable({ ...by, eventName: "orders.placed", limit: 500 }),
+    ]),
+  ),
+};
 
 /** Fails when a plan reads a table or an index of ours from end to end, or sorts. */
 function assertTargeted(name: string, steps: string[], allowed: RegExp[] = []): void {
@@ -35,6 +79,19 @@ function assertTargeted(name: string, steps: string[], allowed: RegExp[] = []): 
 }
 
 describe("libSQL: plans", () => {
+  it("a page of erased events starts at its cursor, and is not sorted", async () => {
+    await using given = await GivenFile.migrated();
+    const steps =
+      (await planOf(given.client(), ({ operations }) => operations.erasure!.erasedEvents("finished", "a", 500))).join(
+        "\n",
+      );
+    assert.match(
+      steps,
+      /events_own_retention \(<expr>=\? AND rowid>\?\).*events_own_retention \(<expr>>\? AND <expr><\?\)/s,
+    );
+    assert.doesNotMatch(steps, /TEMP B-TREE|SCAN owed_events/);
+  });
+
   it("each statement reads through an index, on a table of settled rows with and without statistics", async () => {
     await using given = await GivenFile.migrated();
     const client = given.client({ concurrency: 1 });
@@ -44,8 +101,6 @@ describe("libSQL: plans", () => {
     await fire(storage, 50, "r1");
     const one = receiversText(receivers);
     const newDeliveries = deliveriesText([aDelivery({ id: "a" }, { target: "b" })]);
-    const headers = (ids: string[] | null, order: "asc" | "desc") =>
-      sql.eventHeaders("a", "b", ids, null, null, null, null, null, 9, order);
     const targets: [string, string, (string | bigint | null)[]][] = [
       ["claim", sql.claim(3), [one, null, 100n, 0n]],
       ["claimIgnoringBackoff", sql.claimIgnoringBackoff(3), [one, null, 100n, 0n]],
@@ -61,39 +116,24 @@ describe("libSQL: plans", () => {
       ["classify", sql.classify, ["[1]"]],
       ["lockFence", sql.lockFence, [1n, "worker-a", 1n]],
       ["renew", sql.renew, [renewalsText([{ fence, leaseMs: 1 }]), null]],
-      ["findEvents", sql.findEvents(null, ["a"]), [null, '["a"]']],
-      ["findDeliveries", sql.findDeliveries("a", "r1", null, null), ["a", "r1", null, null]],
-      ["findDeliveries", sql.findDeliveries(null, null, "1", null), [null, null, "1", null]],
       ["take", sql.take, [1n, "worker-a", 1n, "task-a", 1n, null]],
       ["eventOfDelivery", sql.eventOfDelivery, [1n]],
       ["reopen", sql.reopen, [newDeliveries, null]],
       ["appendDeliveries", sql.appendDeliveries, [newDeliveries, null]],
       ["appendScheduled", sql.appendScheduled, [newDeliveries, null]],
       ["appendMissing", sql.appendMissing, [newDeliveries, null]],
-      ["windowEnd", sql.windowEnd("a", "b", 9, "desc"), ["a", "b", 9n]],
-      ["correlatedIds", sql.correlatedIds, ["a", 9n]],
-      ["eventHeaders", headers(null, "desc"), ["a", "b", null, '["n"]', "k", "c", 1n, 2n, 9n]],
-      ["eventHeaders by id", headers(["a"], "asc"), ["a", "b", '["a"]', null, null, "c", null, null, 9n]],
-      ["countBacklog", sql.countBacklog, ["r1", 9n, null]],
       ["countReopen", sql.countReopen, [newDeliveries]],
-      ["ended", sql.ended, ["dead", "", "0", 500n]],
-      ["endedOf", sql.endedOf, ["dead", "a", "7", 500n, "a"]],
-      ["failed", sql.failed, ["a", 1n, "7", 500n, null]],
       ["requeue", sql.requeue, ["[1]", null]],
       ["cancelOwed", sql.cancelOwed, ["[1]", null, "why"]],
-      ["nextDue", sql.nextDue, ['["r1"]', null]],
-      ["firstDue", sql.firstDue, ['["r1"]', null]],
-      ["causedBy", sql.causedBy, ["a", 10n]],
-      ["findUnknownEvents", sql.unknownEvents, ['["a"]']],
-      ["findUnknownDeliveries", sql.unknownDeliveries, ['["1"]']],
       ["retractDeliveries", sql.retractDeliveries, ['["a"]']],
       ["retract", sql.retract, ['["a"]']],
     ];
     for (const statistics of [false, true]) {
       if (statistics) await client.execute("analyze");
-      for (const [name, text, args] of targets) {
-        // Lookups by id and pages are small, so they may sort.
-        assertTargeted(name, await plan(client, text, args), /^(find|ended|failed)/.test(name) ? [/ORDER BY$/] : []);
+      for (const [name, text, args] of targets) assertTargeted(name, await plan(client, text, args));
+      for (const [name, call] of Object.entries(SEEKS)) assertTargeted(name, await planOf(client, call));
+      for (const [name, call] of Object.entries(LOOKUPS)) {
+        assertTargeted(name, await planOf(client, call), [/ORDER BY$/]);
       }
       const claims = await plan(client, sql.claim(3), [one, null, 100n, 0n]);
       assert.ok(claims.some((step) => step.startsWith("MERGE")), claims.join("\n"));
@@ -113,7 +153,7 @@ describe("libSQL: plans", () => {
       }
       assertTargeted("prune", await plan(client, sql.prune, ['["a"]']));
       assertTargeted("countPrunable", await plan(client, sql.countPrunable, [null, 1n, null, "[]"]), windowed);
-      const quiet = await plan(client, sql.lastSuccesses, ['["r0"]', null]);
+      const quiet = await planOf(client, ({ operations }) => operations.lastSuccesses(["r0"]));
       assertTargeted("lastSuccesses", quiet, [/SCAN CONSTANT ROW/]);
       assert.ok(
         quiet.includes("SEARCH owed_deliveries USING COVERING INDEX owed_deliveries_succeeded (receiver_key<?)"),
@@ -122,17 +162,11 @@ describe("libSQL: plans", () => {
       const byEvent = await plan(client, sql.claimEvents, [one, null, '["a"]']);
       assertTargeted("claimDeliveries", await plan(client, sql.claimDeliveries, named), [/ORDER BY/]);
       assertTargeted("claimEvents", byEvent, [/ORDER BY/]);
-      const namedEnded = ["dead", "", "0", 500n, null, "[1]"];
-      assertTargeted("endedNamed", await plan(client, sql.endedNamed, namedEnded), [/ORDER BY/]);
-      for (const [keys, eventIds, ids] of [[["r1"], null, null], [null, ["a"], null], [null, null, ["1"]]]) {
-        const cancellable = sql.cancellable(null, null, 500, keys, eventIds, "orders.placed", ids, null, null);
-        const args = [null, null, 500n, '["r1"]', '["a"]', "orders.placed", '["1"]', null];
-        assertTargeted("cancellable", await plan(client, cancellable, args), [/ORDER BY/]);
-      }
-      const whole = [/deliveries USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
-      assertTargeted("health", await plan(client, sql.health, [null]), whole);
-      assertTargeted("owing", await plan(client, sql.owing, []), whole);
-      assertTargeted("strangers", await plan(client, sql.strangers, ["[]", 0n, null]), whole);
+      const whole = [/(deliveries|d) USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
+      assertTargeted("health", await planOf(client, (storage) => storage.health()), whole);
+      const inspected = await planOf(client, ({ operations }) => operations.inspect());
+      assertTargeted("inspect", inspected, [...whole, /^SCAN r\b/]);
+      assertTargeted("strangers", await planOf(client, (storage) => storage.strangers([], 0)), whole);
       assertTargeted("releaseUnknown", await plan(client, sql.releaseUnknown, ["worker-a", "[]"]), whole);
     }
   });
@@ -146,12 +180,12 @@ describe("libSQL: plans", () => {
       with recursive n (n) as (select 1 union all select n + 1 from n where n < 1000000)
       insert into owed_deliveries (event_id, available_at, owed_since, max_attempts, status, completed_at, receiver_key)
       select 'e' || n, 1, 1, 1, 'succeeded', 1, 'past' from n`);
-    const steps = await plan(client, sql.health, [null]);
-    const reads = steps.filter((step) => /(SCAN|SEARCH) owed_/.test(step));
-    assert.deepEqual(reads.toSorted(), [
-      "SCAN owed_deliveries USING COVERING INDEX owed_deliveries_ended",
-      "SCAN owed_deliveries USING INDEX owed_deliveries_owed",
-    ]);
+    const steps = await planOf(client, (storage) => storage.health());
+    const reads = steps.flatMap((step) => /^(?:SCAN|SEARCH) (?:owed_\w+|d)\b(.*)/.exec(step)?.[1] ?? []);
+    assert.deepEqual(
+      new Set(reads),
+      new Set([" USING COVERING INDEX owed_deliveries_ended", " USING INDEX owed_deliveries_owed"]),
+    );
     assert.equal((await storage.health()).owed, 200);
   });
 

@@ -20,6 +20,7 @@ const tables = [
 
 const behindServer: StorageHarness = {
   name: "libSQL behind a server",
+  isSecondary: true,
   open: async (): Promise<OpenDatabase> => {
     const file = temporaryFile();
     const server = await startHrana(file.path);

@@ -13,12 +13,9 @@ import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/sample
 import { type TemporaryFile, temporaryFile } from "../../support/databases.ts";
 import { type HranaServer, startHrana } from "../../support/hrana_server.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
+import { recovers, timingOut } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { claim, fire } from "./given.ts";
-
-const DEADLINE_MS = 250;
-/** The server's idle timeout, longer than any active transaction in these tests. */
-const IDLE_MS = 1_000;
 
 /** A storage on a server that can be silenced, and another one that goes past the proxy. */
 class Given implements AsyncDisposable {
@@ -26,9 +23,9 @@ class Given implements AsyncDisposable {
   readonly aside: Storage;
   readonly #closes: (() => PromiseLike<void>)[];
 
-  constructor(file: TemporaryFile, server: HranaServer, readonly proxy: TcpProxy) {
+  constructor(file: TemporaryFile, readonly server: HranaServer, readonly proxy: TcpProxy) {
     const make = () => createClient({ url: proxy.url });
-    this.storage = storageOf(() => new RemoteLibsql(make(), { recreate: make, deadlineMs: DEADLINE_MS }));
+    this.storage = storageOf(() => new RemoteLibsql(make(), { recreate: make }));
     this.aside = storageOf(() => new RemoteLibsql(createClient({ url: server.url })));
     this.#closes = [
       () => this.storage.close(),
@@ -41,21 +38,19 @@ class Given implements AsyncDisposable {
 
   static async migrated(): Promise<Given> {
     const file = temporaryFile();
-    const server = await startHrana(file.path, 0, IDLE_MS);
+    const server = await startHrana(file.path);
     const given = new Given(file, server, await tcpProxy(server.url));
-    // Migrate directly, without the short deadline, then warm up the proxied connection.
-    await given.aside.migrate();
-    await waitFor(() => given.storage.health().then(() => true, () => false), { what: "an answer" });
+    await given.storage.migrate();
     return given;
   }
 
   /** Asserts that the storage recovers with the network. */
   async worksAgain(): Promise<void> {
     this.proxy.heal();
+    this.server.expireStreams();
     // The runtime pools connections, and a silenced one fails only on its next use.
-    const answers = () => this.storage.health().then(() => true, () => false);
-    await waitFor(answers, { what: "an answer" });
-    await waitFor(() => fire(this.storage).then(() => true, () => false), { what: "a transaction" });
+    await recovers(() => this.storage.health(), "an answer");
+    await recovers(() => fire(this.storage), "a transaction");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -84,7 +79,7 @@ describe("libSQL: an unresponsive server", () => {
     it(`times out in ${name} and is used again after recovery`, async () => {
       await using given = await Given.migrated();
       given.proxy.stall();
-      await assert.rejects(verb(given.storage), (error: Error) => {
+      await assert.rejects(timingOut(verb(given.storage)), (error: Error) => {
         assert.ok(error instanceof DatabaseUnreachable, String(error));
         assert.match(error.message, /the server/);
         return true;
@@ -97,7 +92,7 @@ describe("libSQL: an unresponsive server", () => {
     await using given = await Given.migrated();
     given.proxy.stall();
     const timeouts = new Set<unknown>();
-    for (const result of await Promise.allSettled(range(20).map(() => fire(given.storage)))) {
+    for (const result of await timingOut(Promise.allSettled(range(20).map(() => fire(given.storage))))) {
       assert.ok(result.status === "rejected" && result.reason instanceof DatabaseUnreachable);
       timeouts.add(result.reason.cause);
     }
@@ -108,11 +103,19 @@ describe("libSQL: an unresponsive server", () => {
   for (const [how, owed] of [["mute", 1], ["silence", 0]] as const) {
     it(`reports an unknown outcome at COMMIT (${owed} committed)`, async () => {
       await using given = await Given.migrated();
+      let sentBefore: number | undefined;
       const work = given.storage.transaction(async (tx) => {
         await insert(given.storage, tx);
         given.proxy[how]();
+        sentBefore = given.proxy.sent.length;
       });
-      await assert.rejects(work, (error: Error) => {
+      await waitFor(
+        async () =>
+          sentBefore !== undefined && given.proxy.sent.length > sentBefore &&
+          (await given.aside.health()).owed === owed,
+        { what: "the commit" },
+      );
+      await assert.rejects(timingOut(work), (error: Error) => {
         assert.ok(error instanceof OutcomeUnknown && error instanceof DatabaseUnreachable, String(error));
         assert.match(
           error.message,
@@ -129,10 +132,10 @@ describe("libSQL: an unresponsive server", () => {
     const work = given.storage.transaction(async (tx) => {
       await insert(given.storage, tx);
       given.proxy.mute();
-      setTimeout(() => given.proxy.cut("reset"), 50);
     });
+    await waitFor(async () => (await given.aside.health()).owed === 1, { what: "the commit" });
+    given.proxy.cut("reset");
     await assert.rejects(work, OutcomeUnknown);
-    assert.equal((await given.aside.health()).owed, 1);
   });
 
   it("has a known outcome if lost before COMMIT", async () => {
@@ -155,18 +158,21 @@ describe("libSQL: an unresponsive server", () => {
 
   it("fails the open transaction and lets the next one start", async () => {
     await using given = await Given.migrated();
+    const silenced = Promise.withResolvers<void>();
     const work = given.storage.transaction(async (tx) => {
       given.proxy.silence();
+      silenced.resolve();
       await tx.client.execute("select 1");
     });
-    await assert.rejects(work, (error) => !(error instanceof OutcomeUnknown));
+    await silenced.promise;
+    await assert.rejects(timingOut(work), (error) => !(error instanceof OutcomeUnknown));
     await given.worksAgain();
   });
 
   for (const redelivered of [false, true]) {
     it(`an outage during a handler's statement uses no attempt ${redelivered ? "on a retry" : "on arrival"}`, async () => {
       await using file = temporaryFile();
-      await using server = await startHrana(file.path, 0, IDLE_MS);
+      await using server = await startHrana(file.path);
       let isDown = false;
       const gateway = async (request: Request) => {
         if (isDown) return new Response("", { status: 503 });
@@ -190,6 +196,8 @@ describe("libSQL: an unresponsive server", () => {
       if (redelivered) assert.equal(await receiveMessage(billing, sent), "parked");
       const run = async () => redelivered ? (await retryParked(billing))[0] : await receiveMessage(billing, sent);
       await assert.rejects(run(), DatabaseUnreachable);
+      // The rollback never reached the server, which ends the transaction once it is idle.
+      server.expireStreams();
       assert.equal(await waitFor(run, { what: "the next attempt" }), "processed");
       assert.deepEqual(attempts, [1, 1]);
     });
@@ -201,7 +209,7 @@ describe("libSQL: an unresponsive server", () => {
     const [row] = await claim(given.storage);
     const opened = await given.storage.acknowledge(row!.fence, { timeoutMs: 60_000 });
     given.proxy.silence();
-    await assert.rejects(opened!.finish(succeeded), DatabaseUnreachable);
-    await opened!.abandon();
+    await assert.rejects(timingOut(opened!.finish(succeeded)), DatabaseUnreachable);
+    await timingOut(opened!.abandon());
   });
 });

@@ -5,6 +5,7 @@ import {
   consumer,
   event,
   handle,
+  NoLongerNeeded,
   NotYet,
   PermanentFailure,
   receiveMessage,
@@ -18,6 +19,7 @@ import { retry } from "../../../src/consuming/retry.ts";
 import { turn } from "../../support/fake_time.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
 import { message, raw } from "./samples.ts";
+import { ManualTimeout } from "../../support/manual_time.ts";
 
 const failing = (error: unknown) => () => {
   throw error;
@@ -219,7 +221,7 @@ export const failureCases: Cases = {
     await receiveMessage(consumer, message());
     assert.deepEqual(await states(given), ["parked 1"]);
     const due = await given.storage.inbox.nextDue("billing");
-    assert.ok(due! > 7_100_000 && due! <= 7_200_000, `It is due in ${due} ms`);
+    given.assertNow(Date.now() + due!, 7_200_000);
     error = new RetryAfter({ seconds: 1 }, { counts: false });
     assert.deepEqual(await again(given, consumer), ["parked"]);
     assert.deepEqual(await states(given), ["parked 1"]);
@@ -227,28 +229,53 @@ export const failureCases: Cases = {
     assert.deepEqual(await again(given, consumer), ["parked"]);
     assert.deepEqual(await states(given), ["parked 1"]);
     const until = await given.storage.inbox.nextDue("billing");
-    assert.ok(until! > 3_500_000 && until! <= 3_600_000, `It is due in ${until} ms`);
+    given.assertNow(Date.now() + until!, 3_600_000);
+  },
+
+  "NoLongerNeeded rolls the handler back, and the message counts as processed at its rank": async (given) => {
+    const consumer = billing(given, async (order, ctx) => {
+      await noting(given)(order, ctx);
+      throw ctx.key === "retried" && ctx.attempt === 1 ? new Error("no luck") : new NoLongerNeeded("refunded");
+    }, { rank: ({ headers }) => Number(headers.rank) });
+    const receive = (id: string, key: string, rank: string) =>
+      receiveMessage(consumer, message({ id, key, headers: { rank } }));
+    assert.equal(await receive("a", "first", "2"), "processed");
+    assert.equal(await receive("a", "first", "2"), "duplicate");
+    assert.equal(await receive("b", "retried", "2"), "parked");
+    assert.deepEqual(await again(given, consumer), ["processed"]);
+    assert.deepEqual([await receive("c", "first", "1"), await receive("d", "retried", "1")], ["stale", "stale"]);
+    assert.deepEqual(await given.notes(), []);
+  },
+
+  "NoLongerNeeded ends a handler outside the transaction, but not a rank function": async (given) => {
+    const decline = failing(new NoLongerNeeded("refunded"));
+    assert.equal(await receiveMessage(billing(given, decline, { site: "outside" }), message({ id: "a" })), "processed");
+    assert.equal(await receiveMessage(billing(given, () => {}, { rank: decline }), message({ id: "b" })), "dead");
   },
 
   "a handler that times out fails and is signalled": async (given) => {
+    using timeout = new ManualTimeout();
     let reason: unknown;
     const consumer = billing(given, async (_, ctx) => {
-      await new Promise<void>((resolve) => ctx.signal.addEventListener("abort", () => resolve()));
-      reason = ctx.signal.reason;
-    }, { timeout: { milliseconds: 50 } });
+      ctx.signal.addEventListener("abort", () => reason = ctx.signal.reason);
+      await timeout.hang();
+    }, { timeout: timeout.duration });
     assert.equal(await receiveMessage(consumer, message()), "parked");
-    assert.match((reason as Error).message, /did not finish within its timeout of 50 ms/);
+    assert.match((reason as Error).message, /did not finish within its timeout of 240000 ms/);
   },
 
   "writes after an abandoned attempt never commit, on first attempts or retries": async (
     given,
   ) => {
+    using timeout = new ManualTimeout();
     const gaveUp: Promise<void>[] = [];
     const consumer = billing(given, async (_, ctx) => {
       if (ctx.attempt === 3) return void await given.note(ctx.client, "attempt 3");
       const over = Promise.withResolvers<void>();
       gaveUp.push(over.promise);
       try {
+        await given.note(ctx.client, `attempt ${ctx.attempt}`);
+        void timeout.hang();
         for (;;) {
           await given.note(ctx.client, `attempt ${ctx.attempt}`);
           await turn(); // on SQLite a statement takes no turn, and no timer would ever come
@@ -256,7 +283,7 @@ export const failureCases: Cases = {
       } catch {
         over.resolve();
       }
-    }, { timeout: { milliseconds: 60 } });
+    }, { timeout: timeout.duration });
     assert.equal(await receiveMessage(consumer, message()), "parked");
     assert.deepEqual(await again(given, consumer), ["parked"]);
     await Promise.all(gaveUp);
@@ -265,10 +292,11 @@ export const failureCases: Cases = {
   },
 
   "a handler that hangs in a savepoint times out without blocking others": async (given) => {
+    using timeout = new ManualTimeout();
     const consumer = billing(given, async (order, ctx) => {
       if (order.order_id === 2) return void await noting(given)(order, ctx);
-      await ctx.savepoint(() => new Promise(() => {}));
-    }, { timeout: { milliseconds: 60 } });
+      await ctx.savepoint(timeout.hang);
+    }, { timeout: timeout.duration });
     assert.equal(await receiveMessage(consumer, message()), "parked");
     assert.deepEqual(await again(given, consumer), ["parked"]);
     assert.equal(await receiveMessage(consumer, message({ payload: { order_id: 2 } })), "processed");
@@ -276,18 +304,18 @@ export const failureCases: Cases = {
   },
 
   "a hang at any stage times out, uses an attempt and blocks nothing": async (given) => {
-    const forEver = () => new Promise<never>(() => {});
-    const schema = { "~standard": { version: 1, vendor: "test", validate: forEver } } as const;
-    const timeout = { timeout: { milliseconds: 60 } };
+    using timeout = new ManualTimeout();
+    const schema = { "~standard": { version: 1, vendor: "test", validate: timeout.hang } } as const;
+    const options = { timeout: timeout.duration };
     const hanging: Consumer[] = [
-      billing(given, (_, ctx) => void ctx.savepoint(forEver), timeout),
+      billing(given, (_, ctx) => void ctx.savepoint(timeout.hang), options),
       billing(given, () => {}, {
-        ...timeout,
+        ...options,
         rank: () => 1,
-        current: (_, ctx) => ctx.savepoint(forEver),
+        current: (_, ctx) => ctx.savepoint(timeout.hang),
       }),
       consumer("billing", {
-        ...timeout,
+        ...options,
         storage: given.storage,
         handlers: { "order.placed": handle(event("order.placed", { schema }), () => {}) },
       }),
@@ -302,8 +330,11 @@ export const failureCases: Cases = {
   },
 
   "simultaneous timeouts use one attempt each and leak no connections": async (given) => {
-    const consumer = billing(given, () => new Promise(() => {}), { timeout: { milliseconds: 80 } });
+    using timeout = new ManualTimeout();
     const sent = upTo(given.oneWriter ? 1 : 3).map((order_id) => message({ payload: { order_id } }));
+    let begun = 0;
+    const hang = () => ++begun === sent.length ? timeout.hang() : new Promise(() => {});
+    const consumer = billing(given, hang, { timeout: timeout.duration });
     const outcomes = await Promise.all(sent.map((one) => receiveMessage(consumer, one)));
     assert.deepEqual(outcomes, sent.map(() => "parked"));
     assert.deepEqual(await states(given), sent.map(() => "parked 1"));

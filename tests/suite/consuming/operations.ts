@@ -41,7 +41,8 @@ export const operationsCases: Cases = {
       1,
       "PermanentFailure: gone",
     ]);
-    assert.ok(firstAt <= lastAt && Math.abs(lastAt.getTime() - Date.now()) < 60_000);
+    assert.ok(firstAt <= lastAt);
+    given.assertNow(lastAt);
   },
 
   "filters dead messages by consumer, id, reason and time": async (given) => {

@@ -3,7 +3,7 @@ import { PermanentFailure, receiveMessage, reconcileMessages, retryParked } from
 import { waitFor } from "../../support/wait_for.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, rejection, states } from "./given.ts";
 import { message } from "./samples.ts";
-import { Preview } from "../../../src/operations/preview.ts";
+import { Preview } from "../../../src/operations/shared/preview.ts";
 
 const outside = { site: "outside" } as const;
 

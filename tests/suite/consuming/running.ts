@@ -3,6 +3,7 @@ import {
   type ConsumeCounts,
   type Consumer,
   consumer,
+  DatabaseUnreachable,
   handle,
   type IncomingMessage,
   runConsumer,
@@ -261,6 +262,25 @@ export const runningCases: Cases = {
     const again = await start(billing(given, noting(given), { settings: quick }), source);
     await done(source);
     assert.equal((await again.stop()).processed, 1);
+  },
+
+  "stops during an outage although claimed messages are waiting for its end": async (given) => {
+    const { inbox } = given.storage;
+    const renewalFailed = Promise.withResolvers<void>();
+    const unreachable = () => Promise.reject(new DatabaseUnreachable("write", "here", undefined));
+    const failing = { settle: unreachable, renew: () => (renewalFailed.resolve(), unreachable()) };
+    const storage = given.changed({ inbox: given.changed(failing as never, inbox as never) as never });
+    const started = new Set<unknown>();
+    const work = (_: unknown, ctx: unknown) => void started.add(ctx);
+    // One slot is reserved for the second topic, so a claimed message has to wait.
+    const handlers = { "order.placed": handle(OrderPlaced, work), "order.shipped": handle(OrderShipped, work) };
+    const one = consumer("billing", { storage, handlers, site: "outside", lease: { seconds: 1 }, settings: quick });
+    await park(given.storage, upTo(4).map(() => message()));
+    const running = await start(one, new Source(), { concurrency: 4 });
+    await renewalFailed.promise;
+    const before = started.size;
+    assert.equal((await running.stop()).processed, 0);
+    assert.equal(started.size, before);
   },
 
   "releases an interrupted parked message without using an attempt": async (given) => {

@@ -14,6 +14,7 @@ import type { DeliveryRecord, EventRecord } from "../../../src/storage/records.t
 import type { Storage } from "../../../src/storage/storage.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
+import { nowAssertion } from "../../support/assert_now.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
 
@@ -33,6 +34,8 @@ export interface RunningRelay extends AsyncDisposable {
 export class Given {
   readonly database: OpenDatabase;
   readonly logs: Logs;
+  /** Asserts that a time is a reading of the real clock during this test, plus an offset in milliseconds. */
+  readonly assertNow = nowAssertion();
   readonly #open: () => Promise<OpenDatabase>;
   readonly #background: Set<Promise<void>>[] = [];
 

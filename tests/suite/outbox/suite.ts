@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { runsTopic } from "../driver_sensitive.ts";
 import type { OpenDatabase, StorageHarness } from "../storage/harness.ts";
 import { type Cases, Given } from "./given.ts";
 import { recordLogs } from "./logs.ts";
@@ -13,6 +14,7 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
   const shared = new SharedDatabase(harness);
   after(() => shared.close());
   for (const [topic, ofTopic] of Object.entries<Cases>(cases)) {
+    if (!runsTopic(harness, topic)) continue;
     describe(topic, () => {
       for (const [title, run] of Object.entries(ofTopic)) {
         const reason = skips.get(`${topic}: ${title}`);

@@ -27,13 +27,14 @@ export const drainCases: Cases = {
 
   "now moves the claims, and not the receiver's clock": async (given) => {
     const seen: number[] = [];
-    const outbox = given.outbox([onOrder("stock", (_, ctx) => seen.push(Date.now() - ctx.dueAt.getTime()))]);
+    const outbox = given.outbox([onOrder("stock", (_, ctx) => seen.push(Date.now(), ctx.dueAt.getTime()))]);
     await given.fire(outbox, order());
     assert.deepEqual(await drainOutbox(outbox, { now: later({ hours: -1 }) }), {});
     assert.deepEqual(await drainOutbox(outbox, { now: { epochMilliseconds: later({ hours: 48 }).getTime() } }), {
       succeeded: 1,
     });
-    assert.ok(seen[0]! < 60_000);
+    given.assertNow(seen[0]!);
+    given.assertNow(seen[1]!);
   },
 
   "skips a scheduled row until it is due": async (given) => {

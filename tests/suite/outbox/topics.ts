@@ -28,11 +28,13 @@ import { laneCases } from "./delivery/lanes.ts";
 import { lazyCases } from "./declaration/lazy.ts";
 import { leaseCases } from "./delivery/leases.ts";
 import { metricsCases } from "./http/metrics.ts";
+import { noLongerNeededCases } from "./retry/no_longer_needed.ts";
 import { notYetCases } from "./retry/not_yet.ts";
 import { lifecycleCases } from "./relay/lifecycle.ts";
 import { lingeringCases } from "./delivery/lingering.ts";
 import { onCommitCases } from "./firing/on_commit.ts";
 import { orderCases } from "./delivery/order.ts";
+import { handOverCases } from "./delivery/hand_over.ts";
 import { orderedCases } from "./delivery/ordered.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
@@ -54,6 +56,7 @@ import { listDeliveriesCases } from "./operations/list_deliveries.ts";
 import { listTargetsCases } from "./operations/list_targets.ts";
 import { retryNowCases } from "./operations/retry.ts";
 import { eraseCases } from "./operations/erase.ts";
+import { eraseCausedCases } from "./operations/erase_caused.ts";
 import { deletedEventCases } from "./operations/deleted_events.ts";
 import { privateErrorCases } from "./operations/private_errors.ts";
 import { workerCases } from "./operations/workers.ts";
@@ -62,6 +65,7 @@ import { replayCases } from "./operations/replay.ts";
 import { requeueCases } from "./operations/requeue.ts";
 import { retentionCases } from "./maintenance/retention.ts";
 import { roundTripCases } from "./firing/round_trips.ts";
+import { nestingCases } from "./firing/nesting.ts";
 import { savepointCases } from "./firing/savepoints.ts";
 import { schemaCases } from "./declaration/schemas.ts";
 import { causationCases, scopeCases } from "./firing/scope.ts";
@@ -108,6 +112,7 @@ export function topicsOf(chosen: readonly string[]): Readonly<Record<string, Cas
 export const topics: Readonly<Record<string, Cases>> = {
   firing: firingCases,
   savepoints: savepointCases,
+  nesting: nestingCases,
   payloads: payloadCases,
   schemas: schemaCases,
   "any input": anyInputCases,
@@ -131,7 +136,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   listDeliveries: listDeliveriesCases,
   listTargets: listTargetsCases,
   retryNow: retryNowCases,
-  erase: eraseCases,
+  erase: { ...eraseCases, ...eraseCausedCases },
   "deleted events": deletedEventCases,
   "private values in errors": privateErrorCases,
   listWorkers: workerCases,
@@ -174,6 +179,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "fair lanes": fairLaneCases,
   due: dueCases,
   "not yet": notYetCases,
+  "no longer needed": noLongerNeededCases,
   order: orderCases,
   "the last error": errorCases,
   decoding: decodingCases,
@@ -204,5 +210,6 @@ export const topics: Readonly<Record<string, Cases>> = {
   "async context": asyncContextCases,
   aroundDelivery: aroundCases,
   "ordered receivers": orderedCases,
+  "handing keys over": handOverCases,
   "site task": taskSiteCases,
 };

@@ -55,7 +55,7 @@ export const acknowledgeCases: Cases = {
     assert.equal(await opened.finish(retryIn(3_600_000, "Error: no luck")), "applied");
     const { status, attempts, lastError, availableAt } = await given.row();
     assert.deepEqual([status, attempts, lastError], ["failed", 1, "Error: no luck"]);
-    assert.ok(availableAt > given.later(3_540_000) && availableAt < given.later(3_660_000), `${availableAt}`);
+    given.assertNow(availableAt, 3_600_000);
     assert.deepEqual(await given.notes(), []);
   },
 
@@ -270,7 +270,8 @@ export const acknowledgeCases: Cases = {
   "a hung transaction is terminated, freeing its row": async (given) => {
     const { fence } = await given.held(short(given));
     const opened = await given.storage.acknowledge(fence, { ...given.limits, timeoutMs: 100 });
-    await given.note(opened!.tx.client, "work");
+    // The timeout may also end the transaction before or during this write.
+    await Promise.allSettled([(async () => await given.note(opened!.tx.client, "work"))()]);
     const take = () => given.claim({ by: given.second, worker: "worker-b", now: given.later(60_000) });
     await waitFor(async () => (await take()).length === 1, { what: "the row to be free" });
     assert.notEqual(await opened!.finish(succeeded).catch(() => "lost"), "applied");

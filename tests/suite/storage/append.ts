@@ -122,7 +122,7 @@ export const appendCases: Cases = {
     await given.storage.transaction((tx) => given.storage.append(tx, [event], newDeliveries));
     const { dueAt, availableAt, owedSince } = await given.row();
     assert.deepEqual([dueAt, availableAt], [owedSince + 3_600_000_000n, owedSince + 3_600_000_000n]);
-    assert.ok(owedSince > given.later(-60_000) && owedSince < given.later(60_000), `${owedSince}`);
+    given.assertNow(owedSince);
   },
 
   "each receiver gets a delivery": async (given) => {
@@ -190,7 +190,7 @@ export const appendCases: Cases = {
     const event = anEvent();
     await given.storage.transaction((tx) => given.storage.append(tx, [event], [aDelivery(event)]));
     const { availableAt } = await given.row();
-    assert.ok(availableAt > given.later(-60_000) && availableAt < given.later(60_000), `${availableAt}`);
+    given.assertNow(availableAt);
   },
 
   "a fire that is rolled back leaves nothing": async (given) => {

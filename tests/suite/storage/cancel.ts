@@ -188,6 +188,6 @@ export const cancelCases: Cases = {
     const held = await given.claimOne({ now: given.later(-120_000), leaseMs: 60_000 });
     assert.deepEqual(await given.storage.operations.cancel([held.fence.id], "no longer"), [held.fence.id]);
     const { completedAt } = await given.row();
-    assert.ok(Math.abs(Number(completedAt! / 1000n) - Date.now()) < 60_000);
+    given.assertNow(completedAt!);
   },
 };

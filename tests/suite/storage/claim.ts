@@ -59,11 +59,12 @@ export const claimCases: Cases = {
     });
     assert.deepEqual(others, []);
     const { claimedNow, fence } = claimed!;
-    assert.ok(claimedNow > given.later(-60_000) && claimedNow < given.later(60_000), `${claimedNow}`);
+    given.assertNow(claimedNow);
     const row = await given.row(fence.id);
     // SQLite reads its clock again for the lease.
     const leasedUntil = row.leasedUntil!;
-    assert.ok(leasedUntil >= after(claimedNow, 30_000) && leasedUntil < after(claimedNow, 35_000), `${leasedUntil}`);
+    assert.ok(leasedUntil >= after(claimedNow, 30_000));
+    given.assertNow(leasedUntil, 30_000);
   },
 
   "orders by due time, then id, across receivers": async (given) => {

@@ -11,6 +11,7 @@ import type {
 } from "../../../src/storage/storage.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { aDelivery, after, anEvent } from "./samples.ts";
+import { nowAssertion } from "../../support/assert_now.ts";
 
 /** One storage method's test cases, by title. */
 export type Cases = Readonly<Record<string, (given: Given) => Promise<void>>>;
@@ -39,6 +40,8 @@ export class Given {
   readonly database: OpenDatabase;
   /** How the transactions of receivers are opened. */
   limits: AcknowledgementLimits = { timeoutMs: 30_000 };
+  /** Asserts that a time is a reading of the real clock during this test, plus an offset in milliseconds. */
+  readonly assertNow = nowAssertion();
   readonly #open: () => Promise<OpenDatabase>;
 
   constructor(database: OpenDatabase, open: () => Promise<OpenDatabase>) {

@@ -42,4 +42,6 @@ export interface StorageHarness {
   readonly skip?: readonly Skip[];
   /** Whether a receiver's transaction can record its success before the work, as it does on Postgres. */
   readonly writesSuccessAhead?: boolean;
+  /** Whether another harness covers this database, so that this one runs only the driver-sensitive topics. */
+  readonly isSecondary?: boolean;
 }

@@ -93,8 +93,7 @@ export const inspectCases: Cases = {
   "uses the database clock by default": async (given) => {
     const { operations } = given.storage;
     assert.equal((await operations.inspect(given.now)).now, given.now);
-    const offMs = Math.abs(Number((await operations.inspect()).now / 1000n) - Date.now());
-    assert.ok(offMs < 60_000, `${offMs} ms off`);
+    given.assertNow((await operations.inspect()).now);
   },
 
   "verifies that database notifications arrive": async (given) => {

@@ -18,7 +18,9 @@ function steps(migrations: readonly Migration[]): Migration[] {
 
 /** Runs the script as a user would, with a separate client. */
 async function runScript(database: OpenDatabase, script: string): Promise<void> {
-  const statements = script.split(/;\s*\n/).map((text) => text.replace(/^\s*--.*$/gm, "").trim());
+  // A statement ends at a semicolon that closes a line, outside dollar quotes.
+  const statements = [...script.matchAll(/((?:(\$\w*\$)[^]*?\2|[^])*?)(?:;\s*\n|$)/g)]
+    .map(([, text]) => text!.replace(/^\s*--.*$/gm, "").trim());
   if (dialectOf(database.storage) === "mysql") {
     // DDL commits by itself, so the script has no transaction.
     for (const statement of statements.filter(Boolean)) await database.query(statement);
@@ -37,9 +39,10 @@ async function restoresLostRecords(given: Given, first: number): Promise<void> {
     const { storage } = database;
     const [script, rest] = storage.migrationScript().split(`-- Migration ${version + 1} `);
     await runScript(database, rest === undefined ? script! : `${script}\ncommit;\n`);
+    const baseline = dialectOf(storage) === "mysql" ? 1 : 2;
     for (const emptied of [["migrations", "migrations_additive"], ["migrations"], ["migrations_additive"]]) {
       for (const table of emptied) await database.query(`delete from ${database.table(table)}`);
-      const lost = storage.migrations.filter(({ version }) => emptied.includes(tableOfMigration(version)));
+      const lost = storage.migrations.filter(({ version }) => emptied.includes(tableOfMigration(version, baseline)));
       assert.deepEqual(steps(await storage.migrate()), steps(lost));
       assert.deepEqual(await storage.pendingMigrations(), []);
     }

@@ -106,6 +106,6 @@ export const nextDueCases: Cases = {
   "uses the database clock by default": async (given) => {
     await given.fire({ dueAt: given.later(3_600_000) });
     const ms = await given.storage.nextDue(receivers);
-    assert.ok(ms! > 3_540_000 && ms! < 3_660_000, `${ms}`);
+    given.assertNow(Number(given.later(3_600_000) / 1000n) - ms!);
   },
 };

@@ -18,5 +18,6 @@ const DRIVERS = {
 /** A server, and one of the ways to connect to it. */
 export function onPostgres({ version, url }: PostgresUrl, driver: keyof typeof DRIVERS): StorageHarness {
   const open = () => openPostgres(url, DRIVERS[driver]);
-  return { name: `Postgres ${version} with ${driver}`, open, writesSuccessAhead: true };
+  const isSecondary = driver !== "postgres.js, prepared, by factory";
+  return { name: `Postgres ${version} with ${driver}`, open, writesSuccessAhead: true, isSecondary };
 }

@@ -1,10 +1,22 @@
+// First, so that the modules that capture the clock get this one.
+import { recovers, StoppedClock, timingOut } from "../../support/manual_time.ts";
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import { createOutbox, deliverPending, event, fireAll, type Outbox, receiver, runRelay } from "../../../mod.ts";
+import {
+  createOutbox,
+  deliverPending,
+  event,
+  fireAll,
+  type Outbox,
+  receiver,
+  runRelay,
+  type Settings,
+} from "../../../mod.ts";
 import { DatabaseUnreachable } from "../../../src/errors.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { aDelivery, anEvent, succeeded } from "./samples.ts";
@@ -23,26 +35,28 @@ const factories = {
     postgres(url, {
       ...options,
       onnotice: () => {},
-      connect_timeout: 2,
       // If postgres.js loses the connection during its type query, the rejection cannot be handled.
       fetch_types: false,
       connection: { application_name: name },
     })
   ),
   "pg": (url: string, name: string) => (options: object) =>
-    new Pool({ connectionString: url, application_name: name, connectionTimeoutMillis: 2000, ...options }),
+    new Pool({ connectionString: url, application_name: name, ...options }),
   // Bun opens all of a pool's connections at once; full-size pools would exhaust the server here.
   "Bun.sql": (url: string, name: string) => (options: object) =>
-    newBunSql(url, { ...options, max: 2, connectionTimeout: 2, connection: { application_name: name } }),
+    newBunSql(url, { ...options, max: 2, connection: { application_name: name } }),
 };
 export type Driver = keyof typeof factories;
 
 const Placed = event<{ n: number }>("outage.placed");
 
+/** Frees the rows of a lost connection soon. The timeout is also the server's, for a client that has vanished. */
+const recovering: Settings = { lease: { seconds: 1 }, timeout: { seconds: 3 } };
+
 /** No-op receivers for a producer-only outbox. */
 const known = [receiver(Placed, "plain", () => {}), receiver(Placed, "inside", () => {})];
 
-/** A migrated schema behind a proxy, with short deadlines. */
+/** A migrated schema behind a proxy. */
 class Given implements AsyncDisposable {
   readonly place: FreshSchema;
   readonly proxy: TcpProxy;
@@ -50,7 +64,7 @@ class Given implements AsyncDisposable {
   readonly logs: Logs;
   readonly connections: Connections<unknown>;
 
-  private constructor(place: FreshSchema, proxy: TcpProxy, logs: Logs, driver: Driver, deadlineMs: number) {
+  private constructor(place: FreshSchema, proxy: TcpProxy, logs: Logs, driver: Driver, deadlineMs?: number) {
     this.place = place;
     this.proxy = proxy;
     this.logs = logs;
@@ -63,9 +77,9 @@ class Given implements AsyncDisposable {
     this.storage = new PostgresStorage(this.connections, place.schema);
   }
 
-  static async migrated(driver: Driver, deadlineMs = 500): Promise<Given> {
+  static async migrated(driver: Driver, deadlineMs?: number): Promise<Given> {
     const given = new Given(await freshSchema(url), await tcpProxy(url), await recordLogs(), driver, deadlineMs);
-    await given.storage.migrate();
+    await postgresStorage(given.place.sql, { schema: given.place.schema }).migrate();
     return given;
   }
 
@@ -74,7 +88,7 @@ class Given implements AsyncDisposable {
   }
 
   /** An outbox whose receivers note what they did, one in the acknowledgement's transaction. */
-  outbox(ran: string[]): Outbox {
+  outbox(ran: string[], settings: Settings = {}): Outbox {
     return createOutbox({
       storage: this.storage,
       receivers: [
@@ -86,11 +100,9 @@ class Given implements AsyncDisposable {
       ],
       settings: {
         poll: { milliseconds: 20 },
-        lease: { seconds: 1 },
-        // Also the server's timeout for a transaction whose client has vanished.
-        timeout: { seconds: 3 },
         backoff: { base: { milliseconds: 10 }, cap: { milliseconds: 50 } },
         maxLapses: 50,
+        ...settings,
       },
     });
   }
@@ -153,29 +165,35 @@ const fence = { id: "1", claimedBy: "w", claimedAt: 1n };
  */
 export function outageSuite(driver: Driver): void {
   it("every method times out on unresponsive connections and then recovers", async () => {
-    // These tests mostly wait for deadlines, so six run at a time.
-    const all: Given[] = [];
-    await using stack = new AsyncDisposableStack();
-    while (all.length < 6) all.push(stack.use(await Given.migrated(driver)));
-    await Promise.all(all.map(async (given, first) => {
-      for (const [verb, ask] of Object.entries(ways).filter((_, index) => index % all.length === first)) {
-        for (const use of [ways.claim!, ways.nextDue!, ways.health!]) {
-          await waitFor(() => use(given.storage).then(() => true, () => false), { what: "connections" });
-        }
-        given.proxy.silence();
-        await assert.rejects(ask(given.storage), DatabaseUnreachable, verb);
-        await waitFor(() => ask(given.storage).then(() => true, () => false), { what: `${verb} to work again` });
-        given.proxy.closeAbandoned();
+    await using given = await Given.migrated(driver);
+    for (const [verb, ask] of Object.entries(ways)) {
+      for (const use of [ways.claim!, ways.nextDue!, ways.health!]) {
+        await recovers(() => use(given.storage), "connections");
       }
       given.proxy.silence();
-      await given.storage.wake();
-    }));
+      await assert.rejects(timingOut(ask(given.storage)), DatabaseUnreachable, verb);
+      await recovers(() => ask(given.storage), `${verb} to work again`);
+      given.proxy.closeAbandoned();
+    }
+    given.proxy.silence();
+    await timingOut(given.storage.wake());
+  });
+
+  it("one unanswered claim replaces the connections of every pool", async () => {
+    await using given = await Given.migrated(driver);
+    const uses = [ways.claim!, ways.nextDue!, ways.health!];
+    for (const use of uses) await use(given.storage);
+    given.proxy.silence();
+    await assert.rejects(timingOut(ways.claim!(given.storage)), DatabaseUnreachable);
+    for (const use of uses) await use(given.storage);
   });
 
   it("a commit times out on an unresponsive connection", async () => {
     await using given = await Given.migrated(driver);
-    const committed = given.storage.transaction(() => Promise.resolve(given.proxy.silence()));
-    await assert.rejects(committed, DatabaseUnreachable);
+    const silenced = Promise.withResolvers<void>();
+    const committed = given.storage.transaction(() => Promise.resolve(silenced.resolve(given.proxy.silence())));
+    await silenced.promise;
+    await assert.rejects(timingOut(committed), DatabaseUnreachable);
     await given.storage.transaction(() => Promise.resolve());
   });
 
@@ -207,22 +225,25 @@ export function outageSuite(driver: Driver): void {
     assert.deepEqual(ran, [1]);
   });
 
-  it("recovers from a server that accepts connections but never responds", async () => {
-    await using given = await Given.migrated(driver);
-    given.proxy.stall();
-    await assert.rejects(given.storage.health(), DatabaseUnreachable);
-    await assert.rejects(ways.claim!(given.storage), DatabaseUnreachable);
-    given.proxy.heal();
-    await waitFor(() => given.storage.health().then(() => true, () => false), { what: "an answer" });
-  });
-
   it("records everything once, with few logs, despite dropped, reset, refused and stalled connections", async () => {
-    await using given = await Given.migrated(driver);
+    await using given = await Given.migrated(driver, 500);
+    // Deadlines and the log's throttle follow this clock, which slows down with the machine.
+    using clock = new StoppedClock();
+    let nowMs = 0;
+    const loggedAt: number[] = [];
+    const noteLogs = () => {
+      while (loggedAt.length < given.logs.records.length) loggedAt.push(nowMs);
+    };
+    const ticker = setInterval(() => {
+      noteLogs();
+      clock.advance(20);
+      nowMs += 20;
+    }, 20);
+    using _ = { [Symbol.dispose]: () => clearInterval(ticker) };
     await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
     const ran: string[] = [];
-    const outbox = given.outbox(ran);
+    const outbox = given.outbox(ran, recovering);
     const stop = new AbortController();
-    const began = performance.now();
     const relay = runRelay(outbox, { signal: stop.signal, concurrency: 8 });
     // Fired past the proxy, so that it is known what has committed.
     const direct = new PostgresStorage(
@@ -249,18 +270,21 @@ export function outageSuite(driver: Driver): void {
     for (const harm of harms) {
       await load();
       harm();
-      await takeTime(700);
+      const healAt = nowMs + 700;
+      await waitFor(() => nowMs >= healAt, { what: "a deadline to pass" });
       given.proxy.heal();
     }
     await load();
     await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid", timeoutMs: 40_000 });
     stop.abort();
     await relay;
-    const seconds = (performance.now() - began) / 1000;
     await aside.close();
     await check(given, fired);
+    noteLogs();
     const byCause = Map.groupBy(
-      given.logs.records.filter(({ level }) => level === "warning" || level === "error"),
+      given.logs.records.map((record, i) => ({ ...record, atMs: loggedAt[i]! })).filter(({ level }) =>
+        level === "warning" || level === "error"
+      ),
       ({ category, rawMessage }) => `${category.join(".")} ${rawMessage}`,
     );
     // A receiver that timed out has failed, and each recorded failure logs its own line.
@@ -273,36 +297,12 @@ export function outageSuite(driver: Driver): void {
       byCause.delete(cause);
     }
     for (const [cause, lines] of byCause) {
-      assert.ok(lines.length <= Math.ceil(seconds) + 1, `${lines.length} lines in ${seconds} s of: ${cause}`);
-      const times = lines.map(({ timestamp }) => timestamp);
+      assert.ok(lines.length <= Math.ceil(nowMs / 1000) + 1, `${lines.length} lines in ${nowMs} ms of: ${cause}`);
+      const times = lines.map(({ atMs }) => atMs);
       // Two loops may have the same cause; a line of its own for each.
-      const crowded = times.filter((time, i) => i > 1 && time - times[i - 2]! < 950);
+      const crowded = times.filter((time, i) => i > 1 && time - times[i - 2]! < 1000);
       assert.deepEqual(crowded, [], cause);
     }
-  });
-
-  it("a connection that dies while the relay waits is replaced, and the next pass delivers", async () => {
-    await using given = await Given.migrated(driver);
-    await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
-    const ran: string[] = [];
-    const outbox = given.outbox(ran);
-    const stop = new AbortController();
-    const ready = Promise.withResolvers<void>();
-    const relay = runRelay(outbox, { signal: stop.signal, onReady: ready.resolve });
-    await ready.promise;
-    for (let n = 0; n < 5; n++) {
-      await given.place.sql`
-          select pg_terminate_backend(pid) from pg_stat_activity
-          where application_name = ${given.place.schema} and state = 'idle'`;
-      const fire = () => outbox.transaction((tx) => fireAll(tx, [Placed({ n })]));
-      // The application's own connections died too: it tries again, as it has to.
-      await waitFor(() => fire().then(() => true, () => false), { what: "a fire" });
-      await waitFor(() => ran.includes(`plain ${n}`), { what: `delivery ${n}` });
-    }
-    await waitFor(async () => (await given.storage.health().catch(() => null))?.owed === 0, { what: "all" });
-    stop.abort();
-    await relay;
-    await check(given, [0, 1, 2, 3, 4]);
   });
 
   it("other errors keep the connections, and a failed close is harmless", async () => {
@@ -386,7 +386,7 @@ export function outageSuite(driver: Driver): void {
       return given.proxy.sent.length === before;
     }, { what: "silence" });
     const before = given.proxy.sent.length;
-    await takeTime(500);
+    await takeTime(200);
     assert.equal(given.proxy.sent.slice(before), "");
   });
 

@@ -8,6 +8,19 @@ function renewals(claimed: readonly ClaimedDelivery[], leaseMs = 60_000) {
 }
 
 export const renewCases: Cases = {
+  "a former holder's renewal does not make the holder's own fail": async (given) => {
+    const stale = await given.held({ leaseMs: 1_000 });
+    const live = await given.claimOne({ leaseMs: 1_000, now: given.later(1_000) });
+    const { second = given.storage } = given.database;
+    for (let round = 0; round < 10; round++) {
+      const renewed = await Promise.all([
+        second.renew([{ fence: stale.fence, leaseMs: 1_000 }], given.later(1_000)),
+        given.storage.renew([{ fence: live.fence, leaseMs: 1_000 }], given.later(1_000)),
+      ]);
+      assert.deepEqual(renewed, [new Set(), new Set([live.fence.id])]);
+    }
+  },
+
   "extends a lease from now": async (given) => {
     const held = await given.held({ leaseMs: 60_000 });
     const extended = await given.storage.renew(renewals([held]), given.later(20_000));
@@ -106,7 +119,7 @@ export const renewCases: Cases = {
     const held = await given.held();
     await given.storage.renew(renewals([held], 3_600_000));
     const { leasedUntil } = await given.row();
-    assert.ok(leasedUntil! > given.later(3_540_000) && leasedUntil! < given.later(3_660_000), `${leasedUntil}`);
+    given.assertNow(leasedUntil!, 3_600_000);
   },
 
   "concurrent renewals and claims never share a row": async (given) => {

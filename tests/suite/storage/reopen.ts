@@ -3,7 +3,7 @@ import type { NewDelivery, NewEvent } from "../../../src/storage/records.ts";
 import type { Settlement } from "../../../src/storage/settlement.ts";
 import type { Reopened, Reopening } from "../../../src/storage/storage.ts";
 import { all, type Cases, type Given } from "./given.ts";
-import { aDelivery, after, anEvent, dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
+import { aDelivery, anEvent, dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
 
 /** Builds a `reopen` request, with field overrides for each delivery. */
 export function wanted(event: NewEvent, ...newDeliveries: Partial<NewDelivery>[]): Reopening {
@@ -340,7 +340,7 @@ export const reopenCases: Cases = {
     await given.storage.reopen([wanted(event, {}, { receiverKey: "b" })]);
     for (const { availableAt, owedSince } of await given.rows()) {
       assert.equal(availableAt, owedSince);
-      assert.ok(availableAt > after(given.now, -60_000) && availableAt < after(given.now, 60_000), `${availableAt}`);
+      given.assertNow(availableAt);
     }
   },
 

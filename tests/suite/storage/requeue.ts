@@ -94,7 +94,7 @@ export const requeueCases: Cases = {
     assert.equal(await given.storage.operations.requeue([id]), 1);
     const { availableAt, owedSince } = await given.row();
     assert.equal(availableAt, owedSince);
-    assert.ok(Math.abs(Number(availableAt / 1000n) - Date.now()) < 60_000);
+    given.assertNow(availableAt);
   },
 
   "handles 40,000 ids": async (given) => {

@@ -227,7 +227,7 @@ export const settleCases: Cases = {
     const held = await given.held();
     await given.storage.settle([{ fence: held.fence, settlement: retryIn(3_600_000) }]);
     const { availableAt } = await given.row();
-    assert.ok(availableAt > given.later(3_540_000) && availableAt < given.later(3_660_000), `${availableAt}`);
+    given.assertNow(availableAt, 3_600_000);
   },
 
   "a claim that lapsed and was not taken can be settled": async (given) => {

@@ -63,7 +63,7 @@ export const settleWithinCases: Cases = {
     await given.storage.transaction((tx) => given.storage.settleWithin(tx, { fence, settlement: retryIn(3_600_000) }));
     const { status, availableAt, lastError } = await given.row();
     assert.deepEqual([status, lastError], ["failed", "Error: no luck"]);
-    assert.ok(availableAt > given.later(3_540_000) && availableAt < given.later(3_660_000), `${availableAt}`);
+    given.assertNow(availableAt, 3_600_000);
   },
 
   "records a deferral and a new due time": async (given) => {

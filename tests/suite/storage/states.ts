@@ -71,6 +71,7 @@ const act: Readonly<Record<string, Act>> = {
   "deferral": settling(deferredFor(1_000)),
   "deferral after the bound": settling(dead("Given up", false)),
   "not due yet": settling(notYet(2n ** 52n)),
+  "no longer needed": settling({ kind: "cancelled", error: "NoLongerNeeded: paid", counted: true }),
   "undecodable payload": settling(dead("SyntaxError: not JSON")),
   "too many lapses": settling(dead("lapsed", false)),
   "receiver unknown": settling(orphaned),

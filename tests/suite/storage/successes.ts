@@ -41,7 +41,7 @@ export const successCases: Cases = {
     assert.equal((await operations.lastSuccesses(["a"], given.now)).now, given.now);
     assert.equal((await operations.lastSuccesses([], given.now)).now, given.now);
     const { now } = await operations.lastSuccesses(["a"]);
-    assert.ok(now > given.now - 60_000_000n && now < given.later(600_000));
+    given.assertNow(now);
   },
 
   "survive a replay": async (given) => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { runsTopic } from "../driver_sensitive.ts";
 import { acknowledgeAheadCases, acknowledgeCases, acknowledgeLapsedCases } from "./acknowledge.ts";
 import { acknowledgeAllCases } from "./acknowledge_all.ts";
 import { announceCases } from "./announce.ts";
@@ -14,6 +15,7 @@ import { claimSizeCases } from "./claim_size.ts";
 import { blockedKeyCases } from "./blocked_keys.ts";
 import { claimOrderedCases } from "./claim_ordered.ts";
 import { claimOrderedRaceCases } from "./claim_ordered_races.ts";
+import { handOverCases } from "./hand_over.ts";
 import { claimRaceCases } from "./claim_races.ts";
 import { consumersSeenCases } from "./consumers_seen.ts";
 import { endedCases } from "./ended.ts";
@@ -52,7 +54,7 @@ import { wakeCases } from "./wake.ts";
 /** A group with this suffix shares the cases and skips of the group without it. */
 const AHEAD = " ahead of the work";
 
-const verbs: Readonly<Record<string, Cases>> = {
+export const verbs: Readonly<Record<string, Cases>> = {
   append: appendCases,
   "consumers seen": consumersSeenCases,
   retract: retractCases,
@@ -62,6 +64,7 @@ const verbs: Readonly<Record<string, Cases>> = {
   claimOnly: claimOnlyCases,
   claimOrdered: claimOrderedCases,
   "claimOrdered races": claimOrderedRaceCases,
+  handOver: handOverCases,
   "blocked keys": blockedKeyCases,
   take: takeCases,
   settle: settleCases,
@@ -112,6 +115,7 @@ export function storageSuite(harness: StorageHarness): void {
   after(() => shared.close());
   const lapsed = harness.writesSuccessAhead ? { "acknowledge lapsed rows": acknowledgeLapsedCases } : {};
   for (const [verb, cases] of Object.entries({ ...verbs, ...lapsed })) {
+    if (!runsTopic(harness, verb.replace(AHEAD, ""))) continue;
     describe(verb, () => {
       for (const [title, run] of Object.entries(cases)) {
         const reason = skips.get(`${verb}: ${title}`) ?? skips.get(`${verb.replace(AHEAD, "")}: ${title}`);

@@ -175,7 +175,7 @@ export const takeCases: Cases = {
     const { fence } = await given.held();
     const delivery = await given.storage.take({ fence, worker: "task-a", leaseMs: 3_600_000 });
     const { claimedNow } = delivery!;
-    assert.ok(claimedNow > given.later(-60_000) && claimedNow < given.later(60_000), `${claimedNow}`);
+    given.assertNow(claimedNow);
     assert.equal((await given.row()).leasedUntil, claimedNow + 3_600_000_000n);
   },
 

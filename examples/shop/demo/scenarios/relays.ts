@@ -116,12 +116,13 @@ export async function relays(demo: DemoContext, placed: string): Promise<void> {
     const notice = { noticeId: "notice-77", orderId: "order-3", cents: 4900 };
     const first = await receivePayment(outbox, notice);
     const second = await receivePayment(outbox, notice);
-    check("the first notice fires an event without an explicit transaction", first !== null, first);
+    check("the first notice fires an event", first !== null, first);
     highlight("the second notice matches the dedupe key and returns the first event", second === first, [
       first,
       second,
     ]);
-    const error = await fire(outbox, PaymentReceived({ orderId: "order-3", cents: 4900 }), { dedupeKey: "notice-77" })
+    const repeated = PaymentReceived({ orderId: "order-3", cents: 4900 });
+    const error = await outbox.transaction((tx) => fire(tx, repeated, { dedupeKey: "notice-77" }))
       .catch((error) => error);
     const named = error instanceof DuplicateEvent ? error.existingId : error;
     check("without onDuplicate, a duplicate throws an error with that event's ID", named === first, named);

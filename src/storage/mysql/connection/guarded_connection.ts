@@ -1,6 +1,6 @@
-import { boundaryIn } from "../../shared/boundaries.ts";
-import { callObserved, type DriverConnection, statementTextOf } from "./driver.ts";
-import type { XaTransaction } from "./xa_transaction.ts";
+import { boundaryIn, maySetSavepoint } from "../../shared/boundaries.ts";
+import { callObserved, type DriverConnection, statementTextOf } from "../drivers/mysql2.ts";
+import type { ManagedTransaction } from "./managed_transaction.ts";
 
 /** Methods that end the session or hand the connection to another user. */
 const RESERVED: ReadonlySet<PropertyKey> = new Set(
@@ -16,7 +16,7 @@ const INDIRECT: ReadonlySet<PropertyKey> = new Set(["beginTransaction", "commit"
  *
  * @param refusal returns the message to throw, or null while the connection may be used
  */
-export function guardConnection(tx: XaTransaction, refusal: () => string | null): DriverConnection {
+export function guardConnection(tx: ManagedTransaction, refusal: () => string | null): DriverConnection {
   const { connection } = tx;
 
   function requireUsable(text: string): void {
@@ -29,11 +29,12 @@ export function guardConnection(tx: XaTransaction, refusal: () => string | null)
   const observed = (method: "query" | "execute") => (...args: unknown[]): unknown => {
     const text = statementTextOf(args);
     requireUsable(text);
+    tx.hadForeignSavepoints ||= maySetSavepoint(text, "mysql");
     tx.running++;
     const report = tx.observe(text);
     const onEnd = (error: unknown): void => {
       tx.running--;
-      if (report(error)) tx.hadForeignSavepoints = true;
+      report(error);
     };
     try {
       return callObserved((...all) => connection[method](...all), args, onEnd);

@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { KEY_SLOT } from "../queries/fragments.ts";
+import { KEY_SLOT } from "../statements/fragments.ts";
 import type { SendStatement } from "../session.ts";
 import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
 import type { Connections } from "./connections.ts";
-import { type DriverConnection, sendStatement } from "./driver.ts";
+import { type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
+import { DUPLICATE_KEY } from "../drivers/errors.ts";
 import { WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
 
 /** A joined transaction ended before a write, which therefore did nothing. */
@@ -32,6 +33,7 @@ export class JoinedTransaction {
   readonly isCurrent: SqlText;
   /** Resolves once the marker is written. Nothing may be sent before. */
   readonly ready: Promise<void>;
+  readonly #connections: Connections;
   #connection: DriverConnection | undefined;
   #watched: WatchedTransaction | undefined;
   /** Takes the place of the watch. */
@@ -43,6 +45,7 @@ export class JoinedTransaction {
     connection: DriverConnection | Promise<DriverConnection>,
     ownerOf: (connection: DriverConnection) => OwningScope | undefined,
   ) {
+    this.#connections = connections;
     const { locks } = connections.tables;
     const marker = randomBytes(32);
     this.isCurrent = sql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
@@ -53,7 +56,15 @@ export class JoinedTransaction {
       const insert =
         sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
       // The reply tells the watch whether a transaction is open.
-      const results = await Promise.allSettled([connections.verify(joined, false), sendStatement(joined, insert.text)]);
+      const write = (tolerated?: number): Promise<unknown> =>
+        sendStatement(joined, connections.finalText(insert.text, joined), tolerated);
+      const finding = connections.findDatabase(joined);
+      // Until the storage's database is found, the marker goes to the selected one, which may be another.
+      if (finding) write().catch(() => {});
+      const results = await Promise.allSettled([
+        connections.verify(joined, false),
+        finding?.then(() => this.#watched!.isEnding || write(DUPLICATE_KEY)) ?? write(),
+      ]);
       for (const result of results) if (result.status === "rejected") throw result.reason;
     };
     // Synchronously if possible, so that the marker precedes the application's next statement.
@@ -92,7 +103,7 @@ export class JoinedTransaction {
     const watched = this.#watched!;
     if (watched.isEnding) return Promise.reject(transactionEnded(what));
     watched.hasWritten ||= isWrite;
-    return sendStatement(this.#connection!, text, tolerated);
+    return sendStatement(this.#connection!, this.#connections.finalText(text, this.#connection), tolerated);
   }
 
   /**

@@ -1,7 +1,8 @@
 /** Rejects the setups on which the guarantees would not hold. */
+import { OWN_DATABASE } from "../own_database.ts";
 import type { TextRow } from "../session.ts";
 import { columns, sql, type SqlText } from "../sql.ts";
-import { type MysqlTables, TABLE_NAMES } from "../tables.ts";
+import { type MysqlTables, TABLE_NAMES } from "../identifiers.ts";
 
 /** Earlier releases can lose a committed XA transaction in a crash. */
 const MIN_VERSION = [8, 0, 30] as const;
@@ -13,17 +14,14 @@ const OTHER_SERVERS = /MariaDB|TiDB|Vitess|PlanetScale|OceanBase|SingleStore|Mem
 export function setupQuery({ prefix }: MysqlTables): SqlText {
   const names = TABLE_NAMES.map((name) => prefix + name);
   const otherEngine = sql`(select min(table_name) from information_schema.tables
-    where table_schema = database() and table_name in (${names}) and engine <> 'InnoDB')`;
+    where table_schema = ${OWN_DATABASE} and table_name in (${names}) and engine <> 'InnoDB')`;
   const logsStatements = "@@log_bin and @@binlog_format = 'STATEMENT'";
-  return sql`select ${columns("version()", "database()", "@@autocommit", logsStatements, otherEngine)}`;
+  return sql`select ${columns("version()", OWN_DATABASE, logsStatements, otherEngine)}`;
 }
 
-/**
- * @param isOwnPool whether the row is from one of the storage's connections, and not from a joined one
- * @throws {TypeError} if the server, the session or the tables are unsafe
- */
-export function requireSafeSetup(row: TextRow, address: string, isOwnPool: boolean): void {
-  const [version, database, autocommit, logsStatements, table] = row;
+/** @throws {TypeError} if the server, the session or the tables are unsafe */
+export function requireSafeSetup(row: TextRow, address: string): void {
+  const [version, database, logsStatements, table] = row;
   const reject = (problem: string): never => {
     throw new TypeError(`Cannot use the database at ${address}: ${problem}`);
   };
@@ -34,7 +32,6 @@ export function requireSafeSetup(row: TextRow, address: string, isOwnPool: boole
     reject(`it is MySQL ${version}; upgrade to ${MIN_VERSION.join(".")} or later`);
   }
   if (database === null) reject("no database is selected; name one in the URL or in the pool's options");
-  if (isOwnPool && autocommit !== "1") reject("autocommit is off; give the storage a pool on which it is on");
   if (logsStatements === "1") {
     reject("binlog_format is STATEMENT, which cannot log writes at READ COMMITTED; set it to ROW");
   }

@@ -10,8 +10,8 @@ import {
   isAutocommitting,
   isOutsideTransaction,
   statementTextOf,
-} from "./driver.ts";
-import { DEADLOCK, errnoOf, isConnectionLoss } from "./errors.ts";
+} from "../drivers/mysql2.ts";
+import { DEADLOCK, errnoOf, isConnectionLoss } from "../drivers/errors.ts";
 
 let transactionCount = 0;
 

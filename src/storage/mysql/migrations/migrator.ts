@@ -2,35 +2,38 @@
  * Applies migrations. DDL commits by itself, so a migration is a series of atomic statements that are safe to repeat,
  * and is recorded after the last. A migration that was interrupted runs again from its start.
  */
-import { MigrationsDiffer } from "../../../errors.ts";
-import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import {
   type AppliedMigration,
   checksumOf,
+  type ExistingSchema,
+  LOCK_ATTEMPT_MS,
+  LOCK_TIMEOUT_MS,
+  lockTimedOut,
   MIGRATION_TABLES,
-  missingOf,
+  privilegeMissing,
+  readPending,
+  requireComplete,
   requireOwnRecords,
+  retryWhileLocked,
   tableOfMigration,
-  withoutNewerAdditive,
 } from "../../shared/migrations.ts";
 import type { Migration } from "../../storage.ts";
 import type { Connections } from "../connection/connections.ts";
-import { DEADLOCK, errnoOf, NO_SUCH_TABLE } from "../connection/errors.ts";
+import { DEADLOCK, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
+import { ownTable } from "../own_database.ts";
 import type { MysqlSession } from "../session.ts";
 import { columns, DATABASE_CLOCK, raw, sql, type SqlText } from "../sql.ts";
 import { createTables } from "./001_tables.ts";
 import { existingObjects, objectsCreatedBy } from "./schema_objects.ts";
 
-/** How long a migration waits for another one, or for a lock that it needs. */
-const LOCK_TIMEOUT_MS = 60_000;
+/** The number of migrations in 0.3.0, the first release for MySQL. */
+const BASELINE = 1;
 
-/** Timeout of each lock attempt. A waiting DDL statement blocks every fire; they proceed between attempts. */
-const LOCK_ATTEMPT_SECONDS = 1;
+const LOCK_ATTEMPT_SECONDS = LOCK_ATTEMPT_MS / 1000;
 
 const NO_SUCH_COLUMN = 1054;
 const LOCK_WAIT_TIMEOUT = 1205;
-const LOCKED: readonly unknown[] = [LOCK_WAIT_TIMEOUT, DEADLOCK];
 /** Access denied to a database or a table. */
 const DENIED: readonly unknown[] = [1044, 1142];
 
@@ -53,11 +56,11 @@ export class MysqlMigrator {
   readonly #prefix: string;
   readonly #lockTimeoutMs: number;
 
-  constructor(connections: Connections, lockTimeoutMs = LOCK_TIMEOUT_MS) {
+  constructor(connections: Connections, lockTimeoutMs = LOCK_TIMEOUT_MS, migrations?: readonly Migration[]) {
     this.#connections = connections;
     this.#prefix = connections.tables.prefix;
     this.#lockTimeoutMs = lockTimeoutMs;
-    this.migrations = mysqlMigrations(this.#prefix);
+    this.migrations = migrations ?? mysqlMigrations(this.#prefix);
   }
 
   /** SQL that applies and records the migrations after version `after`. */
@@ -71,7 +74,7 @@ export class MysqlMigrator {
 
   /** Returns the migrations that have not been applied. Needs only the select privilege. */
   async pending(): Promise<Migration[]> {
-    return await this.#pending(this.#connections.session("read the applied migrations", "work"));
+    return await this.#pending(this.#connections.session("read the applied migrations", "brief"));
   }
 
   /** Applies the pending migrations, under a lock that excludes other migrators, and returns them. */
@@ -102,18 +105,18 @@ export class MysqlMigrator {
     });
     const until = performance.now() + this.#lockTimeoutMs;
     while (!await isTaken(LOCK_ATTEMPT_SECONDS)) {
-      if (performance.now() >= until) throw this.#lockTimedOut();
+      if (performance.now() >= until) throw lockTimedOut(this.#connections.address, this.#lockTimeoutMs);
     }
   }
 
   async #applyPending(session: MysqlSession): Promise<Migration[]> {
     const pending = await this.#patiently("read the applied migrations", () => this.#pending(session));
-    const objects = await existingObjects(session, this.#connections.tables);
-    for (const migration of pending) this.#requireOwnTables(migration, objects);
+    const existing = await this.#existing(session);
+    for (const migration of pending) requireOwnTables(migration, existing);
     const run = async (text: string): Promise<void> => {
       for (const statement of text.split(";\n").filter((part) => part !== "")) {
         // Creating a table needs the privilege even if it exists.
-        if ([...objectsCreatedBy(statement).keys()].some((table) => objects.has(`table ${table}`))) continue;
+        if ([...objectsCreatedBy(statement).keys()].some((table) => existing.objects.has(`table ${table}`))) continue;
         await this.#patiently(`run ${statement.split(" (")[0]}`, () => session.execute(raw(statement)));
       }
     };
@@ -124,69 +127,34 @@ export class MysqlMigrator {
 
   /** Repeats a step while another session's lock blocks it. `what` completes "this user may not ...". */
   async #patiently<R>(what: string, step: () => Promise<R>): Promise<R> {
-    const until = performance.now() + this.#lockTimeoutMs;
-    for (;;) {
-      try {
-        return await step();
-      } catch (cause) {
-        if (DENIED.includes(errnoOf(cause))) {
-          throw new Error(
-            `Cannot migrate ${this.#connections.address}: this user may not ${what}; run "relay migrate" as a user ` +
-              `that may, or give the output of "relay migrate --print" to an administrator`,
-            { cause },
-          );
-        }
-        if (!LOCKED.includes(errnoOf(cause))) throw cause;
-        if (performance.now() >= until) throw this.#lockTimedOut({ cause });
-      }
-      await realSleep(LOCK_ATTEMPT_SECONDS * 1000 * (0.5 + Math.random()));
+    const { address } = this.#connections;
+    try {
+      return await retryWhileLocked(this.#lockTimeoutMs, isLocked, step);
+    } catch (cause) {
+      if (DENIED.includes(errnoOf(cause))) throw privilegeMissing(address, "user", what, cause);
+      throw isLocked(cause) ? lockTimedOut(address, this.#lockTimeoutMs, { cause }) : cause;
     }
-  }
-
-  #lockTimedOut(options?: ErrorOptions): Error {
-    return new Error(
-      `Cannot migrate ${this.#connections.address}: another session has held a lock for ` +
-        `${this.#lockTimeoutMs / 1000} s; let it finish, or end it, and run "relay migrate" again`,
-      options,
-    );
   }
 
   async #pending(session: MysqlSession): Promise<Migration[]> {
-    const applied: AppliedMigration[] = [];
-    for (const table of MIGRATION_TABLES) {
-      applied.push(...withoutNewerAdditive(table, await this.#applied(session, table), this.migrations.length));
-    }
-    return missingOf(this.migrations, applied, "MySQL");
+    return await readPending(this.migrations, "the MySQL database", (table) => this.#applied(session, table));
   }
 
   async #applied(session: MysqlSession, table: string): Promise<AppliedMigration[]> {
     const name = this.#prefix + table;
     try {
-      const rows = await session.query(sql`select ${columns("version", "name", "checksum")} from \`${raw(name)}\``);
+      const rows = await session.query(sql`select ${columns("version", "name", "checksum")} from ${ownTable(name)}`);
       return rows.map(([version, name, checksum]) => ({ version: Number(version), name: name!, checksum: checksum! }));
     } catch (error) {
       if (errnoOf(error) === NO_SUCH_TABLE) return [];
-      if (errnoOf(error) === NO_SUCH_COLUMN) {
-        const objects = await existingObjects(session, this.#connections.tables);
-        requireOwnRecords(name, { label: this.#connections.address, option: "prefix", objects });
-      }
+      if (errnoOf(error) === NO_SUCH_COLUMN) requireOwnRecords(name, await this.#existing(session));
       throw error;
     }
   }
 
-  /** A table is created whole or not at all, so one that lacks a part was not left by an interrupted migration. */
-  #requireOwnTables({ version, name, sql }: Migration, objects: ReadonlySet<string>): void {
-    for (const [table, parts] of objectsCreatedBy(sql)) {
-      const missing = parts.filter((part) => !objects.has(part));
-      if (!objects.has(`table ${table}`) || missing.length === 0) continue;
-      const more = missing.length > 3 ? ` and ${missing.length - 3} more` : "";
-      throw new MigrationsDiffer(
-        `Cannot migrate ${this.#connections.address}: migration ${version} "${name}" is not recorded, and the ` +
-          `database has its table ${table} but lacks ${missing.slice(0, 3).join(", ")}${more}. After a partial ` +
-          `restore, create what is missing from "relay migrate --print" and migrate again. If the table ${table} is ` +
-          `not the outbox's, give the storage another "prefix" option`,
-      );
-    }
+  async #existing(session: MysqlSession): Promise<ExistingSchema> {
+    const { address, tables } = this.#connections;
+    return { label: address, option: "prefix", objects: await existingObjects(session, tables) };
   }
 
   #createRecordTables(): string {
@@ -204,7 +172,19 @@ export class MysqlMigrator {
   /** Our names and checksums need no escaping. */
   #record(migration: Migration): string {
     const { version, name } = migration;
-    return `insert into \`${this.#prefix}${tableOfMigration(version)}\` (version, name, checksum, applied_at) ` +
+    const table = this.#prefix + tableOfMigration(version, BASELINE);
+    return `insert into \`${table}\` (version, name, checksum, applied_at) ` +
       `values (${version}, '${name}', '${checksumOf(migration)}', ${DATABASE_CLOCK.text})`;
   }
+}
+
+/** A table is created whole or not at all, so one that lacks a part was not left by an interrupted migration. */
+function requireOwnTables(migration: Migration, existing: ExistingSchema): void {
+  for (const [table, parts] of objectsCreatedBy(migration.sql)) {
+    if (existing.objects.has(`table ${table}`)) requireComplete(migration, existing, `table ${table}`, parts);
+  }
+}
+
+function isLocked(error: unknown): boolean {
+  return errnoOf(error) === LOCK_WAIT_TIMEOUT || errnoOf(error) === DEADLOCK;
 }

@@ -1,7 +1,8 @@
 /** Names the parts of a schema: `table owed_events`, `column owed_events.id` and `index owed_events.causation`. */
+import { OWN_DATABASE } from "../own_database.ts";
 import type { MysqlSession } from "../session.ts";
 import { columns, sql } from "../sql.ts";
-import { type MysqlTables, TABLE_NAMES } from "../tables.ts";
+import { type MysqlTables, TABLE_NAMES } from "../identifiers.ts";
 
 const TABLE = /create table if not exists `(\w+)` \(\n([\s\S]*?)\n\)/g;
 const COLUMN = /^ {2}(?!(?:primary|unique|index)\b)`?(\w+)`? /gm;
@@ -18,7 +19,7 @@ export function objectsCreatedBy(text: string): Map<string, string[]> {
 
 /** The objects under the outbox's names that this user can see. An invisible index is of no use, and is omitted. */
 export async function existingObjects(session: MysqlSession, { prefix }: MysqlTables): Promise<Set<string>> {
-  const isOurs = sql`table_schema = database() and table_name in (${TABLE_NAMES.map((name) => prefix + name)})`;
+  const isOurs = sql`table_schema = ${OWN_DATABASE} and table_name in (${TABLE_NAMES.map((name) => prefix + name)})`;
   const rows = await session.query(sql`
     select ${columns("'column'", "table_name", "lower(column_name)")} from information_schema.columns where ${isOurs}
     union all

@@ -1,21 +1,20 @@
-import { DatabaseUnreachable, OutcomeUnknown } from "../../../errors.ts";
 import { logger } from "../../../util/log.ts";
-import { CommitUnanswered, DEADLINE_MS, NoAnswer, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
+import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
-import type { Begun, Client, Parameter, Row, Session, Statement } from "../drivers/client.ts";
+import type { Begun, Client, FirstStatement, Parameter, Row, Session, Statement } from "../drivers/client.ts";
 import { adaptClient, configureClient, type Factory, type Source } from "../drivers/detect.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
-import { isConnectionBroken, isConnectionLimit, isConnectionLoss, isReadOnly } from "../drivers/errors.ts";
-import { DatabaseUnavailable, TooManyConnections } from "../../shared/errors.ts";
+import { causeOf, failureOf, isConnectionBroken } from "../drivers/errors.ts";
+import { translateFailure } from "../../shared/errors.ts";
+import { deferredClient } from "./deferred_client.ts";
 import { Failover } from "./failover.ts";
-import { HungSessions } from "./hung_sessions.ts";
 import { LimitedClient } from "./limited_client.ts";
 import { DEFAULT_CONNECTIONS, type PoolSizes, poolSizes } from "./pool_sizes.ts";
-import { logNotice } from "../drivers/notices.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
+import { UrlSource } from "./url_source.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */
 const DRAIN_TIMEOUT_SECONDS = 10;
@@ -41,8 +40,8 @@ export class Connections<Tx> {
   readonly failover: Failover = new Failover(this);
   /** Whether the database has one connection, so that a transaction blocks every other statement. */
   readonly isSingle: boolean;
-  readonly #source: Source<Tx>;
-  readonly #factory: Factory<Tx> | null;
+  readonly #source: Source<Tx> | UrlSource<Tx>;
+  readonly #factory: Factory<Tx> | UrlSource<Tx> | null;
   readonly #prepare: boolean | null;
   readonly #address: string | null;
   readonly #sizes: PoolSizes;
@@ -50,26 +49,29 @@ export class Connections<Tx> {
   readonly #isCapped: boolean;
   #work: Client<Tx>;
   readonly #relayPools: RelayPools<Tx> | null;
-  /** The driver's client behind each adapter. */
-  readonly #driverClients = new WeakMap<Client<Tx>, unknown>();
+  /** The driver's client behind the work pool, if a factory made it. */
+  #workDriver: unknown;
   #replacedAt = -MIN_POOL_AGE_MS;
   #warnedAt = -Infinity;
   #isClosed = false;
-  readonly #hung = new HungSessions();
+  #evicting: Promise<unknown> | undefined;
+  /** Terminations that failed while the server was unreachable. Their sessions still hold row locks. */
+  readonly #hung: [Statement, readonly Parameter[]][] = [];
   /** Pools that were replaced, until their transactions have ended. */
   readonly #draining = new Set<Client<Tx>>();
   readonly #uses = new WeakMap<Client<Tx>, PoolUsage>();
 
   constructor(
-    source: Source<Tx>,
+    source: Source<Tx> | UrlSource<Tx>,
     prepare: boolean | null,
     address: string | null,
     deadlineMs = DEADLINE_MS,
     maxConnections?: number,
   ) {
-    if (typeof source !== "function" && adaptClient(source) === null) {
+    if (typeof source !== "function" && !(source instanceof UrlSource) && adaptClient(source) === null) {
       throw new TypeError(
-        "Cannot make a Postgres storage: expected a postgres.js Sql, a pg Pool, a Bun SQL, or a function that makes one",
+        "Cannot make a Postgres storage: expected a URL string, a postgres.js Sql, a pg Pool, a Bun SQL, or a function that " +
+          "makes one",
       );
     }
     this.isSingle = isPglite(source);
@@ -91,7 +93,7 @@ export class Connections<Tx> {
       this.#work = this.#limited(client, true);
       return;
     }
-    this.#factory = source as Factory<Tx>;
+    this.#factory = source as Factory<Tx> | UrlSource<Tx>;
     this.#relayPools = new RelayPools({
       make: (options) => this.#make(options, false),
       sizes: this.#sizes,
@@ -111,6 +113,11 @@ export class Connections<Tx> {
   get maxTransactions(): number {
     // One connection stays free for single statements, which on a shared pool include claims.
     return Math.max(1, this.#work.max - 1);
+  }
+
+  /** The same for all storages that share the work pool. */
+  get identity(): object {
+    return this.#factory === null ? this.#source : this;
   }
 
   /** Whether a new transaction has to wait for one of ours to end. */
@@ -145,13 +152,15 @@ export class Connections<Tx> {
     parameters: readonly Parameter[],
     commit: CommitMode = "synchronous",
   ): Promise<readonly Row[]> {
-    if (this.#relayPools === null) return await this.cold(what, statement, parameters, this.deadlineMs);
+    if (this.#relayPools === null) return await this.cold(what, statement, parameters);
+    const work = this.#work;
     try {
       const rows = await this.#relayPools.run(statement, parameters, commit);
-      this.#hung.end((end, of) => this.hot("end a hung session", end, of));
+      this.#endHungSessions();
       return rows;
     } catch (error) {
-      if (isConnectionLimit(error)) return await this.cold(what, statement, parameters, this.deadlineMs);
+      if (causeOf(error) === "connectionLimit") return await this.cold(what, statement, parameters);
+      if (causeOf(error) === "noReply") this.lost(work);
       throw this.translateError(what, error);
     }
   }
@@ -164,10 +173,11 @@ export class Connections<Tx> {
     what: string,
     statement: Statement,
     parameters: readonly Parameter[],
-    deadlineMs: number = this.longTimeoutMs,
+    deadlineMs: number = this.deadlineMs,
   ): Promise<readonly Row[]> {
     const pool = this.#work;
-    const run = () => withDeadline(pool.run(statement, parameters, false), deadlineMs, () => this.#isFull(pool));
+    const run = () =>
+      withDeadline(pool.run(statement, parameters, false, deadlineMs), deadlineMs, () => this.#isFull(pool));
     try {
       return await this.#on(pool, () => retryStaleSession(() => retrySerializationFailure(run)));
     } catch (error) {
@@ -190,9 +200,9 @@ export class Connections<Tx> {
   async #transactionOn<R>(
     pool: Client<Tx>,
     work: (tx: Begun<Tx>, pool: Client<Tx>) => Promise<R>,
-    { isBoundedByCaller = false, statementMs = this.longTimeoutMs, isCallerError = never, isCommitWaiting = never }:
-      TransactionOptions,
+    options: TransactionOptions,
   ): Promise<R> {
+    const { statementMs = this.longTimeoutMs, isCallerError = never, isCommitWaiting = never } = options;
     const use = this.#useOf(pool);
     let isOpen = false;
     const opened = (tx: Begun<Tx>): Promise<R> => {
@@ -205,8 +215,8 @@ export class Connections<Tx> {
       return await use.pending.run((begin) => {
         const work = (tx: Begun<Tx>) => (begin(), opened(tx));
         const run = () =>
-          isBoundedByCaller
-            ? pool.transaction(work)
+          options.isBoundedByCaller
+            ? pool.transaction(work, this.deadlineMs, options.first)
             : transact(pool, work, this.deadlineMs, () => this.#isFull(pool), isCommitWaiting);
         return retryStaleSession(run, () => isOpen);
       });
@@ -243,18 +253,8 @@ export class Connections<Tx> {
 
   /** Translates outages into public error classes. A rejected write also starts the move off a read-only server. */
   translateError(what: string, error: unknown): unknown {
-    if (isReadOnly(error)) {
-      this.failover.onError(error);
-      const message = `Cannot ${what}: the database at ${this.address} is read-only (25006); ` +
-        `connect to the primary, or retry after the switchover`;
-      return new DatabaseUnavailable(message, this.address, error);
-    }
-    if (error instanceof CommitUnanswered) return new OutcomeUnknown(what, this.address, error.cause ?? error);
-    if (isConnectionLimit(error)) return new TooManyConnections(what, this.address, error);
-    if (error instanceof NoAnswer) {
-      return new DatabaseUnreachable(what, this.address, error, "no answer in time from the database");
-    }
-    return isConnectionLoss(error) ? new DatabaseUnreachable(what, this.address, error) : error;
+    this.failover.onError(error);
+    return translateFailure(what, this.address, error, failureOf(error));
   }
 
   /** Closes what this storage opened. */
@@ -271,13 +271,14 @@ export class Connections<Tx> {
 
   /** Terminates a session once the server is reachable again. */
   endLater(statement: Statement, parameters: readonly Parameter[]): void {
-    this.#hung.add(statement, parameters);
+    this.#hung.push([statement, parameters]);
   }
 
-  /** Whether the pool has a free connection. False on a shared pool or behind a pooler, whose other users are unseen. */
-  isUncontended(pool: Client<Tx>): boolean {
-    const isOwn = this.#relayPools !== null && this.prepare !== false && pool === this.#work && !this.#isClosed;
-    return isOwn && this.#useOf(pool).all <= pool.max && !this.#isFull(pool);
+  /** Runs the queued terminations, and requeues those that fail. */
+  #endHungSessions(): void {
+    for (const ending of this.#hung.splice(0)) {
+      this.hot("end a hung session", ...ending).catch(() => this.#hung.push(ending));
+    }
   }
 
   /** Whether our transactions occupy all of the pool's connections. */
@@ -310,7 +311,16 @@ export class Connections<Tx> {
   }
 
   #make(options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
-    const made = this.#factory!({ ...options, onnotice: logNotice });
+    const factory = this.#factory!;
+    const open = (loaded: Factory<Tx>): Client<Tx> => this.#open(loaded, options, runsUserStatements);
+    const client = factory instanceof UrlSource
+      ? deferredClient(options.max, factory.address, () => factory.load().then(open))
+      : open(factory);
+    return this.#limited(client, runsUserStatements);
+  }
+
+  #open(factory: Factory<Tx>, options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
+    const made = factory({ ...options, onnotice: logNotice });
     if (isPglite(made)) {
       throw new TypeError("Cannot use a factory with PGlite, which has one connection: pass the database itself");
     }
@@ -327,9 +337,8 @@ export class Connections<Tx> {
           `pass its options on to the driver`,
       );
     }
-    const limited = this.#limited(client, runsUserStatements);
-    this.#driverClients.set(limited, made);
-    return limited;
+    if (runsUserStatements) this.#workDriver = made;
+    return client;
   }
 
   /** Only the work pool waits for its first connection; the relay pools fall back to it. */
@@ -351,11 +360,7 @@ export class Connections<Tx> {
       address: this.address,
       behaviour,
     });
-    configureClient(this.#driverClients.get(this.#work), {
-      startup: undefined,
-      prepare: false,
-      runsUserStatements: true,
-    });
+    configureClient(this.#workDriver, { startup: undefined, prepare: false, runsUserStatements: true });
   }
 
   /**
@@ -365,6 +370,12 @@ export class Connections<Tx> {
    */
   lost(pool: Client<Tx>, hadSession = false): void {
     const { pending } = this.#useOf(pool);
+    // A shared pool cannot be replaced, and each of its silent connections would cost another deadline.
+    if (this.#factory === null) {
+      this.#evicting ??= pool.evictSilent?.(Math.min(this.deadlineMs, PING_TIMEOUT_MS)).finally(() =>
+        this.#evicting = undefined
+      );
+    }
     const now = performance.now();
     const isDue = now - this.#replacedAt >= MIN_POOL_AGE_MS || hadSession && this.#draining.size < MAX_DRAINING_POOLS;
     if (this.#factory === null || this.#isClosed || this.#work !== pool || !isDue) return pending.connectionLost();
@@ -379,6 +390,8 @@ export class Connections<Tx> {
 interface TransactionOptions {
   /** The caller enforces the timeouts of BEGIN and COMMIT, because it can also terminate the session. */
   readonly isBoundedByCaller?: boolean;
+  /** Offered to the driver if `isBoundedByCaller`. */
+  readonly first?: FirstStatement | undefined;
   readonly statementMs?: number;
   /** Recognises errors from the work itself, such as another server's, which say nothing about this connection. */
   readonly isCallerError?: (error: unknown) => boolean;
@@ -401,6 +414,11 @@ interface PoolUsage {
 
 /** A session that runs each statement on the current work pool. */
 export function sessionOf(connections: Connections<unknown>, what: string): Session {
-  const { deadlineMs } = connections;
-  return { run: (statement, parameters) => connections.cold(what, statement, parameters, deadlineMs) };
+  return { run: (statement, parameters) => connections.cold(what, statement, parameters) };
+}
+
+/** Logs a server notice, which postgres.js would otherwise print. Omits the text, which may quote stored data. */
+function logNotice(notice: unknown): void {
+  const { severity, code } = (notice ?? {}) as { readonly severity?: unknown; readonly code?: unknown };
+  log.debug("server notice: {severity} {code}", { severity, code });
 }

@@ -1,8 +1,8 @@
 import { realSleep } from "../../../util/clock.ts";
 import { startTimer } from "../../../util/shared_timer.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
-import type { Begun, Client, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
-import { isConnectionLimit } from "../drivers/errors.ts";
+import type { Begun, Client, FirstStatement, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
+import { causeOf } from "../drivers/errors.ts";
 
 /** How often a limited pool tries to open one more connection. */
 const GROWTH_INTERVAL_MS = 1_000;
@@ -18,6 +18,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
   readonly address: string;
   readonly listen: Client<Tx>["listen"];
   readonly evict: Client<Tx>["evict"];
+  readonly evictSilent: Client<Tx>["evictSilent"];
   readonly #client: Client<Tx>;
   readonly #timeoutMs: number;
   readonly #onRefused: () => void;
@@ -34,6 +35,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
     this.address = client.address;
     this.listen = client.listen;
     this.evict = client.evict;
+    this.evictSilent = client.evictSilent;
     this.#client = client;
     this.#timeoutMs = timeoutMs;
     this.#onRefused = onRefused;
@@ -48,13 +50,19 @@ export class LimitedClient<Tx> implements Client<Tx> {
     return this.#limit !== Infinity;
   }
 
-  run(statement: Statement, parameters: readonly Parameter[], prepare: Prepare): Promise<readonly Row[]> {
-    return this.#request(this.#statements, () => this.#client.run(statement, parameters, prepare), isConnectionLimit);
+  run(
+    statement: Statement,
+    parameters: readonly Parameter[],
+    prepare: Prepare,
+    timeoutMs?: number,
+  ): Promise<readonly Row[]> {
+    const send = () => this.#client.run(statement, parameters, prepare, timeoutMs);
+    return this.#request(this.#statements, send, isConnectionLimit);
   }
 
-  transaction<R>(work: (tx: Begun<Tx>) => Promise<R>): Promise<R> {
+  transaction<R>(work: (tx: Begun<Tx>) => Promise<R>, timeoutMs?: number, first?: FirstStatement): Promise<R> {
     let hasBegun = false;
-    const send = () => this.#client.transaction((tx) => (hasBegun = true, work(tx)));
+    const send = () => this.#client.transaction((tx) => (hasBegun = true, work(tx)), timeoutMs, first);
     // After BEGIN the error is the work's own, from another connection.
     return this.#request(this.#transactions, send, (error) => !hasBegun && isConnectionLimit(error));
   }
@@ -111,4 +119,8 @@ export class LimitedClient<Tx> implements Client<Tx> {
     else startTimer(GROWTH_INTERVAL_MS, () => this.#grow());
     this.#admit();
   }
+}
+
+function isConnectionLimit(error: unknown): boolean {
+  return causeOf(error) === "connectionLimit";
 }

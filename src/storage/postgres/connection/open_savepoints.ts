@@ -14,7 +14,6 @@ export class OpenSavepoints implements SavepointTracker {
   #open: Set<Promise<unknown>> | undefined;
   #cursors: Set<() => unknown> | undefined;
   #isOver = false;
-  #sawForeign = false;
 
   opened<Scope>(scope: Scope): Scope {
     if (isPromise(scope) && !this.#isOver) {
@@ -24,16 +23,6 @@ export class OpenSavepoints implements SavepointTracker {
       Promise.prototype.then.call(scope, settled, settled);
     }
     return scope;
-  }
-
-  openedByDriver<Scope>(scope: Scope): Scope {
-    this.#sawForeign = true;
-    return this.opened(scope);
-  }
-
-  /** Whether the user set a savepoint directly through the driver. */
-  get sawForeign(): boolean {
-    return this.#sawForeign;
   }
 
   async keep<R>(work: () => R | Promise<R>): Promise<R> {
@@ -50,11 +39,6 @@ export class OpenSavepoints implements SavepointTracker {
     const cursors = this.#cursors ??= new Set();
     cursors.add(close);
     return () => void cursors.delete(close);
-  }
-
-  /** Whether any savepoint or cursor was ever opened. */
-  get wereUsed(): boolean {
-    return this.#sawForeign || this.#open !== undefined || this.#cursors !== undefined;
   }
 
   /** Whether any savepoint or cursor is open. */

@@ -3,8 +3,8 @@ import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
 import { Roster } from "../../../util/roster.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
+  causeOf,
   isConnectionBroken,
-  isConnectionLimit,
   isPreparedElsewhere,
   isStalePlan,
   isStartupOptionError,
@@ -93,7 +93,7 @@ export class RelayPools<Tx> {
       try {
         return await this.#run(statement, parameters, commit);
       } catch (error) {
-        if (!isConnectionLimit(error)) throw error;
+        if (causeOf(error) !== "connectionLimit") throw error;
       }
     }
     return await this.#run(statement, parameters, "synchronous");
@@ -136,8 +136,13 @@ export class RelayPools<Tx> {
         if (this.#generation === generation) this.#generation++;
         return await this.#run(statement, parameters, commit, true);
       }
-      if (isConnectionLimit(error)) this.#refusals.set(commit, { error, until: performance.now() + REFUSED_MS });
-      if (isConnectionBroken(error)) this.#drop(pool);
+      if (causeOf(error) === "connectionLimit") {
+        this.#refusals.set(commit, { error, until: performance.now() + REFUSED_MS });
+      }
+      // A silent drop hits every pool, and each would need a deadline of its own to find out.
+      const isSilent = causeOf(error) === "noReply" && this.#pools.get(commit) === pool;
+      if (isSilent) { for (const one of this.#pools.values()) this.#drop(one); }
+      else if (isConnectionBroken(error)) this.#drop(pool);
       throw error;
     } finally {
       pool.waiting.delete(index, gone.reject);

@@ -1,17 +1,14 @@
-import { codeOf } from "../drivers/errors.ts";
-
-/** SQLSTATE of `idle_in_transaction_session_timeout`. */
-const IDLE_IN_TRANSACTION = "25P03";
+import { causeOf, codeOf } from "../drivers/errors.ts";
 
 const MAX_SERIALIZATION_RETRIES = 10;
 
 /**
- * Retries once after an idle-in-transaction timeout. That error belongs to the connection's previous user; this
+ * Retries once after a session timeout. That error belongs to the connection's previous user; this
  * statement never reached the server.
  */
 export function retryStaleSession<R>(run: () => Promise<R>, hasBegun: () => boolean = never): Promise<R> {
   return run().catch((error) => {
-    if (hasBegun() || codeOf(error) !== IDLE_IN_TRANSACTION) throw error;
+    if (hasBegun() || causeOf(error) !== "sessionTimeout") throw error;
     return run();
   });
 }

@@ -1,6 +1,7 @@
 import type { StatementObserver } from "../../shared/guard.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
-import { isFollowUpError } from "../drivers/errors.ts";
+import { causeOf, isFollowUpError } from "../drivers/errors.ts";
+import { SessionTimeouts } from "./session_timeouts.ts";
 
 /** A postgres.js query. `executed` stays false until it is sent, and always for a fragment of another query. */
 type Query = Promise<unknown> & {
@@ -22,6 +23,7 @@ const CHANGE =
  * failures of its own savepoint statements.
  */
 export class StatementTracker implements StatementObserver {
+  readonly timeouts: SessionTimeouts = new SessionTimeouts();
   #queries: Set<Query> | undefined;
   #errors: Set<unknown> | undefined;
   #thrown: Set<unknown> | undefined;
@@ -32,7 +34,8 @@ export class StatementTracker implements StatementObserver {
   #deferredFailure: { readonly error: unknown } | undefined;
 
   sent(query: Promise<unknown>): void {
-    this.#follow(query, (error) => void (this.#errors ??= new Set()).add(error));
+    const sentAt = performance.now();
+    this.#follow(query, sentAt, (error) => void (this.#errors ??= new Set()).add(error));
   }
 
   isPart(query: Promise<unknown>): void {
@@ -55,7 +58,7 @@ export class StatementTracker implements StatementObserver {
   entered(scope: Promise<unknown>): void {
     // An error thrown by the callback may come from another server, and its statements are tracked separately. Any
     // other error belongs to this connection.
-    this.#follow(scope, (error) => {
+    this.#follow(scope, undefined, (error) => {
       if (!this.#thrown?.has(error)) (this.#errors ??= new Set()).add(error);
     });
   }
@@ -64,12 +67,17 @@ export class StatementTracker implements StatementObserver {
     (this.#thrown ??= new Set()).add(error);
   }
 
-  #follow(query: Query, failed: (error: unknown) => void): void {
+  /** `sentAt` is undefined for a savepoint's scope, in which the session may also be idle. */
+  #follow(query: Query, sentAt: number | undefined, failed: (error: unknown) => void): void {
     const queries = this.#queries ??= new Set();
     queries.add(query);
     // The plain `then` does not start a lazy query.
-    Promise.prototype.then.call(query, () => void queries.delete(query), (error) => {
+    Promise.prototype.then.call(query, () => {
       queries.delete(query);
+      if (sentAt !== undefined) this.timeouts.onAnswered(sentAt);
+    }, (error) => {
+      queries.delete(query);
+      if (sentAt !== undefined) this.timeouts.onError(error, sentAt);
       failed(error);
       this.#inDoubt = true;
     });
@@ -121,8 +129,14 @@ export class StatementTracker implements StatementObserver {
     return [...this.#errors ?? []];
   }
 
+  /** The error with which the database itself failed the transaction: a session timeout or a full disk. */
+  get databaseFailure(): unknown {
+    return this.timeouts.error ?? this.errors.find((error) => causeOf(error) === "full");
+  }
+
   /** Rejects queued queries after a connection loss; postgres.js 3 would never settle them. */
   lost(reason: unknown): void {
+    this.timeouts.onError(reason);
     for (const query of this.#queries ?? []) if (query.executed) query.reject?.(reason);
   }
 

@@ -35,6 +35,10 @@ export class TimedTransaction<Tx> implements Begun<Tx> {
     return on.release ? () => withDeadline(on.release!(), this.#ms) : null;
   }
 
+  get firstRows(): readonly Row[] | undefined {
+    return (this.#on as Partial<Begun<Tx>>).firstRows;
+  }
+
   get cut(): (() => void) | null {
     return (this.#on as Partial<Begun<Tx>>).cut ?? null;
   }
@@ -92,7 +96,7 @@ class TransactionRun<Tx, R> {
 
   async run(client: Client<Tx>): Promise<void> {
     try {
-      const result = await client.transaction((tx) => this.#begin(tx));
+      const result = await client.transaction((tx) => this.#begin(tx), this.#ms);
       cancelTimer(this.#wait);
       this.#resolve(result);
     } catch (error) {

@@ -1,18 +1,10 @@
-/** Captured before a test can install fake timers: database connections run in real time. */
-const { setTimeout: start, clearTimeout: stop } = globalThis;
+import { realTimers } from "../../../util/clock.ts";
+import { completesWithin } from "../../../util/timeout.ts";
 
 /** How long closing waits for connections that hang. */
 export const POOL_CLOSE_TIMEOUT_MS = 3_000;
 
-/** Whether the promise has settled in time. */
-export async function settlesWithin(promise: Promise<unknown>, milliseconds: number): Promise<boolean> {
-  let timer: ReturnType<typeof start> | undefined;
-  const late = new Promise<false>((resolve) => {
-    timer = start(() => resolve(false), milliseconds);
-  });
-  try {
-    return await Promise.race([promise.then(() => true, () => true), late]);
-  } finally {
-    stop(timer);
-  }
+/** `completesWithin` for cleanup: in real time, and a failure counts as an end. */
+export function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
+  return completesWithin(work.catch(() => {}), ms, realTimers);
 }

@@ -223,7 +223,8 @@ function refuseClose(): never {
 
 /** Adds the `strings` and `executed` of a postgres.js query, from which a forgotten `await` is detected before COMMIT. */
 function trackable(query: unknown, strings: readonly string[]): unknown {
-  if (!isPromise(query)) return query;
+  // A handle that is joined again is instrumented again.
+  if (!isPromise(query) || "executed" in query) return query;
   return Object.defineProperties(query, { strings: { value: strings }, executed: { get: hasStarted } });
 }
 

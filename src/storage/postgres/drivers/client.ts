@@ -15,6 +15,9 @@ export type Row = readonly unknown[];
 /** Whether to prepare a statement. Null uses the client's setting. */
 export type Prepare = boolean | null;
 
+/** The arguments of a transaction's first statement, which a driver may send together with BEGIN. */
+export type FirstStatement = Parameters<Session["run"]>;
+
 /** A pool or transaction that runs statements. */
 export interface Session {
   run(statement: Statement, parameters: readonly Parameter[], prepare: Prepare): Promise<readonly Row[]>;
@@ -68,6 +71,8 @@ export interface Begun<Tx> extends Joined<Tx> {
   readonly release: (() => Promise<unknown>) | null;
   /** Destroys the connection. Null if the driver cannot; the session is then terminated on the server. */
   readonly cut: (() => void) | null;
+  /** The result of the first statement, if it was sent with BEGIN. */
+  readonly firstRows?: readonly Row[] | undefined;
 }
 
 /** How a client that a factory made is set up. */
@@ -86,8 +91,20 @@ export interface Client<Tx> extends Session {
   readonly max: number;
   /** The database address, without the password. */
   readonly address: string;
-  /** Begins at READ COMMITTED, commits when the work resolves, rolls back when it throws. */
-  transaction<R>(work: (tx: Begun<Tx>) => Promise<R>): Promise<R>;
+  /** If the driver can, it closes a connection that has not responded after `timeoutMs`, which frees its slot. */
+  run(
+    statement: Statement,
+    parameters: readonly Parameter[],
+    prepare: Prepare,
+    timeoutMs?: number,
+  ): Promise<readonly Row[]>;
+  /**
+   * Begins at READ COMMITTED, commits when the work resolves, rolls back when it throws. `timeoutMs` is for BEGIN.
+   * Unless `firstRows` is set, the work must run `first` itself.
+   */
+  transaction<R>(work: (tx: Begun<Tx>) => Promise<R>, timeoutMs?: number, first?: FirstStatement): Promise<R>;
+  /** Closes the idle connections that do not respond within `timeoutMs`. Absent if the driver cannot. */
+  readonly evictSilent?: ((timeoutMs: number) => Promise<unknown>) | undefined;
   /**
    * Listens on a connection of its own until the signal aborts or the connection ends; resolves when it ends.
    * `listening` is called each time the server has confirmed.

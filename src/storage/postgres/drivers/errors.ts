@@ -1,51 +1,50 @@
 /** Classifies driver errors, by code where possible: messages vary with the server's language and the runtime. */
+import { DatabaseUnreachable } from "../../../errors.ts";
+import type { FailureCause } from "../../../util/failure_policy.ts";
 import { isError, isInstance } from "../../../util/realm.ts";
+import { type DatabaseFailure, leavesNoConnection } from "../../shared/errors.ts";
 
-/** Codes of a failed or lost connection. */
-const LOST: ReadonlySet<string> = new Set([
-  "ECONNREFUSED",
-  "ECONNRESET",
-  "ECONNABORTED",
-  "ENOTFOUND",
-  "EAI_AGAIN",
-  "ENETUNREACH",
-  "EHOSTUNREACH",
-  "ETIMEDOUT",
-  "EPIPE",
-  "ENOENT",
-  "EPERM",
-  "CONNECTION_CLOSED",
-  "CONNECTION_DESTROYED",
-  "CONNECTION_ENDED",
-  "CONNECT_TIMEOUT",
-  "QUEUE_TIMEOUT",
-  "CANCEL_UNANSWERED",
-  // Bun.sql.
-  "ERR_POSTGRES_CONNECTION_CLOSED",
-  "ERR_POSTGRES_CONNECTION_FAILED",
-  "ERR_POSTGRES_CONNECTION_REFUSED",
-  "ERR_POSTGRES_CONNECTION_TIMEOUT",
-  "ERR_POSTGRES_IDLE_TIMEOUT",
-  "ERR_POSTGRES_LIFETIME_TIMEOUT",
-  // The server ends sessions, or is starting or stopping.
-  "57P01",
-  "57P02",
-  "57P03",
-  "57P05",
-  // Too many connections; idle-in-transaction timeout.
-  "53300",
-  "25P03",
-]);
+/**
+ * SQLSTATEs from the manual's appendix "PostgreSQL Error Codes", then the codes of sockets, postgres.js and
+ * Bun.sql. The first match decides.
+ */
+const CAUSES: readonly (readonly [FailureCause, RegExp])[] = [
+  // Class 08 is connection exceptions, and 57P is operator intervention.
+  ["unreachable", /^(0800[14]|57P03)$/],
+  ["connectionLost", /^(08\w{3}|57P0[1245])$/],
+  ["credentialsRejected", /^(28\w{3}|3D000)$/],
+  ["readOnly", /^25006$/],
+  // idle_in_transaction_session_timeout and transaction_timeout.
+  ["sessionTimeout", /^25P0[34]$/],
+  // lock_timeout, and statement_timeout or a request to cancel.
+  ["serverTimeout", /^(55P03|57014)$/],
+  ["full", /^53100$/],
+  ["connectionLimit", /^53300$/],
+  // One statement can exhaust the other resources, such as memory, on a healthy server.
+  ["rejected", /^53\w{3}$/],
+  ["unreachable", /^E(CONNREFUSED|NOTFOUND|AI_AGAIN|(NET|HOST)(UNREACH|DOWN)|ADDRNOTAVAIL|NOENT|PERM|MFILE)$/],
+  ["unreachable", /^((CONNECT|QUEUE)_TIMEOUT|ERR_POSTGRES_CONNECTION_(FAILED|REFUSED|TIMEOUT))$/],
+  ["connectionLost", /^(ECONNRESET|ECONNABORTED|EPIPE|CONNECTION_(CLOSED|DESTROYED|ENDED))$/],
+  ["connectionLost", /^ERR_(SOCKET_(CLOSED|CONNECTION)|STREAM_)/],
+  ["connectionLost", /^ERR_POSTGRES_(CONNECTION_CLOSED|IDLE_TIMEOUT|LIFETIME_TIMEOUT)$/],
+  ["noReply", /^(ETIMEDOUT|CANCEL_UNANSWERED)$/],
+];
+
+const TLS_CODES = /CERT|^UNABLE_TO_|^ERR_(POSTGRES_)?(SSL|TLS)_|^EPROTO$/;
 
 /** `pg` gives these no code. */
-const LOST_TEXTS =
-  /^(Connection terminated|Client has encountered a connection error|timeout exceeded when trying to connect|Client was closed|Cannot use a pool after|The server did not answer)/;
+const CAUSES_BY_TEXT: readonly (readonly [FailureCause, RegExp])[] = [
+  ["unreachable", /^(timeout exceeded when trying|Connection terminated due to connection timeout|Cannot use a pool)/],
+  ["connectionLost", /^(Connection terminated|Client has encountered a connection error|Client was closed)/],
+  ["noReply", /^(The server did not answer|Query read timeout)/],
+];
 
 const STARTUP_OPTION_TEXTS =
   /start-?up (parameter|option)|command-line (option|argument)|unrecognized configuration parameter|permission denied to set parameter/i;
 
 /** The SQLSTATE or the driver's code of an error; "" when it has none. */
 export function codeOf(error: unknown): string {
+  if (error instanceof DatabaseUnreachable) return "";
   const { code, errno, cause } = (error ?? {}) as Partial<Record<"code" | "errno" | "cause", unknown>>;
   // Bun.sql puts the SQLSTATE in `errno`.
   if (typeof errno === "string" && typeof code === "string" && code.startsWith("ERR_POSTGRES_")) return errno;
@@ -54,12 +53,31 @@ export function codeOf(error: unknown): string {
   return typeof code === "string" ? code : "";
 }
 
+/** Describes a driver's error. Undefined if it is about the statement's text or data, or was translated already. */
+export function failureOf(error: unknown): DatabaseFailure | undefined {
+  if (isInstance(error, AggregateError) && error.errors.length > 0) return failureOf(error.errors[0]);
+  if (!isError(error)) return undefined;
+  const code = codeOf(error);
+  // A database that allows no connections has a generic code.
+  if (code === "55000" && (error as { severity?: unknown }).severity === "FATAL") return { cause: "unreachable", code };
+  // One statement's temporary files can fill the disk of a healthy server, and end with it.
+  if (code === "53100" && error.message.includes("pgsql_tmp")) return { cause: "rejected", code };
+  // Only the driver's message says what is wrong with a certificate.
+  if (TLS_CODES.test(code)) {
+    return { cause: "unreachable", code, symptom: `TLS failed (${error.message}) for the database` };
+  }
+  const [cause] = (code === "" ? CAUSES_BY_TEXT : CAUSES).find(([, codes]) => codes.test(code || error.message)) ?? [];
+  return cause && { cause, code };
+}
+
+/** The cause of a driver's error. */
+export function causeOf(error: unknown): FailureCause | undefined {
+  return failureOf(error)?.cause;
+}
+
 /** Whether the connection failed or was lost, leaving the statement's outcome unknown. */
 export function isConnectionLoss(error: unknown): boolean {
-  if (isInstance(error, AggregateError) && error.errors.length > 0) return error.errors.every(isConnectionLoss);
-  const code = codeOf(error);
-  if (code !== "") return LOST.has(code) || code.startsWith("08") || code.startsWith("28") || code === "3D000";
-  return isError(error) && LOST_TEXTS.test(error.message);
+  return leavesNoConnection(causeOf(error));
 }
 
 /**
@@ -71,14 +89,9 @@ export function isSessionEnd(error: unknown): boolean {
     /^(|57P0[12]|ECONNRESET|EPIPE|(ERR_POSTGRES_)?CONNECTION_CLOSED)$/.test(codeOf(error));
 }
 
-/** Whether the server, the database or the role has reached its connection limit. */
-export function isConnectionLimit(error: unknown): boolean {
-  return codeOf(error) === "53300";
-}
-
 /** Whether the pool may need replacing. A queue timeout or a connection limit only means that connections are busy. */
 export function isConnectionBroken(error: unknown): boolean {
-  return isConnectionLoss(error) && codeOf(error) !== "QUEUE_TIMEOUT" && !isConnectionLimit(error);
+  return isConnectionLoss(error) && codeOf(error) !== "QUEUE_TIMEOUT" && causeOf(error) !== "connectionLimit";
 }
 
 /** Whether the server rejected the statement itself, so that part of its batch may succeed alone. */
@@ -86,25 +99,11 @@ export function isStatementError(error: unknown): boolean {
   return /^[0-9A-Z]{5}$/.test(codeOf(error)) && !isConnectionLoss(error);
 }
 
-/**
- * Whether a retry may succeed later: the server is a standby (25006), is out of memory, disk or sessions (53...), or
- * timed out on a lock (55P03, 57014).
- */
-export function isTransient(error: unknown): boolean {
-  const code = codeOf(error);
-  return isReadOnly(error) || code.startsWith("53") || code === "55P03" || code === "57014";
-}
-
-/** Whether a write was rejected because the server or the transaction is read-only. */
-export function isReadOnly(error: unknown): boolean {
-  return codeOf(error) === "25006";
-}
-
-/** Like `isReadOnly`, but also guesses from the causes and message of an ORM's or application's error. */
+/** Whether a write was rejected as read-only. Also guesses from the causes and message of an application's error. */
 export function mentionsReadOnly(error: unknown, depth = 5): boolean {
   try {
     if (depth === 0 || !isError(error)) return false;
-    return isReadOnly(error) || /\b25006\b|read-only transaction/.test(error.message) ||
+    return causeOf(error) === "readOnly" || /\b25006\b|read-only transaction/.test(error.message) ||
       mentionsReadOnly(error.cause, depth - 1);
   } catch {
     // An application's error may have getters that throw.

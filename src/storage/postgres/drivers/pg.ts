@@ -1,10 +1,12 @@
+import { withDeadline } from "../../shared/deadline.ts";
 import { mentionsReadOnly, Uncommitted } from "./errors.ts";
-import { quoted } from "../identifiers.ts";
+import { quoted, withLiterals } from "../identifiers.ts";
 import { settlesWithin } from "../connection/timers.ts";
 import {
   type Begun,
   type Client,
   evictEach,
+  type FirstStatement,
   type Joined,
   type Parameter,
   type Prepare,
@@ -64,8 +66,13 @@ interface Options {
   readonly user?: string;
   readonly database?: string;
   readonly connectionString?: string;
+  readonly query_timeout?: number;
   options?: string;
 }
+
+const BEGIN = "begin isolation level read committed";
+
+const PING: Statement = { name: "owed_ping", text: "select 1 where false" };
 
 /** How long a listener's connection may take to close. */
 const CLOSE_TIMEOUT_MS = 1_000;
@@ -127,8 +134,9 @@ async function run(
   statement: Statement,
   values: readonly Parameter[],
   prepare: Prepare,
+  timeoutMs?: number,
 ): Promise<readonly Row[]> {
-  const query = { text: statement.text, values, rowMode: "array", types: TEXT };
+  const query = { text: statement.text, values, rowMode: "array", types: TEXT, query_timeout: timeoutMs };
   // Without parameters it may be several commands in one message, which cannot be prepared.
   const isPrepared = prepare === true && values.length > 0;
   const result = await enqueueQuery(on, isPrepared ? { ...query, name: statement.name } : query);
@@ -192,20 +200,26 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
   return {
     max: Number(options.max ?? 10),
     address: addressOf(options),
-    run: (statement, parameters, prepare) => run(pool, statement, parameters, prepare),
-    transaction: (work) => begin(pool, work),
+    // The pool closes the connection of a failed query. A timeout that the user has set stays in force.
+    run: (statement, parameters, prepare, timeoutMs) =>
+      run(pool, statement, parameters, prepare, options.query_timeout ? undefined : timeoutMs),
+    transaction: (work, timeoutMs, first) => begin(pool, work, timeoutMs, first),
+    evictSilent: (timeoutMs) =>
+      Promise.allSettled(
+        Array.from({ length: (pool as { idleCount?: number }).idleCount ?? 0 }, () => evictOne(pool, PING, timeoutMs)),
+      ),
     listen: (channel, onNotification, listening, signal) => listen(pool, channel, onNotification, listening, signal),
     evict: (test) => evictEach(pool.totalCount, () => evictOne(pool, test)),
     end: (cutAfterSeconds) => end(pool, cutAfterSeconds),
   };
 }
 
-async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement): Promise<boolean> {
+async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement, timeoutMs?: number): Promise<boolean> {
   const connection = await pool.connect() as PgPoolConnection;
   const use = useOf(connection);
   let evicts = true;
   try {
-    evicts = (await run(connection, test, [], false)).length > 0;
+    evicts = (await run(connection, test, [], false, timeoutMs)).length > 0;
     return evicts;
   } finally {
     use.end(evicts);
@@ -230,17 +244,40 @@ async function end<Tx>(pool: PgPool<Tx>, cutAfterSeconds: number | undefined): P
   await ended;
 }
 
-async function begin<Tx, R>(pool: PgPool<Tx>, work: (tx: Begun<Tx>) => Promise<R>): Promise<R> {
+/**
+ * Sends BEGIN, and in the same message a first statement that is not to be prepared. The server skips the rest of a
+ * message after an error, so the statement cannot autocommit if BEGIN fails or is cancelled.
+ */
+async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<readonly Row[] | undefined> {
+  if (first === undefined || first[2] === true) return void await execute(on, BEGIN);
+  const text = `${BEGIN}; ${withLiterals(first[0].text, first[1])}`;
+  const results: PgResult & { readonly 1?: PgResult } = await enqueueQuery(on, { text, rowMode: "array", types: TEXT });
+  // A wrapper may return only the last result, or replace the whole message because it starts with BEGIN.
+  const { command, rows } = results[1] ?? results;
+  return command === "SELECT" ? rows : undefined;
+}
+
+async function begin<Tx, R>(
+  pool: PgPool<Tx>,
+  work: (tx: Begun<Tx>) => Promise<R>,
+  timeoutMs?: number,
+  first?: FirstStatement,
+): Promise<R> {
   const handle = await pool.connect();
   const connection = handle as PgPoolConnection;
   const use = useOf(connection);
+  const beginning = sendBegin(connection, first);
+  const firstRows = await (timeoutMs === undefined ? beginning : withDeadline(beginning, timeoutMs)).catch((error) => {
+    use.end(true);
+    throw error;
+  });
   try {
-    await execute(connection, "begin isolation level read committed");
     const result = await work({
       ...joinPg(handle),
       sendsAtOnce: false,
       release: null,
       cut: () => use.end(true),
+      firstRows,
     });
     const { command } = await execute(connection, "commit");
     if (command !== "COMMIT") throw new Uncommitted();

@@ -58,6 +58,7 @@ interface Options {
   readonly path?: string | false;
   readonly user?: string;
   readonly database?: string;
+  readonly parameters?: Record<string, string>;
   connection?: Record<string, unknown>;
   backoff?: (retries: number) => number;
   prepare?: boolean;
@@ -291,8 +292,37 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotification, listening, signal) => listen(sql, channel, onNotification, listening, signal),
     evict: (test) => isOfVersion4(sql) ? evictVersion4(sql, test) : evictVersion3(sql, test),
-    end: (cutAfterSeconds) => sql.end(cutAfterSeconds === undefined ? {} : { timeout: cutAfterSeconds }),
+    end: (cutAfterSeconds) => {
+      if (!isOfVersion4(sql)) endLateConnections(sql);
+      return sql.end(cutAfterSeconds === undefined ? {} : { timeout: cutAfterSeconds });
+    },
   };
+}
+
+/**
+ * Version 3's `end()` tells each connection once. One that opens afterwards, for a queued statement or because its
+ * reconnect timer was running, would stay open forever. The driver reads `options.parameters` whenever a session
+ * starts, so each of those is told again, and closes when its work is done.
+ */
+function endLateConnections<Tx>(sql: PostgresJsClient<Tx>): void {
+  const { parameters } = sql.options as Options;
+  let scheduled: Promise<void> | undefined;
+  const endAll = () => {
+    scheduled = undefined;
+    void (sql as { close?(): Promise<void> }).close?.();
+  };
+  const get = () => {
+    scheduled ??= realSleep(0).then(endAll);
+    return parameters;
+  };
+  Object.defineProperty(sql.options, "parameters", { get });
+  const listener = listenerOf(sql);
+  if (listener !== undefined) endLateConnections(listener);
+}
+
+/** Version 3 has a separate client for LISTEN. */
+function listenerOf<Tx>(sql: PostgresJsClient<Tx>): PostgresJsClient<Tx> | undefined {
+  return (sql.listen as { sql?: PostgresJsClient<Tx> }).sql;
 }
 
 /** Version 3's `close()` loses the pool's unopened slots, so this ends single connections, as `max_lifetime` does. */
@@ -306,8 +336,8 @@ async function evictVersion3<Tx>(sql: PostgresJsClient<Tx>, test: Statement): Pr
     connection?.end();
     hasEvicted = true;
   }
-  // LISTEN has a client of its own, which subscribes again when its connection closes.
-  const listener = (sql.listen as { sql?: PostgresJsClient<Tx> }).sql;
+  // The listener subscribes again when its connection closes.
+  const listener = listenerOf(sql);
   return listener !== undefined && await evictVersion3(listener, test) || hasEvicted;
 }
 

@@ -1,4 +1,3 @@
-import { MigrationsDiffer } from "../../../errors.ts";
 import type { Migration } from "../../storage.ts";
 import { digest, quoted } from "../identifiers.ts";
 import { TABLES } from "./001_tables.ts";
@@ -11,6 +10,7 @@ import { INBOX_PRUNE } from "./007_inbox_prune.ts";
 import { TARGET_LIMITS } from "./008_target_limits.ts";
 import { TARGET_INDEXES } from "./009_target_indexes.ts";
 import { HEARTBEATS } from "./010_heartbeats.ts";
+import { FIRE_FUNCTION } from "./011_fire_function.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -24,17 +24,14 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "target_limits", text: TARGET_LIMITS },
   { name: "target_indexes", text: TARGET_INDEXES },
   { name: "heartbeats", text: HEARTBEATS },
+  { name: "fire_function", text: FIRE_FUNCTION },
 ];
+
+/** The number of migrations in 0.1.0. */
+export const BASELINE = 2;
 
 /** A migration, with the checksum of its text before the schema's name was put in. */
 export interface Step extends Migration {
-  readonly checksum: string;
-}
-
-/** A row of the `migrations` table. */
-export interface Applied {
-  readonly version: number;
-  readonly name: string;
   readonly checksum: string;
 }
 
@@ -46,30 +43,4 @@ export function migrationsOf(schema: string): readonly Step[] {
     sql: text.replaceAll("{schema}", () => quoted(schema)),
     checksum: digest(text),
   }));
-}
-
-/**
- * Which steps are missing.
- *
- * @throws {MigrationsDiffer} when the database has a step that is not here, or one whose text differs.
- */
-export function missingFrom(applied: readonly Applied[], steps: readonly Step[], schema: string): Step[] {
-  for (const { version, name, checksum } of applied) {
-    const step = steps.find((candidate) => candidate.version === version);
-    if (step === undefined) {
-      throw new MigrationsDiffer(
-        `Cannot use schema "${schema}": it has migration ${version} (${name}), which this release does not know; ` +
-          `a newer release migrated it, so update @owed/outbox here too`,
-        version > steps.length,
-      );
-    }
-    if (step.checksum !== checksum) {
-      throw new MigrationsDiffer(
-        `Cannot use schema "${schema}": its migration ${version} (${name}) differs from this release's; ` +
-          `a database keeps the text that it was migrated with, so restore the release that wrote it`,
-      );
-    }
-  }
-  const has = new Set(applied.map(({ version }) => version));
-  return steps.filter(({ version }) => !has.has(version));
 }

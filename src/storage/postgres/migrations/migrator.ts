@@ -1,14 +1,19 @@
 import { MigrationsDiffer } from "../../../errors.ts";
-import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { MIGRATION_DEADLINE_MS, withDeadline } from "../../shared/deadline.ts";
 import {
+  type AppliedMigration,
   type ExistingSchema,
   isAlreadyApplied,
-  MIGRATION_TABLES,
+  LOCK_ATTEMPT_MS,
+  LOCK_TIMEOUT_MS,
+  lockTimedOut,
+  type MigrationTable,
+  privilegeMissing,
+  readPending,
   requireOwnRecords,
+  retryWhileLocked,
   tableOfMigration,
-  withoutNewerAdditive,
 } from "../../shared/migrations.ts";
 import type { Migration } from "../../storage.ts";
 import { type Connections, sessionOf } from "../connection/connections.ts";
@@ -17,17 +22,8 @@ import { codeOf, isMissingSchema } from "../drivers/errors.ts";
 import { lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
 import { buildIndexesConcurrently, concurrentIndexesOf } from "./concurrent_indexes.ts";
-import { type Applied, migrationsOf, missingFrom, type Step } from "./migrations.ts";
+import { BASELINE, migrationsOf, type Step } from "./migrations.ts";
 import type { Statements } from "../statements/statements.ts";
-
-/** How long a migration waits for another one, or for a lock that it needs. */
-const LOCK_TIMEOUT_MS = 60_000;
-
-/**
- * Timeout of each lock attempt. A queued table lock blocks all later requests, so one long transaction would stop every
- * fire. Fires proceed between attempts.
- */
-const LOCK_ATTEMPT_MS = 1_000;
 
 /** Margin beyond the server's timeout after which the connection counts as unresponsive. */
 const RESPONSE_MARGIN_MS = 10_000;
@@ -40,6 +36,7 @@ const log = logger(["storage", "postgres"]);
 /** Lists and applies a schema's pending migrations. */
 export class Migrator {
   readonly steps: readonly Step[];
+  readonly #label: string;
 
   constructor(
     readonly schema: string,
@@ -48,27 +45,24 @@ export class Migrator {
     steps?: readonly Step[],
   ) {
     this.steps = steps ?? migrationsOf(schema);
+    this.#label = `schema "${schema}"`;
   }
 
   /** Returns the migrations that have not been applied. */
   async pending(on: Session): Promise<Step[]> {
-    return missingFrom(await this.#applied(on), this.steps, this.schema);
+    const read = (table: MigrationTable) => readApplied(on, this.statements.appliedMigrations[table]);
+    return await readPending(this.steps, this.#label, read, ({ checksum }) => checksum);
   }
 
   /** Applies pending migrations atomically, under an advisory lock. */
   async apply(connections: Connections<unknown>): Promise<Migration[]> {
     await this.#buildIndexes(connections);
-    const until = performance.now() + this.lockTimeoutMs;
-    for (let isFirst = true;; isFirst = false) {
-      try {
-        return await connections.transaction((tx) => this.#applyIn(tx, isFirst), {
-          statementMs: MIGRATION_DEADLINE_MS,
-        });
-      } catch (error) {
-        const isLocked = LOCKED.includes(codeOf(innermost(error)));
-        if (!isLocked || performance.now() >= until) throw translateError(error, this.schema, this.lockTimeoutMs);
-      }
-      await realSleep(LOCK_ATTEMPT_MS * (0.5 + Math.random()));
+    const attempt = (isFirst: boolean) =>
+      connections.transaction((tx) => this.#applyIn(tx, isFirst), { statementMs: MIGRATION_DEADLINE_MS });
+    try {
+      return await retryWhileLocked(this.lockTimeoutMs, isLocked, attempt);
+    } catch (error) {
+      throw this.#translateError(error);
     }
   }
 
@@ -76,7 +70,7 @@ export class Migrator {
   script(after: number): string {
     const steps = this.steps.filter(({ version }) => version > after).map((step) =>
       `-- Migration ${step.version} ${step.name}\n${after > 0 ? this.#indexAdvice(step) : ""}${step.sql.trim()}\n` +
-      `insert into ${quoted(this.schema)}.${tableOfMigration(step.version)} (version, name, checksum) ` +
+      `insert into ${quoted(this.schema)}.${tableOfMigration(step.version, BASELINE)} (version, name, checksum) ` +
       `values (${step.version}, '${step.name}', '${step.checksum}');\n`
     );
     const schema = after > 0 ? "" : `create schema if not exists ${quoted(this.schema)};\n`;
@@ -104,7 +98,7 @@ export class Migrator {
     try {
       for (const step of pending) await buildIndexesConcurrently(run, this.schema, step);
     } catch (error) {
-      throw translateError(new FailedStep("create index concurrently", error), this.schema, this.lockTimeoutMs);
+      throw this.#translateError(new FailedStep("create index concurrently", error));
     }
   }
 
@@ -124,7 +118,7 @@ export class Migrator {
     const missing = await this.pending(tx);
     for (const step of missing) {
       if (!isAlreadyApplied(step, existing, expectedOf([step]))) await this.#step(tx, step);
-      const record = this.statements.recordMigration[tableOfMigration(step.version)];
+      const record = this.statements.recordMigration[tableOfMigration(step.version, BASELINE)];
       await tx.run(record, [step.version, step.name, step.checksum], false);
     }
     return missing.map(({ version, name, sql }) => ({ version, name, sql }));
@@ -132,7 +126,7 @@ export class Migrator {
 
   async #existing(on: Session): Promise<ExistingSchema> {
     const rows = await on.run(this.statements.drawn, [this.schema], false);
-    return { label: `schema "${this.schema}"`, option: "schema", objects: new Set(rows.map(([name]) => String(name))) };
+    return { label: this.#label, option: "schema", objects: new Set(rows.map(([name]) => String(name))) };
   }
 
   /** Takes the advisory lock. Logs before waiting, so that a hung holder does not block it silently. */
@@ -163,17 +157,15 @@ export class Migrator {
     }
   }
 
-  async #applied(on: Session): Promise<Applied[]> {
-    const applied: Applied[] = [];
-    for (const table of MIGRATION_TABLES) {
-      const rows = await readApplied(on, this.statements.appliedMigrations[table]);
-      applied.push(...withoutNewerAdditive(table, rows, this.steps.length));
-    }
-    return applied;
+  #translateError(thrown: unknown): unknown {
+    const cause = innermost(thrown);
+    if (isLocked(cause)) return lockTimedOut(this.#label, this.lockTimeoutMs, { cause });
+    const where = thrown instanceof FailedStep ? thrown.where : "";
+    return codeOf(cause) === "42501" ? privilegeMissing(this.#label, "role", `run ${where}`, cause) : cause;
   }
 }
 
-async function readApplied(on: Session, statement: Statement): Promise<Applied[]> {
+async function readApplied(on: Session, statement: Statement): Promise<AppliedMigration[]> {
   try {
     const rows = await on.run(statement, [], false);
     return rows.map((row) => ({ version: Number(row[0]), name: String(row[1]), checksum: String(row[2]) }));
@@ -203,24 +195,8 @@ class FailedStep extends Error {
   }
 }
 
-function translateError(thrown: unknown, schema: string, lockTimeoutMs: number): unknown {
-  const [where, error] = thrown instanceof FailedStep ? [thrown.where, innermost(thrown)] : ["", thrown];
-  const code = codeOf(error);
-  if (LOCKED.includes(code)) {
-    return new Error(
-      `Cannot migrate schema "${schema}": another session has held a lock for ${lockTimeoutMs / 1000} s; ` +
-        `let it finish, or end it, and run "relay migrate" again`,
-      { cause: error },
-    );
-  }
-  if (code === "42501") {
-    return new Error(
-      `Cannot migrate schema "${schema}": this role may not run ${where}; ` +
-        `run "relay migrate" as a role that may, or give the output of "relay migrate --print" to an administrator`,
-      { cause: error },
-    );
-  }
-  return error;
+function isLocked(error: unknown): boolean {
+  return LOCKED.includes(codeOf(innermost(error)));
 }
 
 function innermost(error: unknown): unknown {

@@ -1,6 +1,6 @@
 import { JSON_DELIVERIES, type OneEvent, sparseOf } from "../../shared/one_event.ts";
 import type { Statement } from "../drivers/client.ts";
-import { DELIVERY_FIELDS, dueOf, isMarked, type Schema } from "./shared.ts";
+import { DELIVERY_FIELDS, dueOf, isMarked, type Schema } from "./fragments.ts";
 
 /** The types of columns that hold no text. */
 const TYPES: Readonly<Record<string, string>> = {

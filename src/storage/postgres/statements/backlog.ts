@@ -1,7 +1,7 @@
-import { clock, type Provided, type Schema } from "./shared.ts";
+import { clock, isRunning, type Schema } from "./fragments.ts";
 
 /** Builds a schema's statements that explain a backlog. */
-export function backlogStatements({ owed, named }: Schema): Provided<"countClaimed" | "predecessor"> {
+export function backlogStatements({ owed, named }: Schema) {
   // BETWEEN keeps the planner off the primary key, as in `claim_ordered.ts`.
   const firstOfKey = (condition: string): string =>
     `(
@@ -14,12 +14,12 @@ export function backlogStatements({ owed, named }: Schema): Provided<"countClaim
       "count_claimed",
       `
 select k, (select count(*) from (
-  (select d.id, d.leased_until from ${owed}.deliveries d
+  (select d.id, ${isRunning(clock(2))} as running from ${owed}.deliveries d
    where d.receiver_key = k and d.completed_at is null order by d.available_at, d.id limit 1000)
   union
-  select d.id, d.leased_until from ${owed}.deliveries d
+  select d.id, ${isRunning(clock(2))} from ${owed}.deliveries d
   where d.receiver_key = k and d.completed_at is null and d.running_key is not null) x
-  where x.leased_until > ${clock(2)})::text
+  where x.running)::text
 from unnest(array(select json_array_elements_text($1::text::json))) k`,
     ),
 

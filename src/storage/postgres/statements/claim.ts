@@ -1,5 +1,4 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import type { Statement } from "../drivers/client.ts";
 import {
   arraysIn,
   claimed,
@@ -15,26 +14,13 @@ import {
   receiversIn,
   type Schema,
   withinBytes,
-} from "./shared.ts";
+} from "./fragments.ts";
 
 /** How much deeper a claim for many receivers scans when concurrent claims have locked its first candidates. */
 const CONTENDED_DEPTH_FACTOR = 8;
 
-/** Statements that claim deliveries. */
-export interface ClaimStatements {
-  /** For `count` receivers, scanning `depth` rows each. The depth is a literal so that the planner can use it. */
-  claim(count: number, depth: number): Statement;
-  claimIgnoringBackoff(count: number, depth: number): Statement;
-  claimOfOne(depth: number): Statement;
-  claimOfMany(depth: number): Statement;
-  claimTargets(depth: number, ignoreBackoff: boolean): Statement;
-  readonly claimDeliveries: Statement;
-  readonly claimEvents: Statement;
-  readonly take: Statement;
-}
-
 /** Builds a schema's statements for claims. */
-export function claimStatements({ owed, named, once }: Schema): ClaimStatements {
+export function claimStatements({ owed, named, once }: Schema) {
   // One condition covers new, released and lapsed rows.
   const free = (now: string): string => `(d.leased_until is null or d.leased_until <= ${now})`;
 
@@ -155,15 +141,15 @@ with c as materialized (
   return {
     // Claims in order across receivers: one index scan each, merged lazily, then locked up to the limit. Locking before
     // the merge would lock unclaimed rows. Rows locked by another relay are skipped. Each scan's LIMIT keeps the
-    // planner on the index.
-    claim: (count, depth) => once("claim", [count, depth], () => claimOf(due)(count, depth)),
+    // planner on the index. It is `depth`, as a literal so that the planner can use it.
+    claim: (count: number, depth: number) => once("claim", [count, depth], () => claimOf(due)(count, depth)),
 
-    claimIgnoringBackoff: (count, depth) =>
+    claimIgnoringBackoff: (count: number, depth: number) =>
       once("claim_ignoring_backoff", [count, depth], () => claimOf(dueOrFailed)(count, depth)),
 
     // With one receiver the scan itself locks. This is on an idle relay's latency path, so it parses its parameters in
     // the cheapest way.
-    claimOfOne: (depth) =>
+    claimOfOne: (depth: number) =>
       once("claim_of_one", [depth], () => `
 with c as materialized (
   select x.at, x.event_id from (${claimable(due, ...ofOne, depth)} for no key update skip locked) x
@@ -171,7 +157,7 @@ with c as materialized (
 
     // With many receivers, sorting candidates is cheaper than planning a branch for each. The deeper scan runs only
     // if the first was full and still did not fill the claim.
-    claimOfMany: (depth) =>
+    claimOfMany: (depth: number) =>
       once("claim_of_many", [depth], () => `
 with firsts as materialized (
   select x.*, k.k
@@ -187,7 +173,7 @@ heads as materialized (
 ${locked("heads", due)}`),
 
     // $1 JSON [{k: receiver, q: quotas}], $3 the sum of the quotas. Rows are locked as they are read, up to each quota.
-    claimTargets: (depth, ignoreBackoff) =>
+    claimTargets: (depth: number, ignoreBackoff: boolean) =>
       once("claim_targets", [depth, Number(ignoreBackoff)], () => `
 with c as materialized (
   select x.* from ${QUOTAS} cross join lateral (${

@@ -1,33 +1,23 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
+import { HISTORY_COLUMNS } from "./settle.ts";
 import {
   claimed,
   clock,
+  fence,
   isAbsent,
   isLapsed,
   isOfReceiver,
   LOW_ROW_ESTIMATE,
   ofQuota,
   probe,
-  type Provided,
   QUOTAS,
   type Schema,
   withinBytes,
-} from "./shared.ts";
+} from "./fragments.ts";
 
 /** Every claim considers rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE = "interval '10 seconds'";
-
-/** Statements for ordered receivers. */
-export interface OrderedStatements extends Provided<"giveOrder" | "blocked" | "blocking" | "unblock"> {
-  readonly claimOrdered: Statement;
-  readonly claimTargetsInOrder: Statement;
-  readonly claimDeliveriesInOrder: Statement;
-  readonly claimEventsInOrder: Statement;
-  readonly giveTurns: Statement;
-  readonly nextDueInOrder: Statement;
-}
 
 type Fragment = "isFree" | "isOwedOf" | "begun" | "head" | "isBlocked" | "walk" | "candidate";
 
@@ -41,12 +31,12 @@ export function orderFragments(owed: string): Record<Fragment, (...sql: string[]
   const isOwedOf = (d: string, k: string, o: string): string => `${isOfKey(d, k, o)} and ${d}.completed_at is null`;
 
   /** A key's started row, from the small index of owed rows that were ever claimed. */
-  const begun = (k: string, o: string): string => `
+  const begun = (k: string, o: string, filter = ""): string => `
     select d.id from ${owed}.deliveries d
     where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null
-    order by d.leased_until desc limit 1`;
-  const head = (k: string, o: string): string => `
-    select d.id from ${owed}.deliveries d where ${isOwedOf("d", k, o)} order by d.order_key, d.id limit 1`;
+    ${filter} order by d.leased_until desc limit 1`;
+  const head = (k: string, o: string, filter = ""): string => `
+    select d.id from ${owed}.deliveries d where ${isOwedOf("d", k, o)} ${filter} order by d.order_key, d.id limit 1`;
   const isBlocked = (k: string, o: string, id: string): string =>
     `exists (
     select from ${owed}.deliveries z where ${isOfKey("z", k, o)} and z.id < ${id}
@@ -93,6 +83,8 @@ export function orderFragments(owed: string): Record<Fragment, (...sql: string[]
  *   Cancelling, orphaning or completing a candidate just promotes the next one.
  * - Only one row per key is claimed, since a successor cannot start before its predecessor's outcome is recorded.
  *   Claiming several would save a statement per row of a hot key, but one failure would force releasing the rest.
+ * - A hand-over claims the successor in the commit that records a success. It needs no turn: every snapshot shows one of
+ *   the two rows as started, so no other claim finds the key free.
  *
  * **Cost is independent of the backlog.** Each claim scans one window of keys in `deliveries_ordered` from its cursor,
  * with one probe per key. Rows that just became due (from `deliveries_owed`) and keys that the caller names come first,
@@ -100,7 +92,7 @@ export function orderFragments(owed: string): Record<Fragment, (...sql: string[]
  * every key and they all fit in the claim. With few keys, each claim takes few rows and plan setup is much of its cost,
  * so the statement avoids joins and DISTINCT where it can.
  */
-export function orderedStatements({ owed, named }: Schema): OrderedStatements {
+export function orderedStatements({ owed, named }: Schema) {
   const now = clock(4);
   const { isFree, isOwedOf, begun, head, isBlocked, walk, candidate } = orderFragments(owed);
   const isOwedToReceiver = "d.receiver_key = r.k and d.completed_at is null";
@@ -109,6 +101,17 @@ export function orderedStatements({ owed, named }: Schema): OrderedStatements {
   const keyOf = (d: string): string =>
     `case when ${d}.target_digest is null then ${d}.order_key
       else left(${d}.order_key, -1 - 2 * length(${d}.target_digest)) end`;
+
+  /** Leases the rows `d` that match, and selects them. */
+  const lease = (which: string): string => `
+u as (
+  update ${owed}.deliveries d set
+    claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
+    ${REQUIRE_FAILURES_COLUMN},
+    leased_until = ${now} + ((select $5::text::jsonb) ->> d.receiver_key)::float8 * interval '1 millisecond',
+    lapses = d.lapses + ${isLapsed}::int, running_key = d.order_key
+  where ${which}
+  returning d.*)${claimed(owed, now)}`;
 
   /** Claims the rows of `chosen` (k, id, is_begun), and reports whether each receiver in `r` had its turn. */
   const inTurn = (due: string, next: string): string => `
@@ -128,15 +131,7 @@ c as materialized (
     limit 1 for no key update skip locked) x),
 counted as (
   update ${owed}.ordered_turns t set turn = t.turn + 1
-  where t.receiver_key = any(array(select k from c)) returning 1),
-u as (
-  update ${owed}.deliveries d set
-    claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
-    ${REQUIRE_FAILURES_COLUMN},
-    leased_until = ${now} + ((select $5::text::jsonb) ->> d.receiver_key)::float8 * interval '1 millisecond',
-    lapses = d.lapses + ${isLapsed}::int, running_key = d.order_key
-  where d.id = any(array(select at from c))
-  returning d.*)${claimed(owed, now)}
+  where t.receiver_key = any(array(select k from c)) returning 1),${lease("d.id = any(array(select at from c))")}
 union all
 select null, case
     when r.k = any(array(select k from turns)) or not r.k = any(array(select k from chosen)) then 'had'
@@ -179,7 +174,8 @@ ${inTurn(due, "null")}`;
 with ${receivers},
 walked as materialized (
   select r.k, r.i, r.b, x.o, x.n from r
-    cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x),
+    cross join lateral (${walk(isOwedToReceiver, "coalesce(r.f, '')", "$6::int")}) x
+  where $6::int > 0),
 near as (
   select r.k, r.i, r.b, x.o from r cross join lateral (
     select json_array_elements_text(r.h) collate "C" as o
@@ -250,6 +246,38 @@ ${
 
     // $3 JSON of event ids.
     claimEventsInOrder: named("claim_events_in_order", claimNamed("event_id", `d.available_at <= ${now}`)),
+
+    // $1 JSON [{n: index, i: id, c: claimed at, x: forgotten}], $2 worker, $3 JSON of the receivers that block on dead
+    // rows, $4 now, $5 JSON {receiver: lease in ms}, $6 byte limit. The snapshot still shows the recorded rows, so the
+    // lookups skip them. A row with a null id has the index of a success that was not recorded.
+    handOver: named(
+      "hand_over",
+      `
+with s as materialized (
+  select * from json_to_recordset($1::text::json) s(n text, i bigint, c timestamptz, x boolean) ${LOW_ROW_ESTIMATE}),
+won as (
+  delete from ${owed}.deliveries d where d.ctid = any(array(
+    select held.at from s cross join lateral (
+      select d.ctid as at from ${owed}.deliveries d where ${fence("s.i", "$2::text", "s.c")}
+      limit 1 for no key update skip locked) held))
+  returning d.*),
+kept as (
+  insert into ${owed}.history (${HISTORY_COLUMNS}, attempts, succeeded_at)
+  select ${HISTORY_COLUMNS}, attempts + 1, ${now} from won where id <> all(array(select i from s where x))),
+successors as (
+  select x.* from won cross join lateral (
+    select d.ctid as at, d.event_id from ${owed}.deliveries d
+    where d.id = (${head("won.receiver_key", "won.running_key", "and d.id <> won.id")})
+      and ${isAbsent("d.completed_at")} and ${isDue("d")} and d.leased_until is null
+      and (${begun("won.receiver_key", "won.running_key", "and d.id <> won.id")}) is null
+      and not (jsonb_exists((select $3::text::jsonb), won.receiver_key)
+        and ${isBlocked("won.receiver_key", "won.running_key", "d.id")})
+    limit 1 for no key update skip locked) x),
+c as materialized (${withinBytes(owed, "table successors", 6)}),${lease("d.ctid = any(array(select at from c))")}
+union all
+select null, n, null, null, null, null, null, null::int, null, null, null, null, null, null, null, null, null, null, null
+from s where (i, c) not in (select id, claimed_at from won)`,
+    ),
 
     // $1 JSON of receivers. The advisory lock skips a key that another session is inserting, which would block.
     giveTurns: named(

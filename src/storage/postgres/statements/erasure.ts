@@ -2,16 +2,13 @@ import {
   DELETED_REASON,
   ERASED_PAYLOAD,
   ERASED_REASON,
-  ERASED_SECONDS,
   ERASED_SUFFIX,
   ERASED_TEXT,
-  ERASING_SECONDS,
+  ERASURE_MARKS,
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { ErasureQueries } from "../../sql/queries.ts";
-import type { Statement } from "../drivers/client.ts";
 import { EXPIRY } from "./prune.ts";
-import { clock, type Provided, type Schema } from "./shared.ts";
+import { clock, type Schema } from "./fragments.ts";
 import { rememberFrom } from "./successes.ts";
 
 /** The columns of `history` that hold no personal data. */
@@ -19,10 +16,13 @@ const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succee
     lapses, receiver_key, claimed_by`;
 
 /** Builds a schema's statements for `StorageErasure`. */
-export function erasureStatements({ owed, named }: Schema): Provided<keyof ErasureQueries> {
+export function erasureStatements({ owed, named }: Schema) {
   const listed = (type: string, parameter = 1): string =>
     `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
   const isErased = `(coalesce(e.retention_seconds, 0) < 0 and e.name like '%${ERASED_SUFFIX}')`;
+  const { unfinished, finished } = ERASURE_MARKS;
+  // COALESCE rules out a scan of `events_own_retention`.
+  const precedes = (mark: string): string => `coalesce(e.retention_seconds, 0) between ${unfinished} and ${mark} - 1`;
   const hasEvent = (id: string, condition = "true"): string =>
     `exists (select from ${owed}.events e where e.id = ${id} and ${condition} offset 0)`;
   // Excludes an event that was committed after the events were marked.
@@ -46,19 +46,6 @@ export function erasureStatements({ owed, named }: Schema): Provided<keyof Erasu
     `status = 'cancelled', last_error = '${reason}', completed_at = coalesce(d.completed_at, ${clock(2)}),
     claimed_by = case when d.completed_at is not null then d.claimed_by end, leased_until = null`;
 
-  // The indexes of messages start with the consumer, so a search probes them once for each.
-  const consumersOf = (table: string): string => `
-  with recursive c(consumer) as (
-    select min(consumer) from ${owed}.${table}
-    union all
-    select (select min(consumer) from ${owed}.${table} where consumer > c.consumer) from c where c.consumer is not null)
-  table c`;
-  const ofEachConsumer = (table: string, condition: string): string => `
-select m.* from (${consumersOf(table)}) c cross join lateral (
-  select json_build_array(m.consumer, m.message_id)::text from ${owed}.${table} m
-  where m.consumer = c.consumer and ${condition} offset 0) m`;
-  const messageRemains = `(m.completed_at is null or m.status = 'dead' or m.key is not null or m.body is not null
-    or m.headers is not null or m.last_error is not null or m.failures is not null)`;
   // Never waits: replays and settlements lock these two tables in opposite orders.
   const lockedMessages = (table: string, strength: string): string =>
     `any(array(
@@ -81,21 +68,18 @@ select m.* from (${consumersOf(table)}) c cross join lateral (
       clock(retention + 1)
     } - $${retention}::text::float8 * interval '1 millisecond'`;
 
-  const eventsBy = (column: string): Statement =>
-    named(`events_of_${column}`, `select to_json(e.id)::text from ${owed}.events e where e.${column} = $1::text`);
-
   return {
-    eventsOfKey: eventsBy("key"),
-    eventsOfActor: eventsBy("actor"),
-
-    // The bound on the expiry selects a range of `events_own_retention`.
+    // Reads a range of `events_own_retention`, from the entry that the previous event has or had.
     erasedEvents: named(
       "erased_events",
       `
-with e as materialized (
-  select e.id from ${owed}.events e where e.retention_seconds = $1::text::bigint
-    and ${EXPIRY} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000)
-select to_json(id)::text from e where id > $2::text::uuid order by id limit $3::int`,
+select to_json(e.id)::text from ${owed}.events e where e.retention_seconds = $1::text::bigint
+  and (${EXPIRY}, e.id) > (coalesce((
+    select ${EXPIRY} from (
+      select recorded_at, $1::text::bigint as retention_seconds from ${owed}.events where id = $2::text::uuid) e),
+    $1::text::bigint * 1000000), $2::text::uuid)
+  and ${EXPIRY} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000
+order by ${EXPIRY}, e.id limit $3::int`,
     ),
 
     effectsOfErased: named(
@@ -108,7 +92,7 @@ select to_json(id)::text from e where id > $2::text::uuid order by id limit $3::
       `
 with unfinished as materialized (
   select e.id from ${owed}.events e
-  where e.id = ${listed("uuid")} and e.retention_seconds is distinct from ${ERASED_SECONDS}),
+  where e.id = ${listed("uuid")} and coalesce(e.retention_seconds, 0) <> ${finished}),
 r as (
   select d.event_id, ${deliveryRemains} as remains, d.status <> 'cancelled' as is_open, ${isIdle} as is_idle
   from ${owed}.deliveries d where d.event_id = ${listed("uuid")}
@@ -123,17 +107,19 @@ select json_build_object('events', (select count(*) from unfinished),
     eraseEvents: [
       // Locks in id order, like replay and requeue. They either finish first, and the next statement sees their rows,
       // or find the mark. Events that are already marked are locked too, which keeps a prune away from their rows.
+      // $2 is selected only because the server needs every parameter's type.
       named(
         "mark_erased",
         `
-with l as materialized (select e.id from ${owed}.events e where e.id = ${
+with l as materialized (select e.id, $2::text from ${owed}.events e where e.id = ${
           listed("uuid")
         } order by e.id for no key update)
-update ${owed}.events e set name = e.name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
+update ${owed}.events e set name = case when ${isErased} then e.name else e.name || '${ERASED_SUFFIX}' end,
+  retention_seconds = $3::text::bigint, delete_when = null,
   payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
   causation_id = null, dedupe_key = null,
   suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
-where e.id = any(array(select id from l)) and not ${isErased}`,
+where e.id = any(array(select id from l)) and (not ${isErased} or ${precedes("$3::text::bigint")})`,
       ),
       // A leased row is not even locked: a renewal would skip it, and its worker would take the claim for lost.
       named(
@@ -161,32 +147,16 @@ select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '0'`,
       ),
     ],
 
-    // One snapshot covers both tables, so a success that moves between them is not missed. COALESCE rules out a scan of
-    // `events_own_retention`.
+    // One snapshot covers both tables, so a success that moves between them is not missed.
     finishErasure: named(
       "finish_erasure",
       `
-update ${owed}.events e set key = null, actor = null, retention_seconds = ${ERASED_SECONDS}
+update ${owed}.events e set key = $3::text, actor = $4::text, retention_seconds = $2::text::bigint
 where e.id = any(array(
-  select e.id from ${owed}.events e where e.id = ${
-        listed("uuid")
-      } and coalesce(e.retention_seconds, 0) = ${ERASING_SECONDS}
+  select e.id from ${owed}.events e where e.id = ${listed("uuid")} and ${precedes("$2::text::bigint")}
     and not exists (select from ${owed}.deliveries d where d.event_id = e.id and ${deliveryRemains} offset 0)
     and not exists (select from ${owed}.history h where h.event_id = e.id and ${successRemains} offset 0)
   order by e.id for no key update))`,
-    ),
-
-    messagesOfIds: named(
-      "messages_of_ids",
-      `${ofEachConsumer("inbox", `m.message_id = ${listed("text")} and ${messageRemains}`)}
-union${ofEachConsumer("dead_messages", `m.message_id = ${listed("text")}`)}`,
-    ),
-
-    messagesOfKey: named(
-      "messages_of_key",
-      `
-select json_build_array(consumer, message_id)::text from ${owed}.inbox where key = $1::text
-union select json_build_array(consumer, message_id)::text from ${owed}.dead_messages where key = $1::text`,
     ),
 
     eraseMessages: [
@@ -205,13 +175,6 @@ where d.id = ${lockedMessages("inbox", "no key update")}`,
         `delete from ${owed}.dead_messages d where d.id = ${lockedMessages("dead_messages", "update")}`,
       ),
     ],
-
-    ranksOfKey: named(
-      "ranks_of_key",
-      `
-select to_json(c.consumer)::text from (${consumersOf("ranks")}) c
-where exists (select from ${owed}.ranks r where r.consumer = c.consumer and r.key = $1::text offset 0)`,
-    ),
 
     // Overwrites the row, since the relay's role lacks DELETE on `ranks`.
     eraseRanks: named(

@@ -1,12 +1,5 @@
 import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
-import type { Statement } from "../drivers/client.ts";
-import type { Provided, Schema } from "./shared.ts";
-
-/** Statements that read the attempt history. */
-export interface FailureStatements extends Provided<"messageHistory"> {
-  readonly failuresOfEvent: Statement;
-  readonly failuresOfDelivery: Statement;
-}
+import type { Schema } from "./fragments.ts";
 
 /**
  * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it, so
@@ -30,7 +23,7 @@ function stamped(entry: string, sequence: string, now: string): string {
 }
 
 /** Builds a schema's statements for the attempt history. */
-export function failureStatements({ owed, named }: Schema): FailureStatements {
+export function failureStatements({ owed, named }: Schema) {
   const failuresWhere = (condition: string): string => `
 select id::text, failures::text from ${owed}.deliveries where ${condition} and failures is not null
 union all
@@ -44,21 +37,6 @@ select id::text, failures::text from ${owed}.history where ${condition} and fail
     failuresOfDelivery: named(
       "failures_of_delivery",
       failuresWhere("event_id = $1::text::uuid and id = $2::text::bigint"),
-    ),
-
-    // $1 message id. The index starts with the consumer, so this probes it once for each.
-    messageHistory: named(
-      "message_history",
-      `
-with recursive c(consumer) as (
-  select min(consumer) from ${owed}.inbox
-  union all
-  select (select min(consumer) from ${owed}.inbox where consumer > c.consumer) from c where c.consumer is not null)
-select json_build_object('consumer', d.consumer, 'topic', coalesce(d.topic, ''), 'status', d.status,
-  'attempts', d.attempts, 'lastError', d.last_error, 'failures', coalesce(d.failures, '[]'))::text
-from c cross join lateral (
-  select * from ${owed}.inbox d where d.consumer = c.consumer and d.message_id = $1::text limit 1) d
-order by d.consumer collate "C"`,
     ),
   };
 }

@@ -1,22 +1,9 @@
 import type { OneEvent } from "../../shared/one_event.ts";
-import type { Statement } from "../drivers/client.ts";
 import { appendOne } from "./append_one.ts";
-import { clock, DELIVERY_FIELDS, dueOf, isMarked, type Schema } from "./shared.ts";
-
-/** Statements that write events. */
-export interface FireStatements {
-  readonly append: Statement;
-  readonly appendOne: (shape: OneEvent) => Statement;
-  readonly duplicates: Statement;
-  readonly serialize: Statement;
-  readonly markJoined: Statement;
-  readonly isJoined: Statement;
-  readonly endedTransactions: Statement;
-  readonly retract: Statement;
-}
+import { clock, DELIVERY_FIELDS, dueOf, isMarked, type Schema } from "./fragments.ts";
 
 /** Builds a schema's statements for firing. */
-export function fireStatements(schema: Schema): FireStatements {
+export function fireStatements(schema: Schema) {
   const { owed, named, lookup } = schema;
   const insertDeliveries = (from: string, now: string): string => `
   insert into ${owed}.deliveries (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at,
@@ -53,7 +40,7 @@ select e.id::text, e.name, e.dedupe_key, (${
       })::text from e where not exists (select from i where i.id = e.id)`,
     ),
 
-    appendOne: (shape) => appendOne(schema, shape),
+    appendOne: (shape: OneEvent) => appendOne(schema, shape),
 
     // Needs its own snapshot: the conflicting row may have been invisible to `append`.
     duplicates: lookup(
@@ -88,6 +75,13 @@ select case when not pg_is_in_recovery() then pg_current_xact_id()::text end as 
       "ended_transactions",
       `
 select id from json_array_elements_text($1::text::json) id where pg_visible_in_snapshot(id::xid8, pg_current_snapshot())`,
+    ),
+
+    // The start time stands for the server, because its copies share everything that is stored.
+    databaseId: named(
+      "database_id",
+      `select current_database()::text || ' ' || extract(epoch from pg_postmaster_start_time())::text
+where not pg_is_in_recovery()`,
     ),
 
     // $1 mark. Returns a row while the transaction that has this mark is open.

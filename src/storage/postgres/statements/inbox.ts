@@ -1,18 +1,7 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import type { InboxQueries, InboxUpkeepQueries } from "../../sql/queries.ts";
-import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, limited, type Provided, type Schema, stalled } from "./shared.ts";
+import { clock, fence, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
-
-/** Statements that consumers run. */
-export interface InboxStatements extends Provided<Exclude<keyof InboxQueries, keyof InboxUpkeepQueries>> {
-  readonly beginMessage: Statement;
-  readonly claimMessages: Statement;
-  readonly openMessage: Statement;
-  readonly renewMessages: Statement;
-  readonly endStalledMessages: Statement;
-}
 
 /** Message parameters: $1 consumer, $2 id, $3 topic, $4 version, $5 key. */
 const MESSAGE = "$1::text, $2::text, $3::text, $4::int, $5::text";
@@ -20,14 +9,12 @@ const MESSAGE = "$1::text, $2::text, $3::text, $4::int, $5::text";
 const DEAD_MESSAGE_COLUMNS = "consumer, message_id, topic, version, key";
 
 /** Builds a schema's statements for an inbox. */
-export function inboxStatements({ owed, named, lookup }: Schema): InboxStatements {
+export function inboxStatements({ owed, named, lookup }: Schema) {
   const inbox = `${owed}.inbox`;
   const ms = (parameter: number): string => `$${parameter}::text::float8 * interval '1 millisecond'`;
   const body = (parameter: number): string => `decode($${parameter}::text, 'hex')`;
   const once = "on conflict on constraint inbox_message do nothing";
   const free = (now: string): string => `(d.leased_until is null or d.leased_until <= ${now})`;
-  const timeouts = (parameter: number): string =>
-    `${limited("idle_in_transaction_session_timeout", parameter)}, ${limited("statement_timeout", parameter)}`;
 
   // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
   return {

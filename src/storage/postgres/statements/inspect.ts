@@ -1,7 +1,7 @@
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, EVENT, keysOf, type Provided, type Schema } from "./shared.ts";
+import { clock, EVENT, type Schema } from "./fragments.ts";
 
 /** The tables with an identity column, each with the columns and values of a minimal row. */
 const PROBE_ROWS = {
@@ -33,24 +33,8 @@ function perIdentityTable(build: (table: IdentityTable) => Statement): Record<Id
   return { deliveries: build("deliveries"), inbox: build("inbox"), dead_messages: build("dead_messages") };
 }
 
-/** Diagnostic queries. */
-export interface InspectStatements
-  extends Provided<"causedBy" | "latestEvents" | "unknownEvents" | "unknownDeliveries" | "owing"> {
-  readonly currentTime: Statement;
-  readonly drawn: Statement;
-  readonly withoutReplicaIdentity: Statement;
-  readonly heldSnapshots: Statement;
-  readonly deadRows: Statement;
-  readonly mayHideEvents: Statement;
-  readonly missingRights: Statement;
-  readonly sequences: Statement;
-  readonly readSequence: Readonly<Record<IdentityTable, Statement>>;
-  readonly probeSequence: Readonly<Record<IdentityTable, Statement>>;
-  readonly rowSecurity: Statement;
-}
-
 /** The statements of `causedBy` and `inspect`. */
-export function inspectStatements({ owed, named }: Schema): InspectStatements {
+export function inspectStatements({ owed, named }: Schema) {
   return {
     // $1 event, $2 limit. Uses `events_causation`.
     causedBy: named(
@@ -146,18 +130,6 @@ select 'replication slot', s.slot_name, null, age(s.xmin)::text from pg_replicat
       `
 select s.relname, s.n_dead_tup::text, s.n_live_tup::text from pg_stat_user_tables s
 where s.schemaname = $1::text and s.n_dead_tup > 0 order by s.relname`,
-    ),
-
-    // Scans the partial index per receiver and fetches events by id, so no plan reads settled rows or their events.
-    owing: named(
-      "owing",
-      `
-with recursive ${keysOf(owed, "owing", "d.completed_at is null")}
-select k.receiver_key, x.name, count(*)::text
-from owing k cross join lateral (
-  select (select e.name from ${owed}.events e where e.id = d.event_id) as name
-  from ${owed}.deliveries d where d.receiver_key = k.receiver_key and d.completed_at is null offset 0) x
-group by 1, 2 order by 1, 2`,
     ),
 
     mayHideEvents: named("may_hide_events", `select row_security_active(${literal(`${owed}.events`)})::text`),

@@ -1,5 +1,5 @@
 import { literal } from "../identifiers.ts";
-import { clock, isAbsent, type Provided, type Schema } from "./shared.ts";
+import { clock, isAbsent, type Schema } from "./fragments.ts";
 
 /** The deliveries `d` that still hold a slot of record `l`. */
 export function holdersOf(owed: string): string {
@@ -9,7 +9,7 @@ export function holdersOf(owed: string): string {
 }
 
 /** Builds a schema's statements for global limits. */
-export function limitStatements({ owed, named }: Schema): Provided<"readLimits" | "writeLimits" | "writeTargetLimits"> {
+export function limitStatements({ owed, named }: Schema) {
   const unlessLocked = (key: string): string =>
     `where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || ${key}, 0))`;
 

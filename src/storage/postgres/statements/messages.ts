@@ -1,43 +1,12 @@
-import type { InboxUpkeepQueries } from "../../sql/queries.ts";
-import { encodeInstant } from "../rows.ts";
-import { clock, isAbsent, type Provided, type Schema } from "./shared.ts";
+import { clock, isAbsent, type Schema } from "./fragments.ts";
 
 /** Builds the inbox administration statements of a schema. */
-export function messageStatements({ owed, named }: Schema): Provided<keyof InboxUpkeepQueries> {
+export function messageStatements({ owed, named }: Schema) {
   const inbox = `${owed}.inbox`;
   const dead = `${owed}.dead_messages`;
-  const listed = (parameter: number): string =>
-    `array(select v from json_array_elements_text($${parameter}::text::json) v)`;
   const ids = `array(select v::bigint from json_array_elements_text($1::text::json) v)`;
-  const within = (column: string, parameter: number): string =>
-    `($${parameter}::text is null or ${column} = any(${listed(parameter)}))`;
-  // $1 JSON of consumers, $2 JSON of message ids, $3 since, $4 until, $5 after this id, $6 limit.
-  const chosen = (at: string): string => `
-  ${within("d.consumer", 1)} and ${within("d.message_id", 2)}
-  and ($3::text is null or ${at} >= $3::text::timestamptz) and ($4::text is null or ${at} < $4::text::timestamptz)
-  and d.id > coalesce($5::text::bigint, 0)
-order by d.id limit $6::int`;
-  // An unsettled claim whose lease has expired.
-  const gap = (now: string, isOpen = "d.completed_at is null"): string =>
-    `${isOpen} and d.status = 'claimed' and coalesce(d.leased_until, '-infinity') <= ${now}`;
 
   return {
-    // $7 JSON of reasons.
-    deadMessages: named(
-      "dead_messages",
-      `
-select d.id::text, d.consumer, d.message_id, d.topic, d.version, d.key, d.reason, d.error, d.attempts,
-  ${encodeInstant("d.received_at")}, ${encodeInstant("d.died_at")}
-from ${dead} d where ${within("d.reason", 7)} and ${chosen("d.died_at")}`,
-    ),
-
-    // $1 id.
-    deadContent: named(
-      "dead_content",
-      `
-select encode(d.body, 'hex'), d.headers::text from ${dead} d where d.id = $1::text::bigint and d.body is not null`,
-    ),
-
     // $1 JSON of ids, $2 now. A concurrent replay waits for the locks and finds nothing. Dead inbox rows are never
     // pruned, so the insert applies only after a manual delete. Keeps `claimed_at` for the next claim to exceed.
     replayMessages: named(
@@ -69,22 +38,13 @@ i as (
 select 1 from m`,
     ),
 
-    // $7 now. Materializes the few owed rows first; scanning by id could read the whole inbox.
-    gapsOfMessages: named(
-      "gaps_of_messages",
-      `
-with d as materialized (select d.* from ${inbox} d where ${gap(clock(7))})
-select d.id::text, d.consumer, d.message_id, d.topic, d.version, d.key, d.attempts, d.claimed_by,
-  ${encodeInstant("d.claimed_at")}, ${encodeInstant("coalesce(d.leased_until, d.claimed_at)")}
-from d where ${chosen("d.claimed_at")}`,
-    ),
-
     // $1 JSON of ids, $2 now. Rechecked under the row lock, since a slow worker may just have settled it.
     reconcileMessages: named(
       "reconcile_messages",
       `
 update ${inbox} d set status = 'parked', available_at = ${clock(2)}, claimed_by = null, leased_until = null
-where d.id = any(${ids}) and ${gap(clock(2), isAbsent("d.completed_at"))} returning 1`,
+where d.id = any(${ids}) and ${isAbsent("d.completed_at")} and d.status = 'claimed'
+  and coalesce(d.leased_until, '-infinity') <= ${clock(2)} returning 1`,
     ),
 
     // $1 consumer, $2 window in ms, $3 limit, $4 now. Keeps dead rows, or a redelivery would duplicate the dead
@@ -106,19 +66,6 @@ delete from ${inbox} d where d.id = any(array(
 insert into ${owed}.consumers_seen (consumer, topic, version, last_seen)
 select $1::text, r.t, r.v, ${clock(3)} from json_to_recordset($2::text::json) r(t text, v int) order by r.t, r.v
 on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-    ),
-
-    // $1 now. Reads only owed and dead rows.
-    consumerHealth: named(
-      "consumer_health",
-      `
-select c.consumer, sum(c.parked)::text, sum(c.dead)::text, sum(c.gaps)::text from (
-  select d.consumer, count(*) filter (where d.status = 'parked') parked, 0 dead,
-    count(*) filter (where ${gap(clock(1))}) gaps
-  from ${inbox} d where d.completed_at is null group by d.consumer
-  union all
-  select d.consumer, 0, count(*), 0 from ${dead} d group by d.consumer) c
-group by c.consumer order by c.consumer collate "C"`,
     ),
   };
 }

@@ -1,24 +1,17 @@
 import type { PruneArm } from "../../operations.ts";
+import type { SomeQuerySql } from "../../sql/runner.ts";
 import type { Statement } from "../drivers/client.ts";
-import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
+import { ERASURE_MARKS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import { clock, isAbsent, isWhole, type Provided, type Schema } from "./shared.ts";
+import { clock, isAbsent, isWhole, type Schema } from "./fragments.ts";
 import { rememberFrom } from "./successes.ts";
 
 /** When the own retention of event `e` ends, in microseconds. As in the index `events_own_retention`. */
 export const EXPIRY =
   `((extract(epoch from e.recorded_at at time zone 'UTC') * 1000000)::bigint + e.retention_seconds * 1000000)`;
 
-/** Statements that delete events. */
-export interface PruneStatements extends Provided<"prunable" | "countPrunable"> {
-  readonly byIndexes: Statement;
-  readonly lockPrunable: Statement;
-  readonly prune: Readonly<Record<PruneArm, Statement>>;
-  readonly prunePart: Readonly<Record<PruneArm, Statement>>;
-}
-
 /** Builds a schema's statements for `prune`. */
-export function pruneStatements({ owed, named }: Schema): PruneStatements {
+export function pruneStatements({ owed, named }: Schema) {
   // OFFSET forces a lookup per event instead of a join over all deliveries.
   const nothingOwed = (id: string): string =>
     `not exists (
@@ -49,12 +42,13 @@ export function pruneStatements({ owed, named }: Schema): PruneStatements {
     return `(lpad(to_hex(${ms}), 12, '0') || repeat('0', 20))::uuid`;
   };
   const policy = (which: string): string => `e.delete_when = '${which}'`;
-  // An erased event's retention is only a mark, so the default applies.
+  // An erased event's retention is only a mark, so the default applies. Until its erasure is finished, the events that
+  // it caused are found only through it.
   const own = (now: number, retention: number): string =>
     `e.retention_seconds is not null and ${EXPIRY} < ${micros(clock(now))}
-    and (e.retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS}) or e.recorded_at < ${
-      cutoff(now, retention)
-    })`;
+    and (e.retention_seconds not in (${Object.values(ERASURE_MARKS)}) or e.recorded_at < ${cutoff(now, retention)}
+      and (e.retention_seconds = ${ERASURE_MARKS.finished}
+        or not exists (select from ${owed}.events c where c.causation_id = e.id::text offset 0)))`;
   // `events_pkey` covers these columns, which allows an index-only scan.
   const ordinary = (now: number, retention: number): string =>
     `e.id < ${floor(`${cutoff(now, retention)} + interval '1 minute'`)} and e.recorded_at < ${
@@ -166,5 +160,5 @@ remembered as (${rememberFrom(owed, "past")})
 select '0', ((select count(*) from past) + (select count(*) from ended))::text`,
       )
     ),
-  };
+  } satisfies SomeQuerySql<Statement>;
 }

@@ -1,19 +1,14 @@
+import { INTAKE_KEY } from "../../intake.ts";
+import type { SomeQuerySql } from "../../sql/runner.ts";
 import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, EVENT, keysOf, LOW_ROW_ESTIMATE, type Provided, receiversIn, type Schema } from "./shared.ts";
+import { clock, EVENT, receiversIn, type Schema } from "./fragments.ts";
 
 /** How long the receiver announcements of old releases are kept. */
 const ANNOUNCEMENT_RETENTION_DAYS = 90;
 
-/** Read queries, and receiver announcements. */
-export interface QueryStatements
-  extends Provided<"strangers" | "announce" | "health" | "failed" | "findEvents" | "findDeliveries"> {
-  readonly nextDue: Statement;
-  readonly firstDue: Statement;
-}
-
 /** Builds the queries of a schema. */
-export function queryStatements({ owed, named, once }: Schema): QueryStatements {
+export function queryStatements({ owed, named, once }: Schema) {
   const hasListedId = "e.id = any(array(select v::uuid from json_array_elements_text($2::text::json) v))";
   const head = `
      select d.id, d.available_at, d.leased_until from ${owed}.deliveries d
@@ -74,7 +69,7 @@ select k.receiver_key from k
 where k.receiver_key <> all(array(select json_array_elements_text($1::text::json)))
   and k.available_at <= ${clock(3)} - $2::float8 * interval '1 millisecond'
   and not exists (
-    select from ${owed}.receivers r where r.receiver_key = k.receiver_key
+    select from ${owed}.receivers r where r.receiver_key = k.receiver_key and r.app <> '${INTAKE_KEY}'
       and r.last_seen > ${clock(3)} - $2::float8 * interval '1 millisecond')
 order by 1`,
     ),
@@ -96,48 +91,6 @@ select distinct k, $2::text, $3::text, ${clock(4)} from json_array_elements_text
 on conflict (receiver_key, app, release) do update set last_seen = greatest(${owed}.receivers.last_seen, excluded.last_seen)`,
     ),
 
-    // $1 now. Skip-scans each partial index and counts per receiver, so the plan does not depend on statistics. Reads
-    // only owed, dead and orphaned rows.
-    health: named(
-      "health",
-      `
-with recursive ${keysOf(owed, "owing", "d.completed_at is null")},
-${keysOf(owed, "ending", "d.completed_at is not null")},
-owed as (
-  select k.receiver_key, c.* from (select * from owing ${LOW_ROW_ESTIMATE}) k cross join lateral (
-    select count(*) filter (where not later) as owed, count(*) filter (where later) as scheduled,
-      count(*) filter (where x.leased_until > ${clock(1)}) as claimed,
-      count(*) filter (where x.leased_until <= ${clock(1)}) as lapsed,
-      min(greatest(x.owed_since, x.due_at)) filter (where not later) as oldest
-    from (select d.leased_until, d.owed_since, d.due_at, coalesce(d.due_at > ${clock(1)}, false) as later
-      from ${owed}.deliveries d where d.receiver_key = k.receiver_key and d.completed_at is null) x) c),
-ended as (
-  select k.receiver_key, c.dead, o.orphaned from ending k cross join lateral (
-    select count(*) as dead from ${owed}.deliveries d
-    where d.receiver_key = k.receiver_key and d.status = 'dead' and d.completed_at is not null) c cross join lateral (
-    select count(*) as orphaned from ${owed}.deliveries d
-    where d.receiver_key = k.receiver_key and d.status = 'orphaned' and d.completed_at is not null) o)
-select receiver_key, coalesce(owed.owed, 0)::text, coalesce(scheduled, 0)::text, coalesce(claimed, 0)::text,
-  coalesce(lapsed, 0)::text, coalesce(dead, 0)::text, coalesce(orphaned, 0)::text, ${encodeInstant("oldest")}
-from owed full join ended using (receiver_key)
-where coalesce(owed.owed, 0) + coalesce(scheduled, 0) + coalesce(dead, 0) + coalesce(orphaned, 0) > 0
-order by coalesce(owed.owed, 0) desc, coalesce(dead, 0) desc, receiver_key`,
-    ),
-
-    // $1 receiver, $2 due time and $3 id of the previous page's last row, $4 limit, $5 receiver or null. Unprepared, so
-    // that the planner drops a null filter. Follows `deliveries_owed`, so all pages together scan it once.
-    failed: named(
-      "failed",
-      `
-select d.id::text, d.event_id::text, (select e.name from ${owed}.events e where e.id = d.event_id), d.receiver_key,
-  d.target, d.attempts, ${encodeInstant("d.available_at")}, d.last_error
-from ${owed}.deliveries d
-where d.completed_at is null and d.status = 'failed'
-  and ($5::text is null or d.receiver_key = $5::text)
-  and (d.receiver_key, d.available_at, d.id) > ($1::text, $2::text::timestamptz, $3::text::bigint)
-order by d.receiver_key, d.available_at, d.id limit $4::int`,
-    ),
-
     // $1 name, $2 JSON of ids. Indexed filters get their own text: a generic plan for `$2 is null or ...` reads the
     // whole table.
     findEvents: (_name, ids) =>
@@ -146,23 +99,5 @@ select ${EVENT} from ${owed}.events e
 where ($1::text is null or e.name = $1::text)
   and ${ids != null ? hasListedId : "$2::text is null"}
 order by e.recorded_at, e.id`),
-
-    // $1 event, $2 receiver, $3 delivery, $4 now. Recomputes the view's status for a test clock. Hides the `claimed_at`
-    // of a cleared claim, which is kept only for fencing.
-    findDeliveries: (eventId, _receiver, id) =>
-      once("find_deliveries", [Number(eventId != null), Number(id != null)], () => `
-select d.id::text, d.event_id::text, d.receiver_key, d.target,
-  case when d.completed_at is null and d.leased_until > ${clock(4)} then 'claimed' else d.stored_status end,
-  d.attempts, d.max_attempts, d.lapses, ${encodeInstant("d.available_at")}, ${encodeInstant("d.due_at")}, ${
-        encodeInstant("d.owed_since")
-      },
-  d.claimed_by, case when d.claimed_by is not null then ${encodeInstant("d.claimed_at")} end, ${
-        encodeInstant("d.leased_until")
-      }, ${encodeInstant("d.completed_at")}, d.last_error
-from ${owed}.every_delivery d
-where ${eventId != null ? "d.event_id = $1::text::uuid" : "$1::text is null"}
-  and ($2::text is null or d.receiver_key = $2::text)
-  and ${id != null ? "d.id = $3::text::bigint" : "$3::text is null"}
-order by d.id`),
-  };
+  } satisfies SomeQuerySql<Statement>;
 }

@@ -1,15 +1,7 @@
-import type { Statement } from "../drivers/client.ts";
-import { clock, DELIVERY_FIELDS, dueOf, isWhole, type Provided, resetToPending, type Schema } from "./shared.ts";
-
-/** Statements that make settled deliveries owed again. */
-export interface ReopenStatements extends Provided<"countReopen"> {
-  readonly lockEvents: Statement;
-  readonly reopen: Statement;
-  readonly addMissing: Statement;
-}
+import { clock, DELIVERY_FIELDS, dueOf, isWhole, resetToPending, type Schema } from "./fragments.ts";
 
 /** Builds a schema's statements for `reopen`. */
-export function reopenStatements({ owed, named }: Schema): ReopenStatements {
+export function reopenStatements({ owed, named }: Schema) {
   const now = clock(2);
 
   // Classifies each requested delivery as owed, ended, past (succeeded) or absent. Reads an event's deliveries once and
@@ -46,6 +38,24 @@ m as materialized (select w.*, t.id, t.state from w left join there t on t.e = w
 select e.id::text from ${owed}.events e
 where e.id = any(array(select v::uuid from json_array_elements_text($1::text::json) v)) and ${isWhole("e")}
 order by e.id for no key update`,
+    ),
+
+    // $1 JSON of `AcceptedEvent`. Locks like `lockEvents`. An event with a dedupe key is not deleted as soon as it is
+    // delivered, because the key would go with it.
+    acceptEvents: named(
+      "accept_events",
+      `
+with a as materialized (
+  select * from json_to_recordset($1::text::json)
+    a(id uuid, key text, topic text, "retentionSeconds" bigint, "deleteWhen" text)),
+l as materialized (
+  select e.id from ${owed}.events e where e.id = any(array(select id from a)) and ${isWhole("e")}
+  order by e.id for no key update)
+update ${owed}.events e set (key, topic, retention_seconds, delete_when) = (
+    select a.key, a.topic, a."retentionSeconds", case when e.dedupe_key is null then a."deleteWhen" end
+    from a where a.id = e.id),
+  suppressed_reason = null
+where e.id = any(array(select id from l)) returning e.id::text`,
     ),
 
     // $1 JSON of deliveries, $2 now. Runs after `lockEvents` so that its snapshot includes earlier commits; a

@@ -1,59 +1,23 @@
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import {
-  clock,
-  fence,
-  isAbsent,
-  limited,
-  LOW_ROW_ESTIMATE,
-  probe,
-  type Provided,
-  type Schema,
-  stalled,
-} from "./shared.ts";
+import { clock, fence, isAbsent, LOW_ROW_ESTIMATE, probe, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure } from "./failures.ts";
 
 /** Columns copied to `history`. */
-const HISTORY_COLUMNS =
+export const HISTORY_COLUMNS =
   `id, event_id, available_at, owed_since, claimed_at, due_at, max_attempts, lapses, receiver_key, target,
     target_digest, order_key, claimed_by, last_error, failures`;
 
 /** From this size, the planner prefers an index for the ten rows that it expects of a list of ids. */
 const LARGE_TABLE_BYTES = 80 * 8192;
 
-/** Statements that record outcomes and manage leases. */
-export interface SettleStatements extends Provided<"releaseUnknown"> {
-  readonly succeed: Statement;
-  readonly forgetSucceeded: Statement;
-  readonly settle: Statement;
-  readonly classify: Statement;
-  readonly encoding: Statement;
-  readonly succeedAhead: Statement;
-  readonly forgetAhead: Statement;
-  readonly stampSuccess: Statement;
-  readonly openAcknowledgement: Statement;
-  readonly openBatch: Statement;
-  readonly lockFence: Statement;
-  readonly lockBatch: Statement;
-  readonly succeedWithin: Statement;
-  readonly forgetWithin: Statement;
-  readonly succeedBatch: Statement;
-  readonly forgetBatch: Statement;
-  readonly settleBatch: Statement;
-  readonly settleWithin: Statement;
-  readonly cancelBackend: Statement;
-  readonly terminateBackend: Statement;
-  readonly endStalled: Statement;
-  readonly renew: Statement;
-}
-
 /**
  * Builds a schema's statements for outcomes and leases.
  *
  * @param largeFile The file node of `deliveries`, if it is known to be large; see `AcknowledgementPlans`.
  */
-export function settleStatements({ owed, named, lookup }: Schema, largeFile: number | null = null): SettleStatements {
+export function settleStatements({ owed, named, lookup }: Schema, largeFile: number | null = null) {
   const acknowledging = (name: string, text: string): Statement =>
     largeFile === null ? lookup(name, text) : named(name, `${text} /* file ${largeFile} */`);
   const table = literal(`${owed}.deliveries`);
@@ -108,9 +72,7 @@ with won as (
 select 1 / (count(*) = $2::int)::int from ${isKept ? "kept" : "won"}`;
 
   const limitedSession = (parameter: number): string =>
-    `pg_backend_pid(), ${encodeInstant("now()")}, current_setting('role'),
-  ${limited("idle_in_transaction_session_timeout", parameter)},
-  ${limited("statement_timeout", parameter)}, ${fileIfLarge}`;
+    `pg_backend_pid(), ${encodeInstant("now()")}, current_setting('role'), ${timeouts(parameter)}, ${fileIfLarge}`;
 
   const succeedAheadOf = (isKept: boolean): string => `
 with won as (

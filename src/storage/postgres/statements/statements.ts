@@ -1,32 +1,27 @@
-import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
-import type { Queries } from "../../sql/queries.ts";
-import { portableReads } from "../../sql/reads.ts";
-import { encodeInstant, padToFlush } from "../rows.ts";
+import { perMigrationTable } from "../../shared/migrations.ts";
+import type { QuerySql } from "../../sql/runner.ts";
+import { padToFlush } from "../rows.ts";
 import type { Statement } from "../drivers/client.ts";
-import { type CancelStatements, cancelStatements } from "./cancel.ts";
-import { type ClaimStatements, claimStatements } from "./claim.ts";
-import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
-import { type FailureStatements, failureStatements } from "./failures.ts";
-import { eventLogStatements } from "./event_log.ts";
-import { deliveryLogStatements } from "./delivery_log.ts";
+import { claimStatements } from "./claim.ts";
+import { orderedStatements } from "./claim_ordered.ts";
+import { failureStatements } from "./failures.ts";
 import { erasureStatements } from "./erasure.ts";
-import { type FireStatements, fireStatements } from "./fire.ts";
-import { type InboxStatements, inboxStatements } from "./inbox.ts";
-import { type InspectStatements, inspectStatements } from "./inspect.ts";
+import { fireStatements } from "./fire.ts";
+import { inboxStatements } from "./inbox.ts";
+import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
-import { heartbeatStatements } from "./heartbeats.ts";
-import { pauseStatements } from "./pauses.ts";
-import { isMarked, type Provided, schemaOf } from "./shared.ts";
-import { type TargetStatements, targetStatements } from "./targets.ts";
+import { relayStatements } from "./relay.ts";
+import { isMarked, schemaOf } from "./fragments.ts";
+import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
-import { type QueryStatements, queryStatements } from "./queries.ts";
+import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
-import { type PruneStatements, pruneStatements } from "./prune.ts";
-import { type ReopenStatements, reopenStatements } from "./reopen.ts";
+import { pruneStatements } from "./prune.ts";
+import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
-import { type RequeueStatements, requeueStatements } from "./requeue.ts";
-import { type SettleStatements, settleStatements } from "./settle.ts";
-import { type SuccessStatements, successStatements } from "./successes.ts";
+import { operationStatements } from "./operations.ts";
+import { settleStatements } from "./settle.ts";
+import { successStatements } from "./successes.ts";
 import { channelOf, literal } from "../identifiers.ts";
 
 /** The payload of the listener's test notification. Wake-ups have an empty payload. */
@@ -38,71 +33,33 @@ export const SELF_TEST = "test";
  * Batches are sent as JSON, because a driver with type fetching disabled cannot send arrays. Keys and ids go through
  * `array(select ...)`, which the planner estimates at 10 rows instead of 100.
  */
-export interface Statements
-  extends
-    Provided<keyof Queries>,
-    FireStatements,
-    ClaimStatements,
-    OrderedStatements,
-    TargetStatements,
-    SettleStatements,
-    FailureStatements,
-    ReopenStatements,
-    RequeueStatements,
-    CancelStatements,
-    QueryStatements,
-    InspectStatements,
-    PruneStatements,
-    SuccessStatements,
-    InboxStatements {
-  readonly byHashing: Statement;
-  readonly wake: Statement;
-  readonly wakeTest: Statement;
-  readonly doom: Statement;
-  readonly appliedMigrations: Readonly<Record<MigrationTable, Statement>>;
-  readonly createMigrations: Statement;
-  readonly recordMigration: Readonly<Record<MigrationTable, Statement>>;
-}
+export type Statements = Readonly<ReturnType<typeof statementsOf>>;
 
 /** The statements over a schema. */
-export function statementsOf(name: string): Statements {
+export function statementsOf(name: string) {
   const schema = schemaOf(name);
   const { owed, named } = schema;
   const channel = literal(channelOf(name));
-  const reads = portableReads({
-    table: (table) => `${owed}.${table}`,
-    owedRows: `${owed}.deliveries d where d.completed_at is null`,
-    columns: (...expressions) => expressions.map((one) => `${one}::text`).join(", "),
-    instant: encodeInstant,
-    bytewise: (column) => `${column} collate "C"`,
-  });
   return {
     ...fireStatements(schema),
     ...claimStatements(schema),
     ...orderedStatements(schema),
     ...limitStatements(schema),
-    ...heartbeatStatements(schema),
-    ...pauseStatements(schema),
+    ...relayStatements(schema),
     ...targetStatements(schema),
     ...backlogStatements(schema),
     ...settleStatements(schema),
     ...failureStatements(schema),
     ...reopenStatements(schema),
-    ...requeueStatements(schema),
+    ...operationStatements(schema),
     ...sampleStatements(schema),
-    ...cancelStatements(schema),
     ...queryStatements(schema),
-    ...eventLogStatements(schema),
-    ...deliveryLogStatements(schema),
     ...erasureStatements(schema),
     ...inspectStatements(schema),
     ...pruneStatements(schema),
     ...successStatements(schema),
     ...inboxStatements(schema),
     ...messageStatements(schema),
-    countFailing: named("count_failing", reads.countFailing),
-    announced: named("announced", reads.announced),
-    seenConsumers: named("seen_consumers", reads.seenConsumers),
 
     // Transaction-local. Reads history through its BRIN index, and groups it without a sort that would spill to disk.
     byHashing: named(
@@ -144,5 +101,5 @@ grant select on ${owed}.migrations_additive to public`,
         `insert into ${owed}.${table} (version, name, checksum) values ($1::int, $2::text, $3::text)`,
       )
     ),
-  };
+  } satisfies QuerySql<Statement>;
 }

@@ -1,12 +1,5 @@
-import type { Statement } from "../drivers/client.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, type Provided, type Schema } from "./shared.ts";
-
-/** Statements that track each receiver's last success. */
-export interface SuccessStatements extends Provided<"lastSuccesses" | "rememberSuccess"> {
-  readonly byRanges: Statement;
-  readonly rememberSuccesses: Statement;
-}
+import { clock, type Schema } from "./fragments.ts";
 
 /**
  * Saves each receiver's newest success among rows being discarded. Writes in key order to avoid deadlocks, and never
@@ -30,7 +23,7 @@ const MAX_COMMIT_LAG = "interval '5 minutes'";
  * successes are checkpointed periodically, and queries scan only newer rows. The row with an empty key holds the
  * checkpoint time.
  */
-export function successStatements({ owed, named }: Schema): SuccessStatements {
+export function successStatements({ owed, named }: Schema) {
   const mark =
     `select coalesce((select s.last_succeeded_at from ${owed}.receiver_successes s where s.receiver_key = ''), '-infinity') as at`;
   return {

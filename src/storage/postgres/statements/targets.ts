@@ -1,20 +1,13 @@
 import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
+import type { SomeQuerySql } from "../../sql/runner.ts";
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";
-import { clock, isOwedToTarget, LOW_ROW_ESTIMATE, type Provided, type Schema } from "./shared.ts";
-
-/** Statements that find due targets and prune their records. Claims by target are with the other claims. */
-export interface TargetStatements
-  extends Provided<"hasTargetIndexes" | "recentTargets" | "sweepTargets" | "countTarget" | "firstUntargeted"> {
-  readonly mayPruneTargets: Statement;
-  readonly pruneTargetLimits: Statement;
-  readonly pruneTargetPauses: Statement;
-}
+import { clock, isOwedToTarget, LOW_ROW_ESTIMATE, type Schema } from "./fragments.ts";
 
 /** Builds a schema's statements for targets. */
-export function targetStatements({ owed, named, once }: Schema): TargetStatements {
+export function targetStatements({ owed, named, once }: Schema) {
   const { isFree, walk, candidate } = orderFragments(owed);
   const now = clock(1);
   const nowMs = `extract(epoch from ${now}) * 1000`;
@@ -71,24 +64,6 @@ union all
 select to_json(encode(t.g, 'hex'))::text from t where t.n = $4::int`,
     ),
 
-    // $1 now, $2 receiver, $3 digest.
-    countTarget: named(
-      "count_target",
-      `
-select count(*) filter (where d.due_at is null or d.due_at <= ${now})::text, count(*) filter (where d.leased_until > ${now})::text
-from ${owed}.deliveries d where ${isOwedToTarget("$2::text", "= decode($3::text, 'hex')")}`,
-    ),
-
-    // $1 now, $2 receiver.
-    firstUntargeted: named(
-      "first_untargeted",
-      `
-select ${micros("d.available_at")} from ${owed}.deliveries d
-where d.receiver_key = $2::text and d.completed_at is null and d.target = '' and d.available_at <= ${now}
-  and ${isFree("d", now)}
-order by d.available_at, d.id limit 1`,
-    ),
-
     // Roles created for earlier releases lack these privileges.
     mayPruneTargets: named(
       "may_prune_targets",
@@ -121,5 +96,5 @@ delete from ${owed}.pauses p where case when ${isEndedTargetPause} then (
     order by d.available_at, d.id limit 1) is null end
 returning 1`,
     ),
-  };
+  } satisfies SomeQuerySql<Statement>;
 }

@@ -1,24 +1,26 @@
 import { setImmediate } from "node:timers";
 import { MigrationsMissing } from "../../../errors.ts";
+import { realTimers } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { yieldIfDue } from "../../../util/event_loop.ts";
+import { completesWithin, withTimeout } from "../../../util/timeout.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import { ownClaims } from "../../shared/claimed.ts";
 import type { Migration, Renewal } from "../../storage.ts";
 import type { DatabaseLocation, OpenTransaction, Row, SqliteClient, Statement } from "../drivers/client.ts";
 import {
   ErrorTranslator,
+  failureOf,
   hasNoConnection,
   isBusy,
-  isReadOnly,
   leavesCommitUnknown,
   mayHaveApplied,
 } from "../drivers/errors.ts";
 import { LeaseTracker, monotonic } from "./lease_tracker.ts";
-import { applyMissing, createMigrations, migrationsFor, readPending } from "../migrations/migrations.ts";
+import { applyMissing, createMigrations, migrationsFor, pendingOf } from "../migrations/migrator.ts";
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
-import { ifSlow, retryWhileBusy } from "./retry.ts";
+import { retryWhileBusy } from "./retry.ts";
 import type { Leave } from "./write_queue.ts";
 import { claimKeysOf } from "../rows.ts";
 import { type Statements, statementsFor } from "../statements/statements.ts";
@@ -48,6 +50,9 @@ const MIGRATION_WARNING_MS = 1_000;
 
 /** A longer transaction can keep other processes from renewing minimum-length leases, so its commit extends them. */
 const LONG_TRANSACTION_MS = 1_000;
+
+/** How long a reader waits for the lock before it concludes that a long transaction holds it. */
+const ORDINARY_WRITE_MS = 250;
 
 const log = logger(["storage", "sqlite"]);
 
@@ -171,13 +176,27 @@ export class Database<Tx> {
         await client.batch([{ sql: this.sql.lock, args: [] }]);
         return false;
       } catch (error) {
-        if (isReadOnly(error)) return true;
+        if (failureOf(error)?.cause === "readOnly") return true;
         const translated = this.#errors.translateError("write to", error);
         // Missing migrations are reported by a separate check.
         if (isBusy(error) || translated instanceof MigrationsMissing) return false;
         throw translated;
       }
     });
+  }
+
+  /** Whether a transaction of any process holds the file for longer than ordinary writes do. */
+  async isHeldLong(): Promise<boolean> {
+    const { client, shared } = await this.ready();
+    if (shared.queue.isHeldByCaller) return true;
+    // Only a writer can see the lock. This write is empty, and releases the lock before any other code runs.
+    const probe = () => shared.queue.run(() => client.batch([{ sql: this.sql.lock, args: [] }]));
+    const isBusyThroughout = retryWhileBusy(probe, (_, busy) => busy as Error, ORDINARY_WRITE_MS).then(
+      () => false,
+      isBusy,
+    );
+    // A transaction of this process keeps the probe in the queue.
+    return await withTimeout(isBusyThroughout, ORDINARY_WRITE_MS, () => true, realTimers);
   }
 
   /** Waits in the queue, opens a write transaction, and holds the queue until it ends. */
@@ -280,9 +299,10 @@ export class Database<Tx> {
   async #migrate(ready: OpenedDatabase<Tx>): Promise<Migration[]> {
     // The migrations table is created under the lock too.
     const beginning = this.#begin(ready, `${createMigrations(this.names)}; ${this.sql.lock}`);
-    const tx = await ifSlow(beginning, MIGRATION_WARNING_MS, () => {
+    if (!await completesWithin(beginning, MIGRATION_WARNING_MS, realTimers)) {
       log.warn("waiting for the lock of {address}, to migrate it", { address: this.address });
-    });
+    }
+    const tx = await beginning;
     try {
       const missing = await applyMissing(tx.open, this.sql, this.migrations, this.#options);
       await tx.commit();
@@ -301,7 +321,7 @@ export class Database<Tx> {
       await this.ready();
       return [];
     }
-    return await readPending(
+    return await pendingOf(
       async (table) => {
         const known = await this.#read(opened, { sql: this.sql.schemaOf, args: [this.#options.prefix + table] });
         return known.length === 0 ? [] : await this.#read(opened, { sql: this.sql.appliedMigrations[table], args: [] });

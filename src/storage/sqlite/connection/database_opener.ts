@@ -83,7 +83,7 @@ export class DatabaseOpener<Tx> {
    * Periodically checks that the file is still at its path. A replacement is opened once this process has no open
    * transaction.
    *
-   * @throws {DatabaseUnavailable} while the file is missing, because writes to it would be lost
+   * @throws {DatabaseUnreachable} while the file is missing, because writes to it would be lost
    */
   async checkFile(ready: OpenedDatabase<Tx>): Promise<OpenedDatabase<Tx>> {
     if (!ready.file?.isDue || ready.shared.queue.isHeldByCaller) return ready;

@@ -1,9 +1,12 @@
+import { realTimers } from "../../../util/clock.ts";
+import { withTimeout } from "../../../util/timeout.ts";
 import type { DatabaseLocation } from "../drivers/client.ts";
 import { clientOf, type LibsqlClient, type LibsqlStatement, type LibsqlTransaction } from "../drivers/libsql.ts";
 import { LocalLibsql } from "../drivers/libsql_local.ts";
-import { DatabaseUnavailable } from "../../shared/errors.ts";
+import { failureCauseOf } from "../../../util/failure_policy.ts";
+import { unavailable } from "../../shared/errors.ts";
 import { codeOf } from "../drivers/errors.ts";
-import { ifSlow, retryWhileBusy } from "./retry.ts";
+import { retryWhileBusy } from "./retry.ts";
 import { type Leave, sharedByClient, sharedByFile, type WriteQueue } from "./write_queue.ts";
 
 /** Ends the deadlock in which the transaction at the head of the queue awaits a write behind it. */
@@ -103,7 +106,7 @@ class QueuedClient {
     return this.#enqueue(async () => {
       await this.#retry(async () => (await this.#driver.transaction()).close()).catch((error) => {
         // Other errors need not affect the call: a read-only connection still accepts pragmas.
-        if (error instanceof DatabaseUnavailable) throw error;
+        if (failureCauseOf(error) === "locked") throw error;
       });
       try {
         return await call();
@@ -145,16 +148,15 @@ class QueuedClient {
   #enter(queue: WriteQueue): Promise<Leave> {
     if (!queue.isHeld) return queue.enter();
     const entering = queue.enter();
-    return new Promise((resolve, reject) => {
-      ifSlow(entering, QUEUE_TIMEOUT_MS, () => {
-        entering.then((leave) => leave(), () => {});
-        reject(this.#timedOut(QUEUE_TIMEOUT_MS));
-      }).then(resolve, reject);
-    });
+    return withTimeout(entering, QUEUE_TIMEOUT_MS, () => {
+      entering.then((leave) => leave(), () => {});
+      throw this.#timedOut(QUEUE_TIMEOUT_MS);
+    }, realTimers);
   }
 
   #timedOut(waitedMs: number, cause?: unknown): Error {
-    return new DatabaseUnavailable(
+    return unavailable(
+      "locked",
       `Cannot use the database at ${this.#address}: it stayed locked for ${
         Math.round(waitedMs / 1000)
       } s, and nothing ` +

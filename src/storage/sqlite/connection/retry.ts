@@ -1,7 +1,7 @@
+import { realSleep } from "../../../util/clock.ts";
 import { isBusy } from "../drivers/errors.ts";
 
 // Captured at load, so that fake timers do not stall lock retries.
-const { setTimeout, clearTimeout } = globalThis;
 const monotonic = performance.now.bind(performance);
 
 /** The total time to wait for a lock. */
@@ -29,17 +29,7 @@ export async function retryWhileBusy<R>(
       if (!isBusy(error)) throw error;
       const waited = monotonic() - began;
       if (waited >= timeoutMs) throw timeoutError(waited, error);
-      await new Promise((resolve) => setTimeout(resolve, wait * (0.5 + Math.random())));
+      await realSleep(wait * (0.5 + Math.random()));
     }
-  }
-}
-
-/** Calls `callback` if `work` is still pending after `milliseconds`. */
-export async function ifSlow<R>(work: Promise<R>, milliseconds: number, callback: () => void): Promise<R> {
-  const timer = setTimeout(callback, milliseconds);
-  try {
-    return await work;
-  } finally {
-    clearTimeout(timer);
   }
 }

@@ -1,6 +1,5 @@
 // deno-lint-ignore-file require-await -- the driver is synchronous, and its errors must become rejections
-import { boundaryIn } from "../../shared/boundaries.ts";
-import type { GuardState } from "../../shared/guard.ts";
+import { type GuardState, inspect } from "../../shared/guard.ts";
 import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts";
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";
@@ -93,7 +92,12 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
         if (!isConnection && (CLOSES.has(property) || property === "finalize")) return value.bind(target);
         return (...args: unknown[]): unknown => {
           this.#requireUsable(state);
-          if (isConnection) rejectEnding(property, args[0]);
+          if (isConnection && CLOSES.has(property)) {
+            throw new TypeError("Cannot close this connection: the outbox owns it; close the outbox");
+          }
+          if (isConnection && TAKES_SQL.has(property)) inspect(String(args[0]), state);
+          // A tag store takes its SQL as a template.
+          else if (Array.isArray(args[0]) && "raw" in args[0]) inspect(args[0].join("?"), state);
           let result: object;
           try {
             result = Reflect.apply(value, target, args);
@@ -116,6 +120,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   #guardNested(nested: Callback, state: GuardState): Callback {
     const run: Callback = (...args) => {
       this.#requireUsable(state);
+      state.foreignSavepoints.wereSet = true;
       this.#nativeSavepoints += 1;
       try {
         return nested(...args);
@@ -146,12 +151,3 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
 }
 
 type Callback = (...args: unknown[]) => unknown;
-
-function rejectEnding(method: PropertyKey, sql: unknown): void {
-  if (CLOSES.has(method)) throw new TypeError("Cannot close this connection: the outbox owns it; close the outbox");
-  const command = TAKES_SQL.has(method) ? boundaryIn(String(sql), "sqlite") : undefined;
-  if (command === undefined) return;
-  throw new TypeError(
-    `Cannot run "${command}" in this transaction: the outbox begins and ends it; undo a part of it with a savepoint`,
-  );
-}

@@ -1,8 +1,8 @@
 import { DatabaseUnreachable, MigrationsMissing, OutcomeUnknown } from "../../../errors.ts";
+import { blameFor, type FailureCause, withFailureCause } from "../../../util/failure_policy.ts";
 import { isError } from "../../../util/realm.ts";
-import { NoAnswer } from "../../shared/deadline.ts";
 import type { Migration } from "../../storage.ts";
-import { DatabaseUnavailable } from "../../shared/errors.ts";
+import { type DatabaseFailure, translateFailure, unavailable } from "../../shared/errors.ts";
 import type { DatabaseLocation } from "./client.ts";
 
 /** Details included in translated errors. */
@@ -17,6 +17,7 @@ export interface ErrorDetails {
 
 /** The driver's error code, or the empty string. For a batch, the code of the failed statement. */
 export function codeOf(error: unknown): string {
+  if (error instanceof DatabaseUnreachable) return "";
   const code = (error as { code?: unknown } | null)?.code;
   return typeof code === "string" ? code : "";
 }
@@ -33,11 +34,6 @@ export function hasNoConnection(error: unknown): boolean {
   return codeOf(error) === "TRANSACTION_ACTIVE";
 }
 
-/** Whether the database is read-only. */
-export function isReadOnly(error: unknown): boolean {
-  return codeOf(error).startsWith("SQLITE_READONLY");
-}
-
 /** Whether a constraint was violated. At COMMIT this leaves the transaction open. */
 export function isConstraint(error: unknown): boolean {
   return codeOf(error) === "SQLITE_CONSTRAINT";
@@ -45,7 +41,7 @@ export function isConstraint(error: unknown): boolean {
 
 /** Whether a server rolled the transaction back because it was open or idle for too long. */
 export function isExpired(error: unknown): boolean {
-  return codeOf(error) === "TRANSACTION_TIMEOUT" || codeOf(error) === "STREAM_EXPIRED";
+  return failureOf(error)?.cause === "serverTimeout";
 }
 
 /** Whether the result exceeded a server's reply cap. */
@@ -60,35 +56,51 @@ export function transactionEnded(cause?: unknown): Error {
   return Object.assign(error, { code: "TRANSACTION_CLOSED" });
 }
 
-// When a gateway sends a JSON body with a `message`, the driver reports that text and drops the status.
-const THROTTLED = /HTTP status 429|UNKNOWN: Too Many Requests/i;
-const GATEWAY_FAILED = /HTTP status 50[234]|UNKNOWN: (Bad Gateway|Service Unavailable|Gateway Time-?out)/i;
+/** The primary codes from SQLite's "Result and Error Codes", then those of a libSQL server. */
+const CAUSES: readonly (readonly [FailureCause, RegExp, remedy?: string])[] = [
+  ["full", /^SQLITE_FULL/, "free disk space or raise max_page_count; nothing was lost"],
+  ["readOnly", /^SQLITE_(READONLY|PERM)/, "let this process write to the file and its directory; nothing was lost"],
+  ["unreachable", /^SQLITE_(CANTOPEN|IOERR|NOLFS)/],
+  ["readOnly", /^BLOCKED$/, "check the server's settings and quota"],
+  ["credentialsRejected", /^AUTH_/],
+  ["serverTimeout", /^(TRANSACTION_TIMEOUT|STREAM_EXPIRED)$/],
+];
 
-/** Whether the database cannot be reached or is refusing all requests. */
-export function isOutage(error: unknown): boolean {
+/**
+ * HTTP statuses and socket errors, which differ by runtime. When a gateway sends a JSON body with a `message`, the
+ * driver reports that text and drops the status.
+ */
+const CAUSES_BY_TEXT: readonly (readonly [FailureCause, RegExp])[] = [
+  ["credentialsRejected", /HTTP status 40[13]|UNKNOWN: (Unauthorized|Forbidden)/i],
+  ["unreachable", /HTTP status 429|UNKNOWN: Too Many Requests/i],
+  [
+    "unreachable",
+    /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|Connection ?refused|Unable to connect|error \(Connect\)/i,
+  ],
+  ["gatewayError", /HTTP status 50[23]|UNKNOWN: (Bad Gateway|Service Unavailable)/i],
+  ["noReply", /HTTP status 504|UNKNOWN: Gateway Time-?out|ETIMEDOUT/i],
+  ["connectionLost", /ECONNRESET|EPIPE|fetch failed|error sending request|socket connection was closed/],
+  ["connectionLost", /ConnectionFailed|HRANA_WEBSOCKET_ERROR|HRANA_CLOSED_ERROR/],
+];
+
+/** Describes a driver's error. Undefined if it is about the statement's text or data, or was translated already. */
+export function failureOf(error: unknown): DatabaseFailure | undefined {
+  if (error instanceof DatabaseUnreachable) return undefined;
+  const code = codeOf(error);
+  const [cause, , remedy] = CAUSES.find(([, codes]) => codes.test(code)) ?? [];
+  if (cause !== undefined) return { cause, code, remedy };
+  // The message of a statement's error can quote the application's text.
+  if (code.startsWith("SQL")) return undefined;
   const text = textOf(error);
-  return UNREACHABLE.test(text) || THROTTLED.test(text) || GATEWAY_FAILED.test(text);
+  const [byText] = CAUSES_BY_TEXT.find(([, texts]) => texts.test(text)) ?? [];
+  return byText && { cause: byText, code };
 }
-
-/** Whether the error is an outage other than a timeout, which a slow statement would cause on every attempt. */
-export function isConnectionLoss(error: unknown): boolean {
-  if (error === undefined || error instanceof NoAnswer || isExpired(error)) return false;
-  return isOutage(error) && !/HTTP status 504|Gateway Time-?out/i.test(textOf(error));
-}
-
-/** Socket errors on Deno and Bun, and failures to open a file. */
-const UNREACHABLE =
-  /ECONNREFUSED|ECONNRESET|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EPIPE|EHOSTUNREACH|ConnectionRefused|fetch failed|error sending request|Unable to connect|socket connection was closed|ConnectionFailed|HRANA_WEBSOCKET_ERROR|HRANA_CLOSED_ERROR/;
-
-/** Errors that prove the request never reached the server. */
-const UNSENT =
-  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ConnectionRefused|Connection refused|Unable to connect|error \(Connect\)/;
 
 /** Whether a request may have been applied although the server or a gateway returned no result. */
 export function mayHaveApplied(error: unknown): boolean {
-  const text = textOf(error);
-  if (GATEWAY_FAILED.test(text)) return true;
-  return codeOf(error) === "SERVER_ERROR" ? /status 5\d\d/.test(text) : UNREACHABLE.test(text) && !UNSENT.test(text);
+  const cause = failureOf(error)?.cause;
+  if (cause !== undefined) return blameFor(cause) === "either";
+  return codeOf(error) === "SERVER_ERROR" && /status 5\d\d/.test(textOf(error));
 }
 
 /**
@@ -96,7 +108,7 @@ export function mayHaveApplied(error: unknown): boolean {
  * connection reset, and the server reports the already committed transaction as expired.
  */
 export function leavesCommitUnknown(error: unknown): boolean {
-  if (error instanceof DatabaseUnreachable || UNSENT.test(textOf(error)) || THROTTLED.test(textOf(error))) return false;
+  if (error instanceof DatabaseUnreachable || blameFor(failureOf(error)?.cause ?? "unknown") === "outage") return false;
   return !/^(SQL|TRANSACTION_)/.test(codeOf(error));
 }
 
@@ -106,32 +118,15 @@ function textOf(error: unknown): string {
 }
 
 /** Returns an actionable error for a known failure, and any other error unchanged. */
-export function translateError(error: unknown, { what, address, storage, prefix, migrations }: ErrorDetails): unknown {
+function translateError(error: unknown, { what, address, storage, prefix, migrations }: ErrorDetails): unknown {
   const code = codeOf(error);
   const message = messageOf(error);
   if (error instanceof DatabaseUnreachable) return error;
-  switch (code) {
-    case "SQLITE_FULL":
-      return new Error(
-        `Cannot ${what} the database at ${address}: it is full (the disk, or its max_page_count); ` +
-          `free disk space or raise the limit, nothing was lost`,
-        { cause: error },
-      );
-    case "SQLITE_READONLY":
-      return new Error(
-        `Cannot ${what} the database at ${address}: it is read-only; ` +
-          `let this process write to the file and its directory, nothing was lost`,
-        { cause: error },
-      );
-    case "SQLITE_NOTADB":
-    case "SQLITE_CORRUPT":
-      return new Error(
-        `Cannot ${what} the database at ${address}: the file is not a SQLite database or is damaged; check the path`,
-        { cause: error },
-      );
-    case "SQLITE_CANTOPEN":
-    case "SQLITE_IOERR":
-      return new DatabaseUnreachable(`${what} the database`, address, error);
+  if (code === "SQLITE_NOTADB" || code === "SQLITE_CORRUPT") {
+    return new Error(
+      `Cannot ${what} the database at ${address}: the file is not a SQLite database or is damaged; check the path`,
+      { cause: error },
+    );
   }
   const unapplied = unappliedMigrations(message, prefix, migrations);
   if (unapplied.length > 0) {
@@ -139,10 +134,7 @@ export function translateError(error: unknown, { what, address, storage, prefix,
     missing.cause = error;
     return missing;
   }
-  if (isOutage(error)) {
-    return new DatabaseUnreachable(`${what} the database`, address, error);
-  }
-  return error;
+  return translateFailure(`${what} the database`, address, error, failureOf(error));
 }
 
 /** The migration that adds the table or column that an error misses, and all later ones. */
@@ -156,8 +148,9 @@ function unappliedMigrations(message: string, prefix: string, migrations: readon
 }
 
 /** Thrown when waiting for the lock times out. */
-export function lockTimedOut(what: string, address: string, waitedMs: number, cause: unknown): Error {
-  return new DatabaseUnavailable(
+function lockTimedOut(what: string, address: string, waitedMs: number, cause: unknown): Error {
+  return unavailable(
+    "locked",
     `Cannot ${what} the database at ${address}: it stayed locked for ${Math.round(waitedMs / 1000)} s; ` +
       `look for a transaction that is left open, in another process or on this client outside outbox.joining(); ` +
       `to fire in your own transaction, use fire(join(trx), event)`,
@@ -168,20 +161,20 @@ export function lockTimedOut(what: string, address: string, waitedMs: number, ca
 
 /** Thrown while no file exists at the path of the opened database. */
 export function fileGone(address: string): Error {
-  return new DatabaseUnavailable(
+  return unavailable(
+    "unreachable",
     `Cannot use the database at ${address}: the file was moved or deleted; restore it, or put a migrated database there`,
     address,
-    undefined,
   );
 }
 
 /** Thrown instead of committing to a replaced file. The next use opens the new file. */
 export function fileReplaced(address: string): Error {
-  return new DatabaseUnavailable(
+  return unavailable(
+    "unreachable",
     `Cannot commit to the database at ${address}: its file was replaced by another one while the transaction was open, ` +
       `so nothing was committed; run the transaction again`,
     address,
-    undefined,
   );
 }
 
@@ -225,7 +218,8 @@ export class ErrorTranslator {
   translateError(what: string, error: unknown, leavesUnknown?: (error: unknown) => boolean): unknown {
     const { address } = this;
     if (this.location?.kind === "remote" && leavesUnknown?.(error)) {
-      return new OutcomeUnknown(`${what} the database`, address, error);
+      const cause = failureOf(error)?.cause === "noReply" ? "noReply" : "connectionLost";
+      return withFailureCause(new OutcomeUnknown(`${what} the database`, address, error), cause);
     }
     return translateError(error, { ...this.#details, what, address });
   }

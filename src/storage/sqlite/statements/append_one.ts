@@ -1,5 +1,5 @@
 import { type OneEvent, sparseOf } from "../../shared/one_event.ts";
-import { CLOCK, type Tables } from "./shared.ts";
+import { CLOCK, type Tables } from "./fragments.ts";
 
 /** One insert per table, with numbered parameters instead of JSON. */
 export interface AppendOne {

@@ -1,9 +1,9 @@
-import { nowOr, type Provided, type Tables } from "./shared.ts";
+import { isRunning, nowOr, type Tables } from "./fragments.ts";
 
 /** Builds the statements that explain a backlog. */
 export function backlogStatements(
   { deliveries, owedIndex, orderedIndex, runningIndex, blockingIndex }: Tables,
-): Provided<"countClaimed" | "predecessor"> {
+) {
   const firstOfKey = (index: string, condition: string, order = "p.id"): string =>
     `(
       select p.id from ${deliveries} p indexed by ${index}
@@ -14,14 +14,16 @@ export function backlogStatements(
   return {
     // ?1 JSON of receiver keys, ?2 now.
     countClaimed: `
-    select json_array(k.value, (select count(*) from (
+    with counted (key, counts) as materialized (select k.value, (
+      select json_array(count(*) filter (where ${isRunning(nowOr(2))}),
+        count(*) filter (where leased_until <= ${nowOr(2)})) from (
       select * from (select id, leased_until from ${deliveries} indexed by ${owedIndex}
         where receiver_key = k.value and completed_at is null order by available_at, id limit 1000)
       union
       select id, leased_until from ${deliveries} indexed by ${runningIndex}
-      where receiver_key = k.value and order_key is not null and leased_until is not null and completed_at is null)
-      where leased_until > ${nowOr(2)})) as row
-    from json_each(?1) k`,
+      where receiver_key = k.value and order_key is not null and leased_until is not null and completed_at is null))
+    from json_each(?1) k)
+    select json_array(key, counts ->> 0) as row, counts -> 1 as expired from counted`,
 
     // ?1 delivery. Returns the dead row ahead of it, and the key's candidate if that is another row.
     predecessor: `

@@ -1,6 +1,6 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { part, RECEIVER } from "../shapes.ts";
-import { EVENT_ROW, nowOr, type Tables, targetFragments } from "./shared.ts";
+import { EVENT_ROW, nowOr, type Tables, targetFragments } from "./fragments.ts";
 
 /** Two statements that lease candidates. They share parameters and run consecutively under the write lock. */
 export interface Lease {
@@ -8,24 +8,6 @@ export interface Lease {
   readonly select: string;
   /** Leases the same rows. */
   readonly take: string;
-}
-
-/** Statements that find and lease candidates. */
-export interface ClaimStatements {
-  readonly claim: (receivers: number) => string;
-  readonly claimIgnoringBackoff: (receivers: number) => string;
-  readonly claimOfMany: string;
-  readonly claimOfManyIgnoringBackoff: string;
-  readonly claimTargets: string;
-  readonly claimTargetsIgnoringBackoff: string;
-  readonly claimDeliveries: string;
-  readonly claimEvents: string;
-  readonly leaseDue: Lease;
-  readonly leaseIgnoringBackoff: Lease;
-  readonly leaseNamed: Lease;
-  readonly eventsById: string;
-  readonly take: string;
-  readonly eventOfDelivery: string;
 }
 
 // Shared by the candidate queries and the lease statements that recheck them.
@@ -41,7 +23,7 @@ export const isLapsed = "(leased_until is not null and leased_until <> available
 const CLAIMED_EVENT = `${EVENT_ROW}, cast(nullif(recorded_at, occurred_at) as text) as recorded`;
 
 /** The columns of a claimed row. Pass `claimedAt` and `lapses` if the lease has not been written yet. */
-export const claimedColumns = (now: string, claimedAt = "claimed_at", lapses = "lapses"): string =>
+const claimedColumns = (now: string, claimedAt = "claimed_at", lapses = "lapses"): string =>
   `json_array(cast(id as text), event_id, receiver_key, target, attempts, max_attempts, ${lapses},
       cast(${claimedAt} as text), cast(available_at as text), cast(due_at as text), cast(owed_since as text),
       cast(${now} as text))`;
@@ -65,7 +47,7 @@ export const payloadSize = (events: string, eventId: string): string =>
   `coalesce((select octet_length(e.payload) from ${events} e where e.id = ${eventId}), 0)`;
 
 /** The statements of `claim`, `claimOnly` and `take`. */
-export function claimStatements(tables: Tables): ClaimStatements {
+export function claimStatements(tables: Tables) {
   const { events, deliveries, owedIndex } = tables;
   const { first } = targetFragments(tables);
   const head = (receiver: string, due: (now: string) => string) => `

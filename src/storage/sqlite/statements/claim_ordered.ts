@@ -9,23 +9,10 @@ import {
   leasedRow,
   payloadSize,
 } from "./claim.ts";
-import { nowOr, type Provided, type Tables, targetFragments } from "./shared.ts";
+import { nowOr, type Tables, targetFragments } from "./fragments.ts";
 
 /** Every claim checks rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE_MICROS = 10_000_000;
-
-/** Statements that deliver in order per key. */
-export interface OrderedStatements extends Provided<"giveOrder" | "blocked" | "blocking" | "unblock"> {
-  readonly claimOrdered: string;
-  readonly leaseOrdered: string;
-  readonly claimTargetsInOrder: string;
-  readonly claimDeliveriesInOrder: string;
-  readonly claimEventsInOrder: string;
-  readonly leaseDeliveriesInOrder: string;
-  readonly leaseEventsInOrder: string;
-  readonly nextDueInOrder: string;
-  readonly lacksOrder: string;
-}
 
 /** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
 export function orderFragments(
@@ -63,7 +50,7 @@ export function orderFragments(
  * **Cost is independent of the backlog.** Each claim scans a window of keys in `deliveries_ordered`, one probe per key,
  * from where the last claim stopped. Keys named by the caller and keys with recently due rows come first.
  */
-export function orderedStatements(tables: Tables): OrderedStatements {
+export function orderedStatements(tables: Tables) {
   const { events, deliveries, owedIndex, orderedIndex, blockingIndex } = tables;
   const { head, candidate, isBlocked, unblocked } = orderFragments(tables);
   const { nextKey: nextKeyOfTarget } = targetFragments(tables);
@@ -120,7 +107,7 @@ export function orderedStatements(tables: Tables): OrderedStatements {
             and available_at <= ${nowOr(2)} and available_at > ${nowOr(2)} - ${RECENTLY_DUE_MICROS}
           order by available_at desc, id desc limit ?5)
         union all
-        select o, n from walked where o is not null)
+        select o, n from walked where o is not null and n <= ?5)
       group by o order by 2)
     select row from (
       select json_array(cast(d.id as text), d.event_id, c.o, c.n, ${payloadSize(events, "d.event_id")}) as row

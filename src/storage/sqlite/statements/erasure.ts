@@ -2,22 +2,30 @@ import {
   DELETED_REASON,
   ERASED_PAYLOAD,
   ERASED_REASON,
-  ERASED_SECONDS,
   ERASED_SUFFIX,
   ERASED_TEXT,
-  ERASING_SECONDS,
+  ERASURE_MARKS,
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { ErasureQueries } from "../../sql/queries.ts";
 import { EXPIRY } from "./prune.ts";
-import { nowOr, type Provided, type Tables } from "./shared.ts";
+import { nowOr, type Tables } from "./fragments.ts";
 
 /** The statements of `StorageErasure`. */
-export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries> {
+export function erasureStatements(tables: Tables) {
   const { events, deliveries, successes, inbox, deadMessages, ranks, eventIndex, orderedIndex, blockingIndex } = tables;
   const listed = "(select value from json_each(?1))";
   const ofEvents = `${deliveries} indexed by ${eventIndex} where event_id in ${listed}`;
   const isErased = `(coalesce(retention_seconds, 0) < 0 and name glob '*${ERASED_SUFFIX}')`;
+  const { unfinished, finished } = ERASURE_MARKS;
+  const precedes = (mark: string): string => `retention_seconds between ${unfinished} and ${mark} - 1`;
+  const previous = (column: string): string => `(select ${column} from ${events} where id = ?2)`;
+  const erasedWhere = (range: string, order: string): string =>
+    `select json_quote(id) as row from (
+      select id from ${events} indexed by ${tables.expiryIndex}
+      where retention_seconds = cast(?1 as integer) and ${range} order by ${order} limit ?3)`;
+  const sameExpiry = `${EXPIRY} = ${previous("recorded_at")} + ?1 * 1000000 and rowid > ${previous("rowid")}`;
+  const laterExpiry = `${EXPIRY} > coalesce(${previous("recorded_at")}, -1) + ?1 * 1000000
+        and ${EXPIRY} < ${nowOr(4)} + (?1 + 2) * 1000000`;
   const isStranded = (id: string): string => `not exists (select 1 from ${events} e where e.id = ${id})`;
 
   const isIdle = `(leased_until is null or leased_until <= ${nowOr(2)})`;
@@ -35,16 +43,6 @@ export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries
       limit ${ERASURE_ROWS})`;
   const undelivered = remaining(`status <> 'succeeded' and ${isIdle}`);
 
-  // The indexes of messages start with the consumer, so a search probes them once for each.
-  const consumersOf = (table: string): string =>
-    `(with recursive c (consumer) as (
-        select min(consumer) from ${table}
-        union all
-        select (select min(consumer) from ${table} where consumer > c.consumer) from c where c.consumer is not null)
-      select consumer from c)`;
-  const messages = (table: string, condition: string): string =>
-    `select json_array(consumer, message_id) as row from ${table} where ${condition}`;
-  const ofIds = (table: string): string => `consumer in ${consumersOf(table)} and message_id in ${listed}`;
   const referenced = (table: string): string =>
     `(select m.id from json_each(?1) r cross join ${table} m on m.consumer = r.value ->> 0 and m.message_id = r.value ->> 1)`;
   const isUnprocessed = "completed_at is null or status = 'dead'";
@@ -55,17 +53,14 @@ export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries
   const isExpired = (retention: number): string => `completed_at < ${nowOr(retention + 1)} - ?${retention} * 1000`;
 
   return {
-    eventsOfKey: `select json_quote(id) as row from ${events} where key = ?1`,
-    eventsOfActor: `select json_quote(id) as row from ${events} where actor = ?1`,
-    // The bound on the expiry selects a range of `events_own_retention`. The unary plus rules out the primary key.
-    erasedEvents: `
-    select json_quote(id) as row from ${events}
-    where retention_seconds = cast(?1 as integer) and ${EXPIRY} < ${nowOr(4)} + (?1 + 2) * 1000000 and +id > ?2
-    order by +id limit ?3`,
+    // Reads a range of `events_own_retention`, from the entry that the previous event has or had. The index is searched
+    // by rowid only among equal expiries, which the events of one transaction share.
+    erasedEvents: `${erasedWhere(sameExpiry, "rowid")}
+    union all ${erasedWhere(laterExpiry, `${EXPIRY}, rowid`)} limit ?3`,
     effectsOfErased: `select json_quote(id) as row from ${events} where causation_id in ${listed} and not ${isErased}`,
     countErasure: `
     with unfinished as materialized (
-      select id from ${events} where id in ${listed} and retention_seconds is not ${ERASED_SECONDS})
+      select id from ${events} where id in ${listed} and retention_seconds is not ${finished})
     select json_object('events', (select count(*) from unfinished),
       'deliveries', count(*) filter (where ${remains} or event_id in unfinished),
       'remaining', count(*) filter (where ${remains}),
@@ -75,10 +70,11 @@ export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries
 
     eraseEvents: [
       `
-      update ${events} set name = name || '${ERASED_SUFFIX}', retention_seconds = ${ERASING_SECONDS}, delete_when = null,
+      update ${events} set name = iif(${isErased}, name, name || '${ERASED_SUFFIX}'),
+        retention_seconds = cast(?3 as integer), delete_when = null,
         payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
         causation_id = null, dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
-      where id in ${listed} and not ${isErased}`,
+      where id in ${listed} and (not ${isErased} or ${precedes("?3")})`,
       // RETURNING sees only new values, so the previous statuses are read first.
       `
       with c as materialized (select id, status from ${deliveries} where id in ${undelivered})
@@ -90,15 +86,10 @@ export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries
     ],
 
     finishErasure: `
-    update ${events} as e set key = null, actor = null, retention_seconds = ${ERASED_SECONDS}
-    where id in ${listed} and retention_seconds = ${ERASING_SECONDS}
+    update ${events} as e set key = ?3, actor = ?4, retention_seconds = cast(?2 as integer)
+    where id in ${listed} and ${precedes("?2")}
       and not exists (select 1 from ${deliveries} indexed by ${eventIndex} where event_id = e.id and ${remains})`,
 
-    messagesOfIds: `
-    ${messages(inbox, ofIds(inbox))}
-      and (${isUnprocessed} or coalesce(key, body, headers, last_error, failures) is not null)
-    union ${messages(deadMessages, ofIds(deadMessages))}`,
-    messagesOfKey: `${messages(inbox, "key = ?1")} union ${messages(deadMessages, "key = ?1")}`,
     eraseMessages: [
       // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
       // discarded message starts now.
@@ -110,7 +101,6 @@ export function erasureStatements(tables: Tables): Provided<keyof ErasureQueries
       `delete from ${deadMessages} where id in ${referenced(deadMessages)}`,
     ],
 
-    ranksOfKey: `select json_quote(consumer) as row from ${ranks} where consumer in ${consumersOf(ranks)} and key = ?1`,
     eraseRanks: `delete from ${ranks} where key = ?1 and consumer in (select value from json_each(?2))`,
 
     // Merges the indexes of owed and of blocking rows.

@@ -1,11 +1,5 @@
 import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
-import type { Provided, Tables } from "./shared.ts";
-
-/** Statements that read the attempt history. */
-export interface FailureStatements extends Provided<"messageHistory"> {
-  readonly failuresOfEvent: string;
-  readonly failuresOfDelivery: string;
-}
+import type { Tables } from "./fragments.ts";
 
 /**
  * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it, so
@@ -30,7 +24,7 @@ function stamped(entry: string, sequence: string, now: string): string {
 }
 
 /** The statements of the attempt history. */
-export function failureStatements({ deliveries, inbox }: Tables): FailureStatements {
+export function failureStatements({ deliveries }: Tables) {
   return {
     // ?1 event id, ?2 receiver and ?3 target digest of the cursor, ?4 limit.
     failuresOfEvent: `
@@ -41,15 +35,5 @@ export function failureStatements({ deliveries, inbox }: Tables): FailureStateme
 
     // ?1 delivery id.
     failuresOfDelivery: `select failures as row from ${deliveries} where id = ?1 and failures is not null`,
-
-    // ?1 message id. The index starts with the consumer, so this probes it once for each.
-    messageHistory: `
-    with recursive c(name) as (
-      select min(consumer) from ${inbox}
-      union all
-      select (select min(consumer) from ${inbox} where consumer > c.name) from c where c.name is not null)
-    select json_object('consumer', consumer, 'topic', coalesce(topic, ''), 'status', status, 'attempts', attempts,
-      'lastError', last_error, 'failures', json(coalesce(failures, '[]'))) as row
-    from c cross join ${inbox} on consumer = c.name and message_id = ?1 order by consumer`,
   };
 }

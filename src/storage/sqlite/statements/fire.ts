@@ -1,22 +1,10 @@
 import type { OneEvent } from "../../shared/one_event.ts";
 import { DELIVERY, EVENT, part } from "../shapes.ts";
 import { type AppendOne, appendOne } from "./append_one.ts";
-import { dueOf, isIntact, nowOr, type Tables } from "./shared.ts";
-
-/** Statements that insert and retract events and deliveries. */
-export interface FireStatements {
-  readonly append: string;
-  readonly appendOnce: string;
-  readonly appendOne: (shape: OneEvent) => AppendOne;
-  readonly appendDeliveries: string;
-  readonly appendScheduled: string;
-  readonly appendMissing: string;
-  readonly retractDeliveries: string;
-  readonly retract: string;
-}
+import { dueOf, isIntact, nowOr, type Tables } from "./fragments.ts";
 
 /** The statements of `append` and `retract`, and the insert used by `reopen`. */
-export function fireStatements(tables: Tables): FireStatements {
+export function fireStatements(tables: Tables) {
   const { events, deliveries } = tables;
   const byShape = new Map<string, AppendOne>();
   const newEvent = (name: typeof EVENT[number]) => part("value", EVENT, name);
@@ -55,7 +43,7 @@ export function fireStatements(tables: Tables): FireStatements {
     on conflict (name, dedupe_key) where dedupe_key is not null do update set dedupe_key = excluded.dedupe_key
     returning json_object('id', id, 'name', name, 'dedupeKey', dedupe_key) as row`,
     // The common case. A statement with only the needed columns is much faster to prepare than the general one.
-    appendOne(shape) {
+    appendOne(shape: OneEvent): AppendOne {
       const { given, hasNow, deliveryCount, isOrdered } = shape;
       const key = `${given} ${hasNow} ${deliveryCount} ${isOrdered}`;
       let one = byShape.get(key);

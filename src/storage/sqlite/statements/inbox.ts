@@ -1,19 +1,8 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import type { InboxQueries, InboxUpkeepQueries } from "../../sql/queries.ts";
+import type { SomeQuerySql } from "../../sql/runner.ts";
 import { FENCE, part } from "../shapes.ts";
-import { CLOCK, micros, nowOr, type Provided, type Tables } from "./shared.ts";
+import { CLOCK, micros, nowOr, type Tables } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
-
-/** Statements that consumers use to process messages. */
-export interface InboxStatements extends Provided<Exclude<keyof InboxQueries, keyof InboxUpkeepQueries>> {
-  readonly beginMessage: string;
-  readonly beginMessageAt: string;
-  readonly dueMessages: string;
-  readonly claimMessages: string;
-  readonly openMessage: string;
-  readonly renewMessages: string;
-  readonly heldMessages: string;
-}
 
 /** ?1 consumer, ?2 message id, ?3 topic, ?4 version, ?5 key. */
 const MESSAGE = "?1, ?2, ?3, ?4, ?5";
@@ -21,7 +10,7 @@ const MESSAGE = "?1, ?2, ?3, ?4, ?5";
 const DEAD_MESSAGE_COLUMNS = "consumer, message_id, topic, version, key";
 
 /** The statements of an inbox. */
-export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: Tables): InboxStatements {
+export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: Tables) {
   const once = "on conflict (consumer, message_id) do nothing";
   const isFree = (now: string) => `(leased_until is null or leased_until <= ${now})`;
   const held = "id = ?1 and claimed_by = ?2 and claimed_at = ?3 and completed_at is null and leased_until is not null";
@@ -141,5 +130,5 @@ export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: 
       select due from unleased union all
       select max(available_at, leased_until) from ${parked}
         and available_at < coalesce((select due from unleased), 0x7fffffffffffffff))`,
-  };
+  } satisfies SomeQuerySql<string>;
 }

@@ -1,14 +1,7 @@
-import { EVENT_ROW, nowOr, type Provided, type Tables } from "./shared.ts";
-
-/** Diagnostic queries. */
-export interface InspectStatements
-  extends Provided<"causedBy" | "latestEvents" | "unknownEvents" | "unknownDeliveries" | "owing"> {
-  readonly currentTime: string;
-  readonly drawn: string;
-}
+import { EVENT_ROW, nowOr, type Tables } from "./fragments.ts";
 
 /** The statements of `causedBy` and `inspect`. */
-export function inspectStatements({ events, deliveries, owedIndex }: Tables): InspectStatements {
+export function inspectStatements({ events, deliveries }: Tables) {
   return {
     // Uses the causation index, whose entries are in insertion order.
     causedBy: `select ${EVENT_ROW} from ${events} where causation_id = ?1 order by rowid limit ?2`,
@@ -29,11 +22,5 @@ export function inspectStatements({ events, deliveries, owedIndex }: Tables): In
     union all
     select 'column ' || m.name || '.' || c.name from sqlite_master m, pragma_table_xinfo(m.name) c
     where m.type = 'table' and m.rootpage > 0`,
-    // Reads only owed rows, and their events by primary key.
-    owing: `
-    select json_array(receiver_key, name, count(*)) as row from (
-      select receiver_key, (select name from ${events} e where e.id = event_id) as name
-      from ${deliveries} indexed by ${owedIndex} where completed_at is null)
-    group by receiver_key, name order by receiver_key, name`,
   };
 }

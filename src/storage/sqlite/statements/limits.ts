@@ -1,4 +1,4 @@
-import { nowOr, type Provided, type Tables } from "./shared.ts";
+import { nowOr, type Tables } from "./fragments.ts";
 
 /** The deliveries `d` that still hold a slot of record `l`. */
 export function holdersOf(deliveries: string): string {
@@ -9,7 +9,7 @@ export function holdersOf(deliveries: string): string {
 /** Builds the statements for global limits. */
 export function limitStatements(
   { deliveries, limits }: Tables,
-): Provided<"readLimits" | "writeLimits" | "writeTargetLimits"> {
+) {
   return {
     // ?1 JSON of receiver keys, ?2 now.
     readLimits: `

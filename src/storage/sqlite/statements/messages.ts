@@ -1,31 +1,14 @@
-import type { InboxUpkeepQueries } from "../../sql/queries.ts";
-import { micros, nowOr, type Provided, type Tables } from "./shared.ts";
+import { micros, nowOr, type Tables } from "./fragments.ts";
 
-/** The statements for dead messages, gaps, pruning and consumer health. */
-export function messageStatements(tables: Tables): Provided<keyof InboxUpkeepQueries> {
-  const { inbox, inboxOwedIndex, inboxCompletedIndex, deadMessages: dead, consumersSeen } = tables;
+/** The statements for dead messages, gaps and pruning. */
+export function messageStatements(tables: Tables) {
+  const { inbox, inboxCompletedIndex, deadMessages: dead, consumersSeen } = tables;
   const ids = "(select value from json_each(?1))";
-  const within = (column: string, parameter: number) =>
-    `(?${parameter} is null or ${column} in (select value from json_each(?${parameter})))`;
-  // ?1 JSON of consumers, ?2 JSON of message ids, ?3 since, ?4 until, ?5 id cursor, ?6 limit.
-  const chosen = (at: string) => `
-    ${within("consumer", 1)} and ${within("message_id", 2)} and (?3 is null or ${at} >= ?3)
-    and (?4 is null or ${at} < ?4) and id > coalesce(?5, 0)
-    order by id limit ?6`;
   // A claim whose lease expired without a settlement.
   const gap = (now: string) => `completed_at is null and status = 'claimed' and coalesce(leased_until, 0) <= ${now}`;
   const message = "consumer, message_id, topic, version, key";
 
   return {
-    // ?7 JSON of reasons.
-    deadMessages: `
-    select json_array(cast(id as text), ${message}, reason, error, attempts, cast(received_at as text),
-      cast(died_at as text)) as row
-    from ${dead} where ${within("reason", 7)} and ${chosen("died_at")}`,
-
-    // ?1 id.
-    deadContent: `select json_array(hex(body), headers) as row from ${dead} where id = ?1 and body is not null`,
-
     replayMessages: [
       // ?1 JSON of ids, ?2 now. Dead inbox rows are never pruned, so the insert applies only after a manual delete.
       // Keeps `claimed_at`, which the next claim must exceed.
@@ -52,12 +35,6 @@ export function messageStatements(tables: Tables): Provided<keyof InboxUpkeepQue
       `delete from ${dead} where id in ${ids} returning 1 as row`,
     ],
 
-    // ?7 now. Forces the small owed index; scanning by id would read the whole inbox.
-    gapsOfMessages: `
-    select json_array(cast(id as text), ${message}, attempts, claimed_by, cast(claimed_at as text),
-      cast(coalesce(leased_until, claimed_at) as text)) as row
-    from ${inbox} indexed by ${inboxOwedIndex} where ${gap(nowOr(7))} and ${chosen("claimed_at")}`,
-
     // ?1 JSON of ids, ?2 now. Rechecks the gap, because a slow handler may have just recorded its outcome.
     reconcileMessages: `
     update ${inbox} not indexed set status = 'parked', available_at = ${
@@ -80,14 +57,5 @@ export function messageStatements(tables: Tables): Provided<keyof InboxUpkeepQue
     insert into ${consumersSeen} (consumer, topic, version, last_seen)
     select ?1, value ->> 't', value ->> 'v', ${nowOr(3)} from json_each(?2) where true
     on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-
-    // ?1 now. Reads only owed and dead rows.
-    consumerHealth: `
-    select json_array(consumer, sum(parked), sum(dead), sum(gaps)) as row from (
-      select consumer, sum(status = 'parked') parked, 0 dead, sum(${gap(nowOr(1))}) gaps
-      from ${inbox} where completed_at is null group by consumer
-      union all
-      select consumer, 0, count(*), 0 from ${dead} group by consumer)
-    group by consumer order by consumer`,
   };
 }

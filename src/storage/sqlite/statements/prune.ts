@@ -1,7 +1,8 @@
 import type { PruneArm } from "../../operations.ts";
-import { ERASED_SECONDS, ERASING_SECONDS } from "../../shared/erased.ts";
+import { ERASURE_MARKS } from "../../shared/erased.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import { micros, nowOr, type Provided, type Tables } from "./shared.ts";
+import type { SomeQuerySql } from "../../sql/runner.ts";
+import { micros, nowOr, type Tables } from "./fragments.ts";
 
 /** When an event's own retention ends. Must match the expression of the index `events_own_retention`. */
 export const EXPIRY = "recorded_at + retention_seconds * 1000000";
@@ -10,20 +11,10 @@ export const EXPIRY = "recorded_at + retention_seconds * 1000000";
 const AFTER_TIME = "iif(?1 = '', -9223372036854775808, cast(?1 as integer))";
 const AFTER_ROWID = "cast(substr(?1, instr(?1, ' ') + 1) as integer)";
 
-/** Statements that delete expired events. */
-export interface PruneStatements extends Provided<"prunable" | "countPrunable"> {
-  readonly rememberPruned: Readonly<Record<PruneArm, string>>;
-  readonly pruneDeliveries: Readonly<Record<PruneArm, string>>;
-  readonly prune: string;
-  readonly beginPrune: Readonly<Record<PruneArm, string>>;
-  readonly prunePart: Readonly<Record<PruneArm, string>>;
-  readonly changes: string;
-}
-
 /** The statements of `prune` and `countPrunable`. */
 export function pruneStatements(
   { events, deliveries, successes, eventIndex }: Tables,
-): PruneStatements {
+) {
   const without = (id: string, which: string): string =>
     `not exists (select 1 from ${deliveries} d indexed by ${eventIndex} where d.event_id = ${id} and ${which})`;
   const nothingOwed = (id: string): string => without(id, "d.completed_at is null");
@@ -44,11 +35,13 @@ export function pruneStatements(
     `(select count(*) from ${deliveries} d indexed by ${eventIndex} where d.event_id = ${id})`;
 
   const policy = (which: string): string => `delete_when = '${which}'`;
-  // An erased event's retention is only a mark, so the default applies.
+  // An erased event's retention is only a mark, so the default applies. Until its erasure is finished, the events that
+  // it caused are found only through it.
   const own = (now: number, retention: number): string =>
     `retention_seconds is not null and ${EXPIRY} < ${nowOr(now)}
-      and (retention_seconds not in (${ERASED_SECONDS}, ${ERASING_SECONDS})
-        or recorded_at < ${nowOr(now)} - ${micros(retention)})`;
+      and (retention_seconds not in (${Object.values(ERASURE_MARKS)})
+        or recorded_at < ${nowOr(now)} - ${micros(retention)} and (retention_seconds = ${ERASURE_MARKS.finished}
+          or not exists (select 1 from ${events} c where c.causation_id = ${events}.id)))`;
   const ordinary = (now: number, retention: number): string =>
     `retention_seconds is null and recorded_at < ${nowOr(now)} - ${micros(retention)}`;
   const windows: Record<PruneArm, readonly [where: string, time: string]> = {
@@ -111,5 +104,5 @@ export function pruneStatements(
       select p.id from ${deliveries} p indexed by ${eventIndex}
       where p.event_id = ?1 and ${isPrunable(arm, "?1", 2)} limit ?3)`),
     changes: "select changes() as row",
-  };
+  } satisfies SomeQuerySql<string>;
 }

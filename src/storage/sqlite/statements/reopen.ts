@@ -1,14 +1,8 @@
 import { DELIVERY, part } from "../shapes.ts";
-import { dueOf, isIntact, nowOr, type Provided, resetToPending, type Tables } from "./shared.ts";
-
-/** Statements that make settled deliveries owed again. */
-export interface ReopenStatements extends Provided<"countReopen"> {
-  readonly rememberReopened: string;
-  readonly reopen: string;
-}
+import { dueOf, isIntact, nowOr, resetToPending, type Tables } from "./fragments.ts";
 
 /** The statements of `reopen`. `appendMissing` in fire.ts adds missing deliveries. */
-export function reopenStatements({ events, deliveries, successes, eventIndex }: Tables): ReopenStatements {
+export function reopenStatements({ events, deliveries, successes, eventIndex }: Tables) {
   const wanted = (name: typeof DELIVERY[number]) => part("w.value", DELIVERY, name);
   const due = dueOf("w.value", nowOr(2));
   // Matches by digest, because the target is not indexed.

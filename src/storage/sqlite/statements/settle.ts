@@ -1,24 +1,9 @@
 import { CLAIM, FENCE, part, RENEWAL, SETTLEMENT } from "../shapes.ts";
-import { CLOCK, nowOr, type Provided, type Tables } from "./shared.ts";
+import { CLOCK, nowOr, type Tables } from "./fragments.ts";
 import { appendFailure } from "./failures.ts";
 
-/** Statements that settle, renew and release claims. */
-export interface SettleStatements extends Provided<"releaseUnknown"> {
-  readonly unheld: string;
-  readonly succeed: string;
-  readonly forgetSucceeded: string;
-  readonly settle: string;
-  readonly classify: string;
-  readonly succeedAhead: string;
-  readonly forgetAhead: string;
-  readonly stampSuccess: string;
-  readonly lockFence: string;
-  readonly renew: string;
-  readonly extend: string;
-}
-
 /** The statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */
-export function settleStatements({ deliveries, owedIndex }: Tables): SettleStatements {
+export function settleStatements({ deliveries, owedIndex }: Tables) {
   // Same format as `claimKey`. A request may list a row under two claims, of which only one is held.
   const claim = "cast(id as text) || ' ' || claimed_at as row";
   const settled = (name: typeof SETTLEMENT[number]) => part("s.value", SETTLEMENT, name);

@@ -5,61 +5,35 @@
  * is rounded. Batches are one JSON parameter, because preparing statements dominates the cost. A null `now` parameter
  * selects the database clock.
  */
-import { type MigrationTable, perMigrationTable } from "../../shared/migrations.ts";
-import type { Queries } from "../../sql/queries.ts";
-import { portableReads } from "../../sql/reads.ts";
+import { perMigrationTable } from "../../shared/migrations.ts";
+import type { QuerySql } from "../../sql/runner.ts";
 import type { Names } from "../identifiers.ts";
-import { type CancelStatements, cancelStatements } from "./cancel.ts";
-import { type ClaimStatements, claimStatements } from "./claim.ts";
-import { type OrderedStatements, orderedStatements } from "./claim_ordered.ts";
-import { type FailureStatements, failureStatements } from "./failures.ts";
-import { eventLogStatements } from "./event_log.ts";
-import { deliveryLogStatements } from "./delivery_log.ts";
+import { claimStatements } from "./claim.ts";
+import { orderedStatements } from "./claim_ordered.ts";
+import { failureStatements } from "./failures.ts";
 import { erasureStatements } from "./erasure.ts";
-import { type FireStatements, fireStatements } from "./fire.ts";
-import { type InboxStatements, inboxStatements } from "./inbox.ts";
-import { type InspectStatements, inspectStatements } from "./inspect.ts";
+import { fireStatements } from "./fire.ts";
+import { inboxStatements } from "./inbox.ts";
+import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
-import { type HeartbeatStatements, heartbeatStatements } from "./heartbeats.ts";
-import { pauseStatements } from "./pauses.ts";
-import { CLOCK, type Provided, tablesOf } from "./shared.ts";
-import { type TargetStatements, targetStatements } from "./targets.ts";
+import { relayStatements } from "./relay.ts";
+import { CLOCK, tablesOf } from "./fragments.ts";
+import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
-import { type QueryStatements, queryStatements } from "./queries.ts";
+import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
-import { type PruneStatements, pruneStatements } from "./prune.ts";
-import { type ReopenStatements, reopenStatements } from "./reopen.ts";
+import { pruneStatements } from "./prune.ts";
+import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
-import { type RequeueStatements, requeueStatements } from "./requeue.ts";
-import { type SettleStatements, settleStatements } from "./settle.ts";
+import { operationStatements } from "./operations.ts";
+import { settleStatements } from "./settle.ts";
 import { successStatements } from "./successes.ts";
 
 /** The statements for one table prefix. SQLite has no equivalent of NOTIFY. */
-export interface Statements
-  extends
-    Provided<keyof Queries>,
-    FireStatements,
-    ClaimStatements,
-    OrderedStatements,
-    HeartbeatStatements,
-    TargetStatements,
-    SettleStatements,
-    FailureStatements,
-    ReopenStatements,
-    RequeueStatements,
-    CancelStatements,
-    QueryStatements,
-    InspectStatements,
-    PruneStatements,
-    InboxStatements {
-  readonly lock: string;
-  readonly schemaOf: string;
-  readonly appliedMigrations: Readonly<Record<MigrationTable, string>>;
-  readonly recordMigration: Readonly<Record<MigrationTable, string>>;
-}
+export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 
 /** Builds the statements for the tables of a prefix. */
-export function statementsFor(names: Names): Statements {
+export function statementsFor(names: Names) {
   const tables = tablesOf(names);
   const { migrations } = tables;
   return {
@@ -67,32 +41,21 @@ export function statementsFor(names: Names): Statements {
     ...claimStatements(tables),
     ...orderedStatements(tables),
     ...limitStatements(tables),
-    ...heartbeatStatements(tables),
-    ...pauseStatements(tables),
+    ...relayStatements(tables),
     ...targetStatements(tables),
     ...backlogStatements(tables),
     ...settleStatements(tables),
     ...failureStatements(tables),
     ...reopenStatements(tables),
-    ...requeueStatements(tables),
+    ...operationStatements(tables),
     ...sampleStatements(tables),
-    ...cancelStatements(tables),
     ...queryStatements(tables),
-    ...eventLogStatements(tables),
-    ...deliveryLogStatements(tables),
     ...erasureStatements(tables),
     ...inspectStatements(tables),
     ...pruneStatements(tables),
     ...successStatements(tables),
     ...inboxStatements(tables),
     ...messageStatements(tables),
-    ...portableReads({
-      table: names,
-      owedRows: `${tables.deliveries} d indexed by ${tables.owedIndex} where d.completed_at is null`,
-      columns: (...expressions) => `json_array(${expressions.join(", ")}) as row`,
-      instant: (column) => `cast(${column} as text)`,
-      bytewise: (column) => column,
-    }),
 
     // Takes the write lock without changing anything. Fails if the schema is missing.
     lock: `delete from ${migrations} where false`,
@@ -102,5 +65,5 @@ export function statementsFor(names: Names): Statements {
     from ${names(table)} order by version`),
     recordMigration: perMigrationTable((table) => `
     insert into ${names(table)} (version, name, checksum, applied_at) values (?1, ?2, ?3, ${CLOCK})`),
-  };
+  } satisfies QuerySql<string>;
 }

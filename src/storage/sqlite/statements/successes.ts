@@ -1,9 +1,9 @@
-import { nowOr, type Provided, type Tables } from "./shared.ts";
+import { nowOr, type Tables } from "./fragments.ts";
 
 /** The statements of `lastSuccesses` and `rememberSuccess`. */
 export function successStatements(
   { deliveries, successes, succeededIndex }: Tables,
-): Provided<"lastSuccesses" | "rememberSuccess"> {
+) {
   return {
     // ?1 JSON of keys, ?2 now. One index probe per receiver, for the last entry at or before its key. With `=`,
     // statistics that show a single receiver would make the planner scan the index.

@@ -2,17 +2,10 @@ import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { isDue, isFree } from "./claim.ts";
 import { orderFragments } from "./claim_ordered.ts";
 import { holdersOf } from "./limits.ts";
-import { nowOr, type Provided, type Tables, targetFragments } from "./shared.ts";
-
-/** Statements that find due targets and prune their records. Claims by target are with the other claims. */
-export interface TargetStatements
-  extends Provided<"hasTargetIndexes" | "recentTargets" | "sweepTargets" | "countTarget" | "firstUntargeted"> {
-  readonly pruneTargetLimits: string;
-  readonly pruneTargetPauses: string;
-}
+import { nowOr, type Tables, targetFragments } from "./fragments.ts";
 
 /** Builds the statements for targets. In all of them, ?1 is now. */
-export function targetStatements(tables: Tables): TargetStatements {
+export function targetStatements(tables: Tables) {
   const { deliveries, limits, pauses, owedIndex, targetIndex, targetOrderedIndex } = tables;
   const { unblocked } = orderFragments(tables);
   const { owedTo, ofTarget, nextKey } = targetFragments(tables);
@@ -60,17 +53,6 @@ export function targetStatements(tables: Tables): TargetStatements {
       where w.n = ${SWEPT_KEYS} or ${unblocked("?2", "w.o", "?6", `${isDue(now)} and ${isFree(now)}`)} is not null))
     union all
     select json_quote(hex(g)) from t where n = ?4`,
-
-    // ?2 receiver, ?3 digest.
-    countTarget: `
-    select json_array(count(*) filter (where due_at is null or due_at <= ${now}),
-      count(*) filter (where leased_until > ${now})) as row
-    ${ofTarget(targetIndex, "= unhex(?3)")}`,
-
-    // ?2 receiver.
-    firstUntargeted: `
-    select cast(available_at as text) as row ${owedTo(owedIndex)} and target = '' and ${isDue(now)} and ${isFree(now)}
-    order by available_at, id limit 1`,
 
     pruneTargetLimits: `
     delete from ${limits} where receiver_key in (

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverOne, deliverPending, event, receiver, type ReceiverOptions, RetryAfter } from "../../../../mod.ts";
+import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
@@ -22,6 +23,11 @@ function hook(options: ReceiverOptions = {}) {
     waitFor(() => calls[to]! >= count, { what: `${count} calls to ${to}` });
   const declared = receiver(Sent, "hook", handle, { targets, ...options });
   return { declared, handle, calls, reaches, [Symbol.dispose]: gate.resolve };
+}
+
+/** Stores the heartbeat of a relay that delivers nothing. */
+function announceRelay(given: Given, lane: string, now: bigint | undefined): Promise<void> {
+  return given.storage.heartbeats!.write(lane, JSON.stringify({ kind: "relay", lanes: [lane] }), 60_000, now);
 }
 
 async function deliversBesideHung(given: Given, options: ReceiverOptions, hung: number): Promise<void> {
@@ -158,6 +164,45 @@ export const admissionCases: Cases = {
     }
     await deliverPending(outbox);
     assert.deepEqual(seen, [1, 2]);
+  },
+
+  "eager delivery keeps a reserve for other targets only while its lane has a relay": async (given) => {
+    const { declared, calls } = hook({ concurrency: 5, eager: true });
+    const { outbox, clock } = clocked(given, [declared]);
+    await given.fire(outbox, ...sent("none", 5));
+    await announceRelay(given, "other", clock.now());
+    await given.fire(outbox, ...sent("otherLane", 5));
+    await announceRelay(given, "default", clock.now());
+    await given.fire(outbox, ...sent("running", 5));
+    clock.advance({ minutes: 1 });
+    await given.fire(outbox, ...sent("lost", 5));
+    assert.deepEqual(calls, { none: 5, otherLane: 5, running: 4, lost: 5 });
+  },
+
+  "a relay announces itself to limited eager receivers before its first regular heartbeat": async (given) => {
+    using stack = new DisposableStack();
+    const { run } = Heartbeat.prototype;
+    Heartbeat.prototype.run = () => Promise.resolve();
+    stack.defer(() => void (Heartbeat.prototype.run = run));
+    await using _relay = await given.relay(given.outbox([hook({ concurrency: 5, eager: true }).declared]));
+    const { report } = await waitFor(async () => (await given.storage.heartbeats!.read())?.[0], {
+      what: "a heartbeat",
+    });
+    assert.deepEqual(JSON.parse(report).lanes, ["default"]);
+  },
+
+  "eager delivery that reaches a limit yields to a due retry only while a relay runs": async (given) => {
+    const seen: number[] = [];
+    const { outbox, clock } = clocked(given, [onOrder("mail", ({ orderId }) => {
+      seen.push(orderId);
+      if (orderId === 1) throw new RetryAfter({ seconds: 1 }, { pauses: false });
+    }, { eager: true, concurrency: 1 })]);
+    await given.fire(outbox, order(1));
+    clock.advance({ minutes: 1 });
+    for (const n of [2, 3]) await given.fire(outbox, order(n));
+    await announceRelay(given, "default", clock.now());
+    for (const n of [4, 5]) await given.fire(outbox, order(n));
+    assert.deepEqual(seen, [1, 2, 3, 4]);
   },
 
   "a due retry does not stop eager delivery below a limit": async (given) => {

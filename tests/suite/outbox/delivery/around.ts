@@ -20,6 +20,7 @@ import {
   RetryAfter,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
@@ -359,6 +360,7 @@ export const aroundCases: Cases = {
   },
 
   "a row that was taken before it started is not wrapped": async (given) => {
+    using clock = new StoppedClock();
     const { seen, hook } = noting();
     const rival = given.database.second ?? given.storage;
     const outbox = given.outbox([
@@ -367,9 +369,9 @@ export const aroundCases: Cases = {
         const all = { worker: "thief", receivers: [{ key: "stock", leaseMs: 3_600_000 }], limit: 2 };
         await rival.claim({ ...all, now: BigInt(later({ minutes: 10 }).getTime()) * 1000n });
         await waitFor(async () => (await given.rows())[1]!.claimedBy === "thief", { what: "the theft" });
-        const blocked = performance.now() + 300;
-        while (performance.now() < blocked); // no timer renews meanwhile
-      }, short),
+        // Most of the lease passes without a renewal, as when the event loop is blocked.
+        clock.advance(9_000);
+      }, { lease: { seconds: 10 } }),
     ], { aroundDelivery: hook });
     await given.fire(outbox, order(1), order(2), order(3));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });

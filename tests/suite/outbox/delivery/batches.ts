@@ -17,6 +17,7 @@ import { replaceReceiver } from "../../../../src/testing/replace_receiver.ts";
 import { noteAll, onOrders, type Order, recorder } from "./batching.ts";
 import { type Cases, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
 
 export const batchCases: Cases = {
   "passes due deliveries in ordered, size-limited batches alongside other receivers": async (given) => {
@@ -203,13 +204,14 @@ export const batchCases: Cases = {
   },
 
   "a timeout fails all items, rolls back and aborts the signal": async (given) => {
+    using timeout = new ManualTimeout();
     const reasons: unknown[] = [];
     const outbox = given.outbox([
       onOrders(async (orders, ctx) => {
         ctx.signal.addEventListener("abort", () => reasons.push(ctx.signal.reason));
         await noteAll(given, orders, ctx);
-        await new Promise(() => {});
-      }, { timeout: { milliseconds: 1500 } }),
+        await timeout.hang();
+      }, { timeout: timeout.duration }),
     ]);
     await given.fire(outbox, order(1), order(2));
     assert.deepEqual(await deliverPending(outbox), { failed: 2 });
@@ -258,6 +260,22 @@ export const batchCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
     const children = await given.storage.findEvents({ name: "stock.reserved" });
     assert.deepEqual(children.map(({ causationId }) => causationId), ids);
+    assert.deepEqual(ran, [1, 2]);
+  },
+
+  "a fire that is not awaited commits with the batch": async (given) => {
+    const ran: number[] = [];
+    const outbox = given.outbox([
+      onOrders((orders, ctx) => {
+        for (const [index, { orderId }] of orders.entries()) {
+          void fire(ctx.deliveries[index]!, StockReserved({ orderId }));
+        }
+      }),
+      receiver(StockReserved, "next", ({ orderId }) => ran.push(orderId), { mode: "on-commit" }),
+    ]);
+    await given.fire(outbox, order(1), order(2));
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
+    assert.equal((await given.storage.findEvents({ name: "stock.reserved" })).length, 2);
     assert.deepEqual(ran, [1, 2]);
   },
 

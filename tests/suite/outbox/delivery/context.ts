@@ -28,7 +28,7 @@ export const contextCases: Cases = {
         told.push({ eventId, eventName, version, deliveryId, receiverKey, target, attempt, maxAttempts });
         told.push({ key, actor, scope, correlationId, causationId, aborted: ctx.signal.aborted });
         told.push({ occurredAt: ctx.occurredAt.getTime() });
-        assert.ok(Math.abs(ctx.dueAt.getTime() - Date.now()) < 60_000);
+        given.assertNow(ctx.dueAt);
       }, { maxAttempts: 4 }),
     ]);
     const occurredAt = new Date(1_000_000_000_123);

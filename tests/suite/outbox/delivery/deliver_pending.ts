@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, receiver } from "../../../../mod.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
 
@@ -100,15 +100,10 @@ export const deliverPendingCases: Cases = {
   },
 
   "a deadline behaves like an abort": async (given) => {
-    let milliseconds = 50;
-    const outbox = given.outbox([onOrder("stock", () => takeTime(milliseconds))]);
+    using timeout = new ManualTimeout();
+    const outbox = given.outbox([onOrder("stock", () => timeout.expire())]);
     await given.fire(outbox, ...upTo(5).map(order));
-    // The first delivery outlasts the deadline. On a busy machine, a short one can pass before anything starts.
-    const counts = await waitFor(async () => {
-      const counts = await deliverPending(outbox, { deadline: { milliseconds: milliseconds *= 2 } });
-      return Object.keys(counts).length > 0 && counts;
-    }, { what: "a delivery to start before the deadline" });
-    assert.deepEqual(counts, { succeeded: 1 });
+    assert.deepEqual(await deliverPending(outbox, { deadline: timeout.duration }), { succeeded: 1 });
     assert.equal(await claimable(given), 4);
   },
 

@@ -38,10 +38,8 @@ export const dueCases: Cases = {
 
   "the delay starts when the database records the event": async (given) => {
     const outbox = given.outbox([onOrder("expire", () => {}, twoDays)]);
-    const before = Date.now();
     await given.fire(outbox, order());
-    const due = Number((await given.row()).dueAt) / 1000 - 172_800_000;
-    assert.ok(due >= before - 1000 && due <= Date.now() + 1000, `${due - before} ms`);
+    given.assertNow((await given.row()).dueAt!, 172_800_000);
     assert.deepEqual(await deliverPending(outbox), {});
   },
 
@@ -147,21 +145,19 @@ export const dueCases: Cases = {
   },
 
   "draining skips future rows, and now affects only claims": async (given) => {
-    const seen: [dueIn: number, clockAt: number][] = [];
+    const seen: [dueAt: Date, clockAt: number][] = [];
     const outbox = given.outbox([
-      onOrder("expire", (_, ctx) => seen.push([ctx.dueAt.getTime() - Date.now(), Date.now()]), twoDays),
+      onOrder("expire", (_, ctx) => seen.push([ctx.dueAt, Date.now()]), twoDays),
       onOrder("stock"),
     ]);
-    const started = Date.now();
     await given.fire(outbox, order());
     assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
     assert.deepEqual(await drainOutbox(outbox, { now: later({ hours: 47 }) }), {});
     assert.deepEqual(await drainOutbox(outbox, { now: later({ hours: 48, minutes: 1 }) }), { succeeded: 1 });
-    const [[dueIn, clockAt]] = seen as [[number, number]];
-    assert.ok(Math.abs(dueIn - 172_800_000) < 60_000, `${dueIn} ms`);
-    assert.ok(clockAt - started < 60_000);
-    const completed = Number((await given.row("expire")).completedAt) / 1000;
-    assert.ok(Math.abs(completed - Date.now()) < 60_000, "It is completed on the real clock");
+    const [dueAt, clockAt] = seen[0]!;
+    given.assertNow(dueAt, 172_800_000);
+    given.assertNow(clockAt);
+    given.assertNow((await given.row("expire")).completedAt!);
   },
 
   "draining skips the backoff of a scheduled row that is due": async (given) => {
@@ -193,12 +189,8 @@ export const dueCases: Cases = {
     await clock.asleepAfter(() => clock.advance({ minutes: 9 }));
     assert.deepEqual(await given.outcomes(), ["expire pending 0"]);
     // The poll interval is an hour, so only the due time can end the sleep.
-    await waitFor(async () => {
-      clock.advance({ seconds: 20 });
-      return (await given.row()).status === "succeeded";
-    }, { what: "the moment" });
-    const { completedAt, dueAt } = await given.row();
-    assert.ok(completedAt! - dueAt! < 600_000_000n, `${completedAt! - dueAt!} us late`);
+    await clock.pass({ minutes: 1 });
+    await waitFor(async () => (await given.row()).status === "succeeded", { what: "the moment" });
   },
 
   "deliverOne runs a scheduled row early": async (given) => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire } from "../../../../mod.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
@@ -53,9 +54,17 @@ export const eagerCases: Cases = {
   },
 
   "an outage after the commit delays the caller only briefly": async (given) => {
-    const storage = given.changed({ settle: () => Promise.reject(new Error("connection lost")) });
+    using clock = new StoppedClock();
+    let tries = 0;
+    const settle = () => {
+      tries++;
+      clock.advance(2_500);
+      return Promise.reject(new Error("connection lost"));
+    };
+    const storage = given.changed({ settle });
     await given.fire(given.outbox([onOrder("notify", () => {}, eager)], { storage }), order());
     assert.deepEqual(await given.outcomes(), ["notify claimed 0"]);
+    assert.equal(tries, 2, "It gives up after five seconds");
   },
 
   "a failed claim leaves the delivery to the relay and keeps the commit": async (given) => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, fire, receiver, runRelay } from "../../../../mod.ts";
+import { withoutSlotTimeout } from "../../../support/manual_time.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
@@ -59,6 +60,7 @@ export const fairLaneCases: Cases = {
     const receivers = [note("stock", "default"), note("first", "mail"), note("second", "mail")];
     const outbox = given.outbox(receivers, { lanes });
     await given.fire(outbox, order(21));
+    using _ = withoutSlotTimeout();
     await runRelay(outbox, { lane: null, passes: 2, batchSize: 5, concurrency: 1 });
     assert.deepEqual(ran.slice(0, 3).sort(), ["first", "second", "stock"]);
     assert.equal(ran.length, 10);

@@ -34,9 +34,12 @@ async function start(given: Given, hungKeys: string[], others: ReturnType<typeof
   };
 }
 
-/** The peak concurrency with which six deliveries run after their leases have lapsed so many times. */
-async function peakAfterLapses(given: Given, lapses: number, settings: Settings = {}) {
-  const mail = tracked("mail", () => takeTime(40));
+/** Asserts the peak concurrency with which six deliveries run after their leases have lapsed so many times. */
+async function assertPeak(given: Given, { lapses, peak }: { lapses: number; peak: number }, settings: Settings = {}) {
+  const mail = tracked("mail", async () => {
+    await waitFor(() => mail.calls.peak >= peak, { what: `${peak} handlers at once` });
+    await takeTime(10);
+  });
   const outbox = given.outbox([mail.declared], { settings });
   await given.fire(outbox, ...mail.events(6));
   for (const minutes of upTo(lapses)) {
@@ -44,7 +47,7 @@ async function peakAfterLapses(given: Given, lapses: number, settings: Settings 
     await given.storage.claim({ worker: "crashed", receivers: [{ key: "mail", leaseMs: 1000 }], limit: 6, now });
   }
   assert.deepEqual(await deliverPending(outbox, { concurrency: 3, now: later({ hours: 1 }) }), { succeeded: 6 });
-  return mail.calls.peak;
+  assert.equal(mail.calls.peak, peak);
 }
 
 export const isolationCases: Cases = {
@@ -53,7 +56,9 @@ export const isolationCases: Cases = {
     await using relay = await start(given, ["a", "b", "c"], [healthy], { concurrency: 7 });
     await given.fire(relay.outbox, ...healthy.events(50));
     await waitFor(() => healthy.calls.started.length === 50, { what: "the healthy deliveries" });
-    assert.deepEqual(relay.running(), [4, 1, 1]);
+    // How the others share their slots depends on which rows were released first.
+    await waitFor(() => relay.running().every((count) => count > 0), { what: "a slot for each hung receiver" });
+    assert.ok(relay.running().reduce((sum, count) => sum + count) < 7, "the hung receivers leave a slot free");
   },
 
   "a healthy receiver does not wait for a slow receiver's backlog": async (given) => {
@@ -121,14 +126,14 @@ export const isolationCases: Cases = {
   },
 
   "deliveries run concurrently after one lapse": async (given) => {
-    assert.equal(await peakAfterLapses(given, 1), 3);
+    await assertPeak(given, { lapses: 1, peak: 3 });
   },
 
   "deliveries run alone after a second lapse": async (given) => {
-    assert.equal(await peakAfterLapses(given, 2), 1);
+    await assertPeak(given, { lapses: 2, peak: 1 });
   },
 
   "a delivery runs alone on its last chance, even after a single lapse": async (given) => {
-    assert.equal(await peakAfterLapses(given, 1, { maxLapses: 1 }), 1);
+    await assertPeak(given, { lapses: 1, peak: 1 }, { maxLapses: 1 });
   },
 };

@@ -153,7 +153,7 @@ export const keepSettledCases: Cases = {
     await waitFor(async () => (await quietReceivers(outbox)).length === 1, { what: "the success is written down" });
     const [stock, mail] = await quietReceivers(outbox, { now: later({ hours: 24 * 365 }) });
     assert.equal(mail!.lastSucceededAt, null);
-    assert.ok(Math.abs(stock!.lastSucceededAt!.getTime() - Date.now()) < 60_000);
+    given.assertNow(stock!.lastSucceededAt!);
   },
 
   "an ordered receiver continues after the previous row is deleted": async (given) => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { deliverPending, drainOutbox, type ReceiverOptions, runRelay, type Storage } from "../../../../mod.ts";
+import { deliverPending, drainOutbox, type ReceiverOptions, runRelay } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
-import { type Cases, type Given, later, rejection } from "../given.ts";
+import { withoutSlotTimeout } from "../../../support/manual_time.ts";
+import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
 const mailLane: ReceiverOptions = { lane: "mail" };
@@ -41,6 +42,7 @@ export const laneCases: Cases = {
 
   "a relay serves the default lane, a named lane, or all lanes with null": async (given) => {
     const outbox = threeLanes(given);
+    using _ = withoutSlotTimeout();
     const serve = async (lane?: string | null) => {
       await given.fire(outbox, order());
       return await runRelay(outbox, { passes: 1, ...(lane !== undefined && { lane }) });
@@ -87,21 +89,15 @@ export const laneCases: Cases = {
 
   "relays also orphan rows in the default lane": async (given) => {
     await given.fire(given.outbox([onOrder("gone", () => {}, mailLane)]), order());
-    let looks = 0;
-    const announce: Storage["announce"] = (announcement) => {
-      looks++;
-      return given.storage.announce(announcement);
-    };
-    const outbox = given.outbox([onOrder("stock"), onOrder("mail", () => {}, mailLane)], {
-      storage: given.changed({ announce }),
-      // A pass that takes over a sixth of this restarts the grace period.
-      settings: { orphanAfter: { milliseconds: 600 } },
+    const { outbox, clock } = clocked(given, [onOrder("stock"), onOrder("mail", () => {}, mailLane)], {
+      settings: { orphanAfter: { minutes: 3 } },
     });
-    await using _mail = await given.relay(outbox, { lane: "mail" });
-    // The scan runs three times per grace period.
-    await waitFor(() => looks > 9, { what: "the mail relay to look around for three graces" });
+    const mail = await given.relay(outbox, { lane: "mail" });
+    for (const _ of upTo(9)) await clock.step({ minutes: 1 });
+    await mail.stop();
     assert.equal((await given.row()).status, "pending");
     await using _all = await given.relay(outbox);
+    for (const _ of upTo(5)) await clock.step({ minutes: 1 });
     await waitFor(async () => (await given.row()).status === "orphaned", { what: "the default lane" });
   },
 

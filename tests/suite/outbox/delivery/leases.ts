@@ -1,51 +1,54 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deliverPending, fire, LeaseLost, type Outbox } from "../../../../mod.ts";
 import type { Storage } from "../../../../src/storage/storage.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
-import { type Cases, type Given, later, rejection } from "../given.ts";
+import { clocked, type WatchedClock } from "../clocked.ts";
+import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 
 const short = { lease: { milliseconds: 400 } };
 
-/** What another worker can take right now, by the database's own clock. */
-async function taken(given: Given): Promise<number> {
-  const receivers = [{ key: "stock", leaseMs: 60_000 }];
-  return (await (given.database.second ?? given.storage).claim({ worker: "other", receivers, limit: 10 })).length;
+/** What another worker can take at this time. */
+async function taken(given: Given, now: bigint): Promise<number> {
+  const request = { worker: "other", receivers: [{ key: "stock", leaseMs: 60_000 }], limit: 10, now };
+  return (await (given.database.second ?? given.storage).claim(request)).length;
+}
+
+/** Advances the clock by over two short leases, and checks that renewals keep every row from another worker. */
+async function outliveLease(given: Given, clock: WatchedClock): Promise<void> {
+  for (const _ of upTo(3)) {
+    clock.advance({ milliseconds: 300 });
+    const isRenewed = async () =>
+      (await given.rows()).every(({ leasedUntil }) => leasedUntil! >= clock.now() + 400_000n);
+    await waitFor(isRenewed, { what: "a renewal" });
+    assert.equal(await taken(given, clock.now()), 0);
+  }
 }
 
 const aborted = (signal: AbortSignal) => waitFor(() => signal.aborted, { what: "the signal to abort" });
 
 export const leaseCases: Cases = {
   "a receiver that takes longer than its lease keeps its row": async (given) => {
-    let others = 0;
-    const outbox = given.outbox([
+    const { outbox, clock } = clocked(given, [
       onOrder("stock", async (_, ctx) => {
-        const until = performance.now() + 1200;
-        while (performance.now() < until) {
-          others += await taken(given);
-          await takeTime(40);
-        }
+        await outliveLease(given, clock);
         assert.equal(ctx.signal.aborted, false);
       }, short),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
-    assert.equal(others, 0);
     assert.deepEqual([(await given.row()).lapses, (await given.row()).attempts], [0, 1]);
   },
 
   "rows waiting behind a slow receiver stay claimed": async (given) => {
-    let others = 0;
-    const outbox = given.outbox([
+    const { outbox, clock } = clocked(given, [
       onOrder("stock", async ({ orderId }) => {
-        if (orderId > 1) return;
-        await takeTime(900);
-        others += await taken(given);
+        if (orderId === 1) await outliveLease(given, clock);
       }, short),
     ]);
     await given.fire(outbox, order(1), order(2), order(3));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 3 });
-    assert.equal(others, 0);
     assert.deepEqual((await given.rows()).map((row) => row.lapses), [0, 0, 0]);
   },
 
@@ -66,6 +69,7 @@ export const leaseCases: Cases = {
   "a receiver that once used half its lease locks its rows up front": async (
     given,
   ) => {
+    using clock = new StoppedClock();
     const isAhead: boolean[] = [];
     const acknowledge: Storage["acknowledge"] = (fence, limits, within) => {
       isAhead.push(limits.success !== undefined);
@@ -74,8 +78,8 @@ export const leaseCases: Cases = {
     const outbox = given.outbox([
       onOrder("stock", async (_, ctx) => {
         await ctx.transaction();
-        await takeTime(250);
-      }, short),
+        clock.advance(6_000);
+      }, { lease: { seconds: 10 } }),
     ], { storage: given.changed({ acknowledge }) });
     await given.fire(outbox, order(1), order(2));
     assert.deepEqual(await deliverPending(outbox, { concurrency: 1 }), { succeeded: 2 });
@@ -194,19 +198,19 @@ export const leaseCases: Cases = {
   },
 
   "a receiver's custom lease is written before it runs": async (given) => {
-    const left: number[] = [];
+    const ends: bigint[] = [];
     const outbox = given.outbox([
       onOrder("long", async () => {
-        left.push(Number((await given.row("long")).leasedUntil! / 1000n) - Date.now());
+        ends.push((await given.row("long")).leasedUntil!);
       }, { lease: { minutes: 30 } }),
       onOrder("default", async () => {
-        left.push(Number((await given.row("default")).leasedUntil! / 1000n) - Date.now());
+        ends.push((await given.row("default")).leasedUntil!);
       }),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
-    assert.ok(left[0]! > 29 * 60_000 && left[0]! < 31 * 60_000, `${left[0]} ms`);
-    assert.ok(left[1]! > 50_000 && left[1]! < 65_000, `${left[1]} ms`);
+    given.assertNow(ends[0]!, 30 * 60_000);
+    given.assertNow(ends[1]!, 60_000);
   },
 
   "a row that lapsed too often is dead, without having been run": async (given) => {

@@ -209,7 +209,7 @@ export const limitCases: Cases = {
     const outbox = given.outbox([declare("a", hourly(9)), declare("b", { concurrency: 1 }), declare("free")]);
     await given.fire(outbox, ...events(3));
     await deliverPending(outbox, { batchSize: 1 });
-    assert.deepEqual(seen, ["a", "free", "b", "free", "a", "free", "b", "a", "b"]);
+    assert.deepEqual(seen, ["a", "b", "free", "a", "b", "free", "a", "b", "free"]);
   },
 
   "idle limited receivers are not claimed again until they have work": async (given) => {
@@ -225,7 +225,7 @@ export const limitCases: Cases = {
     const { outbox } = clocked(given, [...idle, busy], { storage });
     await given.fire(outbox, ...events(4));
     assert.deepEqual(await deliverPending(outbox, { batchSize: 1 }), { succeeded: 7 });
-    assert.deepEqual(claimed.slice(0, 8), ["a", "b", "c", "busy", "busy", "busy", "busy", "a"]);
+    assert.deepEqual(claimed.slice(0, 5), ["busy", "busy", "busy", "busy", "a"]);
   },
 
   "a relay serves several named lanes": async (given) => {

@@ -24,6 +24,7 @@ import {
   type TaskMessage,
   unblockKey,
 } from "../../../../mod.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
@@ -427,12 +428,13 @@ export const orderedCases: Cases = {
         return heads;
       },
     });
-    const { outbox } = clocked(given, [noting(ran)], { storage });
+    // A claim loop that is still awake would race the hand-overs, so the first delivery waits until it sleeps.
+    const untilAsleep = ({ n }: Step): unknown => n === 1 && clock.pass({ seconds: 0 }).then(() => claimed.length = 0);
+    const { outbox, clock } = clocked(given, [noting(ran, untilAsleep)], { storage, settings: { wake: "poll" } });
     await given.fire(outbox, ...of("a", ...upTo(20)));
     await using _relay = await given.relay(outbox);
     await waitFor(() => ran.length === 20, { what: "the key to drain" });
-    // Wake-ups at startup can add a few.
-    assert.ok(claimed.length < 30, `rows per claim: ${claimed}`);
+    assert.deepEqual(claimed.slice(0, 19), Array(19).fill(1));
   },
 
   "large payloads are spread over several claims": async (given) => {
@@ -476,6 +478,7 @@ export const orderedCases: Cases = {
   },
 
   "a handler still running after its timeout holds its key": async (given) => {
+    using timeout = new ManualTimeout();
     const ran: string[] = [];
     const goOn = Promise.withResolvers<void>();
     let running = 0;
@@ -488,11 +491,13 @@ export const orderedCases: Cases = {
         if (ran.length === 1) await goOn.promise;
         running--;
         ran.push(`end ${n}`);
-      }, { ...ordered, timeout: { seconds: 2 } })],
+      }, { ...ordered, timeout: timeout.duration })],
       settings: { backoff: { base: { milliseconds: 1 }, cap: { milliseconds: 1 } }, poll: { milliseconds: 20 } },
     });
     await given.fire(outbox, ...of("a", 1, 2));
     await using _relay = await given.relay(outbox);
+    await waitFor(() => running === 1, { what: "the handler" });
+    timeout.expire();
     await waitFor(async () => (await given.rows())[0]!.attempts === 1, { what: "the attempt to time out" });
     await waitFor(async () => (await given.rows())[0]!.claimedAt !== null, { what: "the row to be claimed again" });
     goOn.resolve();

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { deliverPending } from "../../../../mod.ts";
+import { DatabaseUnreachable, deliverPending, pause, type Storage } from "../../../../mod.ts";
 import { createHealthApp } from "../../../../src/http/mod.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { dialectOf } from "../../storage/dialect.ts";
 import type { OpenDatabase } from "../../storage/harness.ts";
-import type { Cases } from "../given.ts";
+import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
@@ -38,7 +38,95 @@ async function statuses({ storage }: OpenDatabase) {
   return (await storage.findDeliveries({})).map((row) => `${row.receiverKey} ${row.status}`).sort();
 }
 
+/** Starts a relay whose outcomes fail until `repair`, and resolves once a claimed delivery is waiting for that. */
+async function relayInOutage(given: Given) {
+  let isFull = true;
+  const settle: Storage["settle"] = (...args) =>
+    isFull ? Promise.reject(new Error("full")) : given.storage.settle(...args);
+  const ran: string[] = [];
+  const hasFailed = () => /could not record/.test(given.logs.everything);
+  // The second holds the slot until the first outcome has failed, so the third is the one that waits.
+  const mail = onOrder("mail", async (_, ctx) => {
+    if (ran.push(ctx.deliveryId) === 2) await waitFor(hasFailed, { what: "the write to fail" });
+  });
+  const stack = new AsyncDisposableStack();
+  const outbox = given.outbox([mail], { storage: given.changed({ settle }) });
+  await given.fire(outbox, order(), order(), order());
+  const relay = stack.use(await given.relay(outbox, { concurrency: 1 }));
+  const repair = () => void (isFull = false);
+  stack.defer(repair);
+  await waitFor(hasFailed, { what: "the write to fail" });
+  await takeTime(100);
+  return { outbox, relay, ran, repair, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
 export const rejectedOutcomeCases: Cases = {
+  "a receiver that waits for its transaction fails readiness, but does not hold up the others": async (given) => {
+    const storage = given.changed({
+      acknowledge: () => Promise.reject(new DatabaseUnreachable("open a transaction", "here", undefined)),
+    });
+    let mails = 0;
+    const ledger = onOrder("ledger", async (_, ctx) => void await ctx.transaction(), { concurrency: 1 });
+    const outbox = given.outbox([ledger, onOrder("mail", () => void mails++)], { storage });
+    await given.fire(outbox, order());
+    await using _relay = await given.relay(outbox, { concurrency: 4 });
+    await waitFor(() => /could not open the transaction/.test(given.logs.everything), { what: "the wait" });
+    await given.fire(outbox, order());
+    // With a single slot, the waiting receiver holds it.
+    if (storage.capabilities.maxConcurrency > 1) await waitFor(() => mails === 2, { what: "the second mail" });
+    assert.equal((await createHealthApp(outbox).request("/readyz")).status, 503);
+  },
+
+  "a delivery that waits for the end of an outage is released when the relay stops": async (given) => {
+    await using outage = await relayInOutage(given);
+    const started = outage.ran.length;
+    const stopped = outage.relay.stop();
+    outage.repair();
+    assert.deepEqual(await stopped, { succeeded: started });
+    assert.equal(outage.ran.length, started);
+  },
+
+  "a delivery that waits for the end of an outage does not start if it was paused meanwhile": async (given) => {
+    await using outage = await relayInOutage(given);
+    const started = outage.ran.length;
+    await pause(outage.outbox, { receiver: "mail" });
+    outage.repair();
+    await waitFor(async () => (await given.storage.health()).claimed === 0, { what: "the claims to end" });
+    assert.equal(outage.ran.length, started);
+  },
+
+  "a relay that cannot record an outcome renews its claim, and starts no claimed delivery": async (given) => {
+    let isFull = true;
+    const renewed = new Set<string>();
+    const storage = given.changed({
+      settle: (...args) => isFull ? Promise.reject(new Error("full")) : given.storage.settle(...args),
+      renew(renewals, now) {
+        for (const { fence } of renewals) renewed.add(fence.id);
+        return given.storage.renew(renewals, now);
+      },
+    });
+    const ran: string[] = [];
+    const gate = Promise.withResolvers<void>();
+    const mail = onOrder("mail", async (_, ctx) => {
+      // The second holds the slot until the first outcome has failed.
+      if (ran.push(ctx.deliveryId) === 2) await gate.promise;
+    }, { lease: { seconds: 3 } });
+    const outbox = given.outbox([mail], { storage });
+    await given.fire(outbox, order(), order(), order());
+    await using relay = await given.relay(outbox, { concurrency: 1 });
+    using _repair = { [Symbol.dispose]: () => (isFull = false, gate.resolve()) };
+    await waitFor(() => /could not record/.test(given.logs.everything), { what: "the write to fail" });
+    const started = ran.length;
+    renewed.clear();
+    gate.resolve();
+    await waitFor(() => ran.every((id) => renewed.has(id)), { what: "the renewal" });
+    assert.equal(ran.length, started);
+    isFull = false;
+    await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all three" });
+    assert.deepEqual(await relay.stop(), { succeeded: 3 });
+    assert.equal(ran.length, 3);
+  },
+
   "deliverPending records the other outcomes and throws a constraint's error": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();

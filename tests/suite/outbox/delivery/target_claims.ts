@@ -78,16 +78,15 @@ export const targetClaimCases: Cases = {
     assert.ok(claims <= count / 100 + 2, `${claims} claims`);
   },
 
-  "a relay uses ordinary claims for one-row targets, and still delivers a backlog behind them": async (given) => {
+  "a relay delivers a backlog behind many one-row targets": async (given) => {
     await fireTo(given, range(600).map(String), 1);
     await fireTo(given, ["acme"], 120);
-    let [delivered, ordinary] = [0, 0];
-    const storage = given.changed({ claim: (request) => (ordinary++, given.storage.claim(request)) });
-    const { outbox, clock } = clocked(given, [onOrder("hooks", () => void delivered++, both)], { storage });
+    let delivered = 0;
+    const { outbox, clock } = clocked(given, [onOrder("hooks", () => void delivered++, both)]);
     clock.advance({ seconds: 5 });
     await using _relay = await given.relay(outbox);
     await waitFor(() => delivered === 720, { what: "all targets" });
-    assert.ok(ordinary > 0);
+    assert.ok((await given.rows()).every(({ lapses }) => lapses === 0));
   },
 
   "many targets with a backlog each are claimed by target": async (given) => {

@@ -18,6 +18,8 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../../mod.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
+import { clocked } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
@@ -130,7 +132,7 @@ export const taskSiteCases: Cases = {
     assert.equal(await deliverTask(outbox, message), "failed");
     const row = await given.row();
     assert.deepEqual([row.status, row.attempts, row.lastError], ["failed", 1, "Error: no luck"]);
-    assert.ok(row.availableAt > microseconds(later({ minutes: 4 })));
+    given.assertNow(row.availableAt, 300_000);
     assert.deepEqual(await deliverPending(outbox, { now: later({ minutes: 20 }) }), {});
     assert.equal(await deliverTask(outbox, queue.messages[1]!), "dead");
     assert.deepEqual(failures.map(({ attempt, status }) => [attempt, status]), [[1, "failed"], [2, "dead"]]);
@@ -158,25 +160,20 @@ export const taskSiteCases: Cases = {
   },
 
   "an enqueued row gets the receiver's lease": async (given) => {
-    const leaseMs = 1_800_000;
-    const starts: number[] = [];
-    const outbox = given.outbox([onOrder("mail", () => {}, task({ lease: { milliseconds: leaseMs } }))], {
+    const left: bigint[] = [];
+    const { outbox, clock } = clocked(given, [onOrder("mail", () => {}, task({ lease: { minutes: 30 } }))], {
       tasks: {
         enqueue: async ({ deliveryId }) => {
           const [row] = await given.storage.findDeliveries({ deliveryId });
-          starts.push(Number(row!.leasedUntil! / 1000n) - leaseMs);
-          await takeTime(400);
+          left.push(row!.leasedUntil! - clock.now());
+          clock.advance({ minutes: 1 });
         },
       },
     });
     await given.fire(outbox, order(1), order(2), order(3));
-    const before = Date.now();
     await deliverPending(outbox);
-    // The rows are claimed together and enqueued in turn, so only a renewal gives each a later lease.
-    for (const [n, at] of starts.entries()) {
-      assert.ok(at >= before + n * 400 - 350 && at <= Date.now(), `${at - before} ms`);
-    }
-    assert.equal(starts.length, 3);
+    // The rows are claimed together and enqueued in turn, so only a renewal gives each a whole lease.
+    assert.deepEqual(left, Array(3).fill(1_800_000_000n));
   },
 
   "an enqueued row is parked until its lease ends": async (given) => {
@@ -192,8 +189,8 @@ export const taskSiteCases: Cases = {
 
   "the relay's process stops renewing an enqueued row": async (given) => {
     const queue = new Queue();
-    const outbox = given.outbox([
-      onOrder("mail", () => {}, task({ lease: { milliseconds: 2400 } })),
+    const { outbox, clock } = clocked(given, [
+      onOrder("mail", () => {}, task({ lease: { milliseconds: 600 } })),
       onOrder("stock"),
     ], { tasks: queue });
     await given.fire(outbox, order());
@@ -201,9 +198,9 @@ export const taskSiteCases: Cases = {
     await waitFor(() => queue.texts.length === 1, { what: "the hand-over" });
     const { leasedUntil } = await given.row("mail");
     const { storage } = outbox;
-    // Past a third of the lease, when renewals would have come.
-    const until = performance.now() + 1100;
-    while (performance.now() < until) {
+    // Renewals come every third of the lease, from a timer or with a commit.
+    for (const _ of upTo(6)) {
+      clock.advance({ milliseconds: 50 });
       await storage.transaction((tx) => given.note(tx.client, "a commit"));
       await takeTime(50);
     }
@@ -401,20 +398,21 @@ export const taskSiteCases: Cases = {
 
   "a task that takes longer than its lease keeps its row": async (given) => {
     let ran = 0;
-    const { outbox, queue, message } = await handedOver(given, [
-      onOrder("mail", async () => {
-        ran++;
-        await takeTime(1000);
-      }, task({ lease: { milliseconds: 400 } })),
-    ]);
-    const working = deliverTask(outbox, message);
-    await waitFor(() => ran === 1, { what: "the receiver" });
-    const until = performance.now() + 700;
-    while (performance.now() < until) {
-      assert.deepEqual(await deliverPending(outbox), {});
-      await takeTime(50);
-    }
-    assert.equal(await working, "succeeded");
+    const queue = new Queue();
+    const work = async () => {
+      ran++;
+      for (const _ of upTo(3)) {
+        clock.advance({ milliseconds: 300 });
+        await waitFor(async () => (await given.row()).leasedUntil! >= clock.now() + 400_000n, { what: "a renewal" });
+        assert.deepEqual(await deliverPending(relay, { now: clock.date }), {});
+      }
+    };
+    const receivers = [onOrder("mail", work, task({ lease: { milliseconds: 400 } }))];
+    const relay = given.outbox(receivers, { tasks: queue });
+    const { outbox, clock } = clocked(given, receivers, { tasks: queue });
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), {});
+    assert.equal(await deliverTask(outbox, queue.messages[0]!), "succeeded");
     assert.deepEqual([ran, queue.texts.length], [1, 1]);
   },
 
@@ -431,13 +429,12 @@ export const taskSiteCases: Cases = {
       },
     });
     await given.fire(outbox, order());
-    const now = later({ minutes: 1 });
     for (const minutes of [1, 2]) {
-      await deliverPending(outbox, { now: later({ minutes }) });
+      const now = later({ minutes });
+      await deliverPending(outbox, { now });
       const row = await given.row("mail");
       assert.deepEqual([row.status, row.attempts, row.lastError], ["pending", 0, null]);
-      const waitMs = Number(row.availableAt / 1000n) - now.getTime() - (minutes - 1) * 60_000;
-      assert.ok(Math.abs(waitMs - 40_000) < 5000, `${waitMs} ms`);
+      assert.equal(row.availableAt, microseconds(now) + 40_000_000n);
     }
     assert.equal(queue.texts.length, 0);
     await deliverPending(outbox, { now: later({ minutes: 3 }) });
@@ -449,12 +446,13 @@ export const taskSiteCases: Cases = {
   },
 
   "a hung backend times out at the lease, even if it ignores its signal": async (given) => {
+    using timeout = new ManualTimeout();
     const signals: AbortSignal[] = [];
-    const outbox = given.outbox([onOrder("mail", () => {}, task({ lease: { milliseconds: 150 } }))], {
+    const outbox = given.outbox([onOrder("mail", () => {}, task({ lease: timeout.duration }))], {
       tasks: {
         enqueue: (_, { signal }) => {
           signals.push(signal);
-          return new Promise(() => {});
+          return timeout.hang();
         },
       },
     });
@@ -466,13 +464,15 @@ export const taskSiteCases: Cases = {
   },
 
   "a synchronous backend blocks nothing once the task has taken the row": async (given) => {
+    using timeout = new ManualTimeout();
     const gate = Promise.withResolvers<void>();
     const started = Promise.withResolvers<void>();
     const receivers = [
       onOrder("mail", () => {
         started.resolve();
         return gate.promise;
-      }, task({ lease: { milliseconds: 600 } })),
+        // Renewals come every third of the lease.
+      }, task({ lease: { milliseconds: 3 * timeout.duration.milliseconds } })),
     ];
     const worker = given.outbox(receivers, {
       storage: given.database.second ?? given.storage,
@@ -490,8 +490,10 @@ export const taskSiteCases: Cases = {
       },
     });
     await given.fire(outbox, order());
-    assert.deepEqual(await deliverPending(outbox), {}); // although the receiver has not returned
+    const delivering = deliverPending(outbox);
     await started.promise;
+    timeout.expire();
+    assert.deepEqual(await delivering, {}); // although the receiver has not returned
     assert.equal(ended!.aborted, false);
     gate.resolve();
     assert.equal(await working, "succeeded");

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, fire, receiver, ReceiverTimeout } from "../../../../mod.ts";
+import { turn } from "../../../support/fake_time.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 
-const timeout = { timeout: { milliseconds: 60 } };
+const short = { timeout: { milliseconds: 60 } };
 const forEver = () => new Promise<never>(() => {});
 
 let isAway = false;
@@ -32,7 +34,7 @@ export const timeoutCases: Cases = {
   "a hung receiver fails and the next delivery runs": async (given) => {
     const ran: number[] = [];
     const outbox = given.outbox([
-      onOrder("hangs", forEver, timeout),
+      onOrder("hangs", forEver, short),
       onOrder("next", ({ orderId }) => ran.push(orderId)),
     ]);
     await given.fire(outbox, order());
@@ -50,7 +52,7 @@ export const timeoutCases: Cases = {
         await new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));
         reasons.push(signal.reason);
         throw signal.reason;
-      }, timeout),
+      }, short),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { failed: 1 });
@@ -60,13 +62,14 @@ export const timeoutCases: Cases = {
   },
 
   "a timeout rolls back the transaction and schedules a retry": async (given) => {
+    using timeout = new ManualTimeout();
     let runs = 0;
     const outbox = given.outbox([
       onOrder("hangs", async (_, ctx) => {
         const { client } = await ctx.transaction();
         await given.note(client, `attempt ${++runs}`);
-        if (runs === 1) await forEver();
-      }, { timeout: { milliseconds: 1500 } }),
+        if (runs === 1) await timeout.hang();
+      }, { timeout: timeout.duration }),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { failed: 1 });
@@ -77,11 +80,13 @@ export const timeoutCases: Cases = {
   },
 
   "operations after the timeout are rejected": async (given) => {
+    using timeout = new ManualTimeout();
     const late = Promise.withResolvers<void>();
     const errors: Promise<string>[] = [];
     const outbox = given.outbox([
       onOrder("hangs", async (_, ctx) => {
         const tx = await ctx.transaction();
+        timeout.expire();
         await late.promise;
         const tried = [
           async () => await given.note(tx.client, "late"),
@@ -89,8 +94,7 @@ export const timeoutCases: Cases = {
           () => fire(tx, StockReserved({ orderId: 2 })),
         ];
         for (const attempt of tried) errors.push(attempt().then(() => "done", (error) => String(error)));
-        // Long enough for a busy machine to have opened the transaction by then.
-      }, { timeout: { milliseconds: 1500 }, maxAttempts: 1 }),
+      }, { timeout: timeout.duration, maxAttempts: 1 }),
     ], { events: [StockReserved] });
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { dead: 1 });
@@ -103,10 +107,10 @@ export const timeoutCases: Cases = {
   },
 
   "null disables the timeout": async (given) => {
+    using timeout = new ManualTimeout();
     const outbox = given.outbox([
-      onOrder("slow", () => waitFor(() => performance.now() > end, { what: "the time to pass" }), { timeout: null }),
-    ], { settings: { timeout: { milliseconds: 30 } } });
-    const end = performance.now() + 150;
+      onOrder("slow", () => turn().then(() => timeout.expire()).then(turn), { timeout: null }),
+    ], { settings: { timeout: timeout.duration } });
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
   },
@@ -124,7 +128,7 @@ export const timeoutCases: Cases = {
   },
 
   "a hung schema fails without blocking others": async (given) => {
-    const outbox = given.outbox([receiver(Asked, "asks", () => {}, timeout), onOrder("next")]);
+    const outbox = given.outbox([receiver(Asked, "asks", () => {}, short), onOrder("next")]);
     await whileAway(async (leave) => {
       await given.fire(outbox, Asked({}), order());
       leave();
@@ -158,7 +162,7 @@ export const timeoutCases: Cases = {
       onOrder("hangs", async (_, { signal }) => {
         await waitFor(() => signal.aborted, { what: "the timeout" });
         throw new Error("too late to matter");
-      }, timeout),
+      }, short),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { failed: 1 });
@@ -169,7 +173,7 @@ export const timeoutCases: Cases = {
     const outbox = given.outbox([
       onOrder("a", forEver, { timeout: { milliseconds: 60 } }),
       onOrder("b", forEver, { timeout: { milliseconds: 30 } }),
-      onOrder("c", () => {}, { timeout: { milliseconds: 500 } }),
+      onOrder("c", () => {}, { timeout: { minutes: 1 } }),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox, { concurrency: 3 }), { failed: 2, succeeded: 1 });

@@ -53,9 +53,17 @@ export const afterCommitCases: Cases = {
 
   "close is idempotent and runs on disposal": async (given) => {
     await using database = await given.fresh();
-    await using outbox = createOutbox({ storage: database.storage, receivers: [onOrder("stock")] });
+    let closes = 0;
+    const storage = given.changed({ close: () => (closes++, database.storage.close()) }, database.storage);
+    const outbox = createOutbox({ storage, receivers: [onOrder("stock")] });
+    await outbox[Symbol.asyncDispose]();
+    assert.equal(closes, 1);
     await Promise.all([outbox.close(), outbox.close()]);
-    await outbox.close();
+    assert.equal(closes, 1);
+
+    const other = createOutbox({ storage, receivers: [] });
+    await Promise.all([other.close(), other.close(), other[Symbol.asyncDispose]()]);
+    assert.equal(closes, 2);
   },
 
   "a closed outbox rejects all calls": async (given) => {

@@ -46,7 +46,7 @@ export const firingCases: Cases = {
       trace: null,
     });
     assert.deepEqual(JSON.parse(payload), { sku: "a'\"ü", to: null });
-    assert.ok(Math.abs(Number(occurredAt / 1000n) - Date.now()) < 60_000);
+    given.assertNow(occurredAt);
   },
 
   "ids are increasing UUIDv7s": async (given) => {

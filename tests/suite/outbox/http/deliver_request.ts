@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { deliverPending, event, receiver } from "../../../../mod.ts";
+import { event, receiver } from "../../../../mod.ts";
 import { coreOf, type Outbox } from "../../../../src/core.ts";
 import { createHealthApp, type CreateHealthAppOptions, type DeliverAnswer } from "../../../../src/http/mod.ts";
 import { turn } from "../../../support/fake_time.ts";
+import { ManualTimeout, StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
@@ -104,11 +105,13 @@ export const deliverRequestCases: Cases = {
   "responds by the deadline if a claim hangs, and close waits for it": async (
     given,
   ) => {
+    using timeout = new ManualTimeout();
     const gate = Promise.withResolvers<void>();
     let claims = 0;
     const storage = given.changed({
       claim: async (...request) => {
         claims++;
+        timeout.expire();
         await gate.promise;
         return await given.storage.claim(...request);
       },
@@ -116,9 +119,9 @@ export const deliverRequestCases: Cases = {
     });
     const outbox = given.outbox([onOrder("stock")], { storage });
     await given.fire(outbox, order());
-    const response = await post(outbox, "/deliver?deadline=300ms", `Bearer ${token}`);
+    const response = await post(outbox, "/deliver?deadline=240s", `Bearer ${token}`);
     assert.equal(response.status, 503);
-    const problem = "the deadline of 0.3 s has passed and work is still running: " +
+    const problem = "the deadline of 240 s has passed and work is still running: " +
       "a receiver takes longer than that, or the database does not answer";
     assert.deepEqual(await response.json(), { status: "late", problem });
     assert.equal(claims, 1);
@@ -134,11 +137,14 @@ export const deliverRequestCases: Cases = {
   },
 
   "starts nothing after the deadline": async (given) => {
+    using timeout = new ManualTimeout();
+    using clock = new StoppedClock();
     const gate = Promise.withResolvers<void>();
     const looked = Promise.withResolvers<void>();
     let claims = 0;
     const storage = given.changed({
       pendingMigrations: async () => {
+        void timeout.hang();
         await gate.promise;
         return await given.storage.pendingMigrations().finally(looked.resolve);
       },
@@ -149,8 +155,9 @@ export const deliverRequestCases: Cases = {
     });
     const outbox = given.outbox([onOrder("stock")], { storage });
     await given.fire(outbox, order());
-    const response = await post(outbox, "/deliver?deadline=50ms", `Bearer ${token}`);
+    const response = await post(outbox, "/deliver?deadline=240s", `Bearer ${token}`, { timeout: { hours: 1 } });
     assert.deepEqual([response.status, (await response.json() as { status: string }).status], [503, "late"]);
+    clock.advance(timeout.duration.milliseconds);
     gate.resolve();
     await looked.promise;
     await turn();
@@ -171,20 +178,14 @@ export const deliverRequestCases: Cases = {
   },
 
   "releases the rest of a claim when time runs short": async (given) => {
+    using clock = new StoppedClock();
     let runs = 0;
-    const outbox = given.outbox([
-      onOrder("slow", async () => {
-        runs++;
-        await takeTime(250);
-      }),
-    ]);
+    const outbox = given.outbox([onOrder("slow", () => (runs++, clock.advance(4_000)))]);
     await given.fire(outbox, ...upTo(20).map(order));
-    await deliverPending(outbox, { limit: 1 });
-    deliveryStateOf(coreOf(outbox, "inspect it")).trackDurations().note("slow", 250);
-    const answer = await delivered(outbox, "?deadline=3s", { concurrency: 1 });
-    assert.equal(answer.more, true);
-    assert.ok(answer.counts.succeeded >= 1 && answer.counts.succeeded <= 9, `${answer.counts.succeeded} in 2.4 s`);
-    assert.equal(answer.counts.succeeded + 1, runs);
+    deliveryStateOf(coreOf(outbox, "inspect it")).trackDurations().note("slow", 4_000);
+    // The last five seconds are reserved for maintenance, which leaves time for seven runs.
+    const answer = await delivered(outbox, "?deadline=35s", { concurrency: 1 });
+    assert.deepEqual([answer.counts.succeeded, runs, answer.more], [7, 7, true]);
     const rest = (await given.rows()).filter(({ status }) => status !== "succeeded");
     assert.ok(rest.every(({ status, attempts, lapses }) => status === "pending" && attempts === 0 && lapses === 0));
   },

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, NotYet, RetryAfter } from "../../../../mod.ts";
 import { createHealthApp } from "../../../../src/http/mod.ts";
+import { ManualTimeout, StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
@@ -66,7 +67,8 @@ export const metricsCases: Cases = {
   },
 
   "measures duration and lag in seconds": async (given) => {
-    const { outbox, clock } = clocked(given, [onOrder("slow", () => takeTime(60))]);
+    using stopped = new StoppedClock();
+    const { outbox, clock } = clocked(given, [onOrder("slow", () => stopped.advance(60))]);
     const app = createHealthApp(outbox);
     await given.fire(outbox, order());
     clock.advance({ minutes: 2 });
@@ -74,8 +76,7 @@ export const metricsCases: Cases = {
     const seen = await scrape(app);
     const ran = seen.get('owed_attempt_duration_seconds_sum{receiver="slow"}')!;
     const waited = seen.get('owed_delivery_lag_seconds_sum{receiver="slow"}')!;
-    assert.ok(ran >= 0.05 && ran < 5, `${ran} s`);
-    assert.ok(waited >= 120 && waited < 130, `${waited} s`);
+    assert.deepEqual([ran, waited], [0.06, 120]);
     assert.equal(seen.get('owed_delivery_lag_seconds_bucket{le="60",receiver="slow"}'), 0);
     assert.equal(seen.get('owed_delivery_lag_seconds_bucket{le="300",receiver="slow"}'), 1);
   },
@@ -100,7 +101,7 @@ export const metricsCases: Cases = {
     assert.equal(sum("owed_deliveries_dead"), 1);
     assert.equal(sum("owed_deliveries_owed") + sum("owed_deliveries_dead"), 3);
     const ages = ["idle", "mail"].map((one) => seen.get(`owed_oldest_owed_age_seconds{receiver="${one}"}`)!);
-    assert.ok(Math.max(...ages) >= 90 && Math.max(...ages) < 95, `${ages}`);
+    assert.equal(Math.max(...ages), 90);
   },
 
   "unregistered receivers share one label": async (given) => {
@@ -143,6 +144,7 @@ export const metricsCases: Cases = {
   },
 
   "a database failure sets owed_up to 0 and omits only the gauges": async (given) => {
+    using timeout = new ManualTimeout();
     let health = given.storage.health.bind(given.storage);
     let asked = 0;
     const storage = given.changed({
@@ -152,7 +154,7 @@ export const metricsCases: Cases = {
       },
     });
     const outbox = given.outbox([onOrder("stock")], { storage });
-    const app = createHealthApp(outbox, { timeout: { milliseconds: 20 }, maxAge: { milliseconds: 1 } });
+    const app = createHealthApp(outbox, { timeout: timeout.duration, maxAge: { milliseconds: 1 } });
     const gauge = 'owed_deliveries_owed{receiver="stock"}';
     await given.fire(outbox, order());
     await waitFor(async () => (await scrape(app)).get(gauge) === 1, { what: "the gauge" });
@@ -163,8 +165,33 @@ export const metricsCases: Cases = {
     assert.equal(failed.get('owed_events_fired_total{event="orders.placed"}'), 1);
     const before = asked;
     health = () => new Promise(() => {});
-    for (const _ of [1, 2, 3]) assert.equal((await scrape(app)).get("owed_up"), 0);
+    for (const _ of [1, 2, 3]) {
+      assert.equal((await timeout.expiring(scrape(app))).get("owed_up"), 0);
+    }
     assert.equal(asked, before + 1, "Scrapes do not pile up");
+  },
+
+  "a slow gauge query is served by the next scrape, with its age": async (given) => {
+    let answer = Promise.withResolvers<void>();
+    let answered = 0;
+    const storage = given.changed({
+      health: (now) => answer.promise.then(() => given.storage.health(now)).finally(() => answered++),
+    });
+    const { outbox, clock } = clocked(given, [onOrder("stock")], { storage });
+    const app = createHealthApp(outbox, { timeout: { milliseconds: 1 }, maxAge: { milliseconds: 1 } });
+    const names = ["owed_up", 'owed_deliveries_owed{receiver="stock"}', "owed_gauges_age_seconds"];
+    const read = async () => {
+      const metrics = await scrape(app);
+      return names.map((name) => metrics.get(name));
+    };
+    await given.fire(outbox, order());
+    assert.deepEqual(await read(), [0, undefined, undefined]);
+
+    answer.resolve();
+    answer = Promise.withResolvers();
+    clock.advance({ minutes: 2 });
+    await waitFor(async () => String(await read()) === "0,1,120", { what: "the late result" });
+    assert.equal(answered, 1);
   },
 
   "reports relay loops and the last database response": async (given) => {
@@ -175,8 +202,7 @@ export const metricsCases: Cases = {
     await given.fire(outbox, order());
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the delivery" });
     const seen = await scrape(app);
-    const age = Date.now() / 1000 - seen.get("owed_relay_last_success_timestamp_seconds")!;
-    assert.ok(age >= -1 && age < 20, `${age} s`);
+    given.assertNow(seen.get("owed_relay_last_success_timestamp_seconds")! * 1000);
     assert.ok(seen.get('owed_relay_loop_ticks_total{loop="deliver"}')! > 0);
     assert.ok(seen.get('owed_relay_loop_ticks_total{loop="upkeep"}')! > 0);
   },

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { createHealthApp } from "../../../../src/http/mod.ts";
+import { ManualTimeout } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
@@ -116,6 +117,7 @@ export const probeCases: Cases = {
   },
 
   "probes of a hung database respond in time and share one query": async (given) => {
+    using timeout = new ManualTimeout();
     const answers = Promise.withResolvers<never[]>();
     let asked = 0;
     const storage = given.changed({
@@ -124,11 +126,11 @@ export const probeCases: Cases = {
         return answers.promise;
       },
     });
-    const app = createHealthApp(given.outbox([], { storage }), { timeout: { milliseconds: 30 } });
-    const all = await Promise.all([probe(app, "/readyz"), probe(app, "/readyz"), probe(app, "/healthz")]);
-    const problem = "the database does not answer (timed out after 30 ms)";
+    const app = createHealthApp(given.outbox([], { storage }), { timeout: timeout.duration });
+    const all = await timeout.expiring(Promise.all(["/readyz", "/readyz", "/healthz"].map((path) => probe(app, path))));
+    const problem = "the database does not answer (timed out after 240000 ms)";
     for (const one of all) assert.deepEqual(one, [503, { status: "unavailable", problem }]);
-    assert.equal((await probe(app, "/readyz"))[0], 503);
+    assert.equal((await timeout.expiring(probe(app, "/readyz")))[0], 503);
     assert.equal(asked, 1);
     answers.resolve([]);
     assert.equal((await probe(app, "/readyz"))[0], 200);
@@ -151,6 +153,7 @@ export const probeCases: Cases = {
     await using _relay = await given.relay(outbox);
     const problem = "this process may not update deliveries";
     assert.deepEqual(await probe(app, "/readyz"), [503, { status: "unavailable", problem }]);
+    await waitFor(() => asked >= 2, { what: "the relay's own check" });
     const before = asked;
     for (const _ of [1, 2, 3]) assert.equal((await probe(app, "/readyz"))[0], 503);
     assert.equal(asked, before, "Probes come in by the clock, and rights change seldom");

@@ -19,6 +19,7 @@ import {
 } from "../../../../mod.ts";
 import { type Cases, type Given, later } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced } from "../samples.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 
 const refused = Object.assign(new Error("port 'closed' 🧾\0"), { code: "ECONNREFUSED" });
 const fetchFailed = new TypeError("fetch failed", { cause: new AggregateError([refused, "no route"]) });
@@ -49,12 +50,10 @@ async function afterThrowing(given: Given, errors: Error[]): Promise<readonly Fa
 
 export const attemptHistoryCases: Cases = {
   "stores the time, duration, relay and whole error, with or without a transaction": async (given) => {
-    let ranMs = 0;
+    using clock = new StoppedClock();
     const outbox = given.outbox([
-      onOrder("plain", async () => {
-        const startedAt = performance.now();
-        await given.rows();
-        ranMs = performance.now() - startedAt;
+      onOrder("plain", () => {
+        clock.advance(70);
         throw fetchFailed;
       }, { maxAttempts: 1 }),
       onOrder("writing", (_, ctx) => ctx.transaction().then(() => Promise.reject(fetchFailed)), { maxAttempts: 1 }),
@@ -62,11 +61,12 @@ export const attemptHistoryCases: Cases = {
     const [id] = await given.fire(outbox, order());
     await deliverPending(outbox);
     const { deliveries } = (await showEvent(outbox, id!))!;
-    assert.ok(deliveries[0]!.failures![0]!.durationMs >= Math.floor(ranMs));
+    assert.deepEqual(deliveries.map(({ failures }) => failures![0]!.durationMs), [70, 0]);
     for (const { failures, claimedBy, claimedAt, lastError } of deliveries) {
       assert.deepEqual(summary(failures!), ["#1 dead 1"]);
       const { at, worker, error } = failures![0]!;
-      assert.ok(at >= claimedAt! && at < later({ minutes: 1 }));
+      assert.ok(at >= claimedAt!);
+      given.assertNow(at);
       assert.equal(worker, claimedBy);
       assert.match(error.stack!, /^at .*attempt_history\.ts/);
       assert.deepEqual(error.cause!.errors!.map(({ message, code }) => [message, code]), [

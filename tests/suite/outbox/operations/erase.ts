@@ -20,7 +20,7 @@ import {
   retryParked,
   showEvent,
 } from "../../../../mod.ts";
-import { Preview } from "../../../../src/operations/preview.ts";
+import { Preview } from "../../../../src/operations/shared/preview.ts";
 import { ERASURE_ROWS } from "../../../../src/storage/sql/erasure.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { again, billing, comeDue, states } from "../../consuming/given.ts";
@@ -207,7 +207,7 @@ export const eraseCases: Cases = {
       });
     }
     assert.deepEqual(await counts(outbox, { eventIds: [] }), NONE);
-    const old = given.outbox([], { storage: given.changed({ operations: {} as never }) });
+    const old = given.outbox([], { storage: given.changed({ operations: {} as never, migrations: [] }) });
     await assert.rejects(erase(old, ZOE), /lacks operations.erasure/);
   },
 
@@ -223,6 +223,7 @@ export const eraseCases: Cases = {
       const running = { ...NONE, events: 1, deliveries: 1, running: 1 };
       assert.deepEqual(await counts(outbox, { ...ZOE, dryRun: true }), running);
       assert.deepEqual(await counts(outbox, ZOE), running);
+      await given.storage.operations.erasure!.finishEvents([id]);
       assert.deepEqual(await tracesOf(given, "zoe"), [
         "deliveries.order_key",
         // Generated from the order key.

@@ -12,8 +12,8 @@ import {
   retryNow,
   showEvent,
 } from "../../../../mod.ts";
-import { fingerprintOf } from "../../../../src/operations/fingerprint.ts";
-import { LISTED_STATUSES, type ListedStatus } from "../../../../src/operations/list_deliveries.ts";
+import { fingerprintOf } from "../../../../src/operations/shared/fingerprint.ts";
+import { LISTED_STATUSES, type ListedStatus } from "../../../../src/operations/inspect/list_deliveries.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 

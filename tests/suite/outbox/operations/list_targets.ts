@@ -13,7 +13,7 @@ import {
   resume,
   RetryAfter,
 } from "../../../../mod.ts";
-import { LOST_AFTER_MS, type RelayReport } from "../../../../src/operations/workers.ts";
+import { LOST_AFTER_MS, type RelayReport } from "../../../../src/operations/monitor/workers.ts";
 import { type Cases, type Given, later } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 
@@ -129,6 +129,24 @@ export const listTargetsCases: Cases = {
       "hooks",
       undefined,
     ]]);
+  },
+
+  "says until when a target is suspended, by the latest suspension that covers it": async (given) => {
+    const outbox = given.outbox([hooks(["deferred"])]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    const minutesLeft = async () => {
+      const until = (await listTargets(outbox)).targets[0]!.suspendedUntil;
+      return until && Math.round((+until - Date.now()) / 600_000) * 10;
+    };
+    const held = { receiverKey: "hooks", target: "deferred", hold: "suspended", remainingMs: 3_600_000 } as const;
+    await report(given, { heldTargets: [held] });
+    assert.equal(await minutesLeft(), 60);
+    const suspensions = [{ receiverKey: "hooks", remainingMs: 7_200_000 }, { receiverKey: "mail", remainingMs: 9e6 }];
+    await report(given, { heldTargets: [held], suspended: ["hooks"], suspensions });
+    assert.equal(await minutesLeft(), 120);
+    await report(given, { heldTargets: [{ ...held, remainingMs: null }] });
+    assert.equal(await minutesLeft(), undefined);
   },
 
   "a deferred target is failing, and suspended while a live relay says so": async (given) => {

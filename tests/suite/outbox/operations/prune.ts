@@ -302,7 +302,7 @@ export const sweepCases: Cases = {
     await given.fire(outbox, order());
     await waitFor(() => ran.length === 1, { what: "a delivery" });
     const warnings = given.logs.lines("warning", "relay");
-    assert.deepEqual(warnings, Array(2).fill("could not prune (Error); trying again in 60000 ms"));
+    assert.deepEqual(warnings, Array(2).fill("could not prune (Error); trying again later"));
     assert.ok(!given.logs.everything.includes("secret"));
   },
 

@@ -367,11 +367,12 @@ export const replayCases: Cases = {
     const outbox = given.outbox([onOrder("stock")]);
     const ids = await given.fire(outbox, order());
     await deliverPending(outbox);
-    const replayedAt = Date.now();
+    const { completedAt } = await given.row();
     await replayEvents(outbox, ids);
     const { owed, oldestOwedSince } = await outboxHealth(outbox);
     assert.equal(owed, 1);
-    assert.ok(oldestOwedSince!.getTime() >= replayedAt - 5000);
+    assert.ok(oldestOwedSince!.getTime() >= Number(completedAt! / 1000n));
+    given.assertNow(oldestOwedSince!);
   },
 
   "thousands of events are replayed in one call": async (given) => {

@@ -18,7 +18,7 @@ import {
   retryNow,
   showEvent,
 } from "../../../../mod.ts";
-import { Preview } from "../../../../src/operations/preview.ts";
+import { Preview } from "../../../../src/operations/shared/preview.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
@@ -240,7 +240,7 @@ export const retryNowCases: Cases = {
       await assert.rejects(retryNow(outbox, options as never), TypeError);
     }
     await assert.rejects(retryNow(outbox, { signal: AbortSignal.abort(new Error("stop")) }), /stop/);
-    const storage = given.changed({ operations: {} as never });
+    const storage = given.changed({ operations: {} as never, migrations: [] });
     await assert.rejects(retryNow(given.outbox([], { storage })), /lacks operations\.retryable/);
   },
 

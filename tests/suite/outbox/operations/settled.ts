@@ -117,11 +117,11 @@ export const settledCases: Cases = {
       }, { maxAttempts: 1 }),
       failing("mail"),
     ]);
-    const patience = () => AbortSignal.timeout(50);
     const [first, second] = await given.fire(outbox, order(1), order(2));
-    assert.equal(await stateOf(outbox, first!, patience()), "processing");
+    assert.equal(await stateOf(outbox, first!, AbortSignal.timeout(50)), "processing");
     await deliverPending(outbox);
-    assert.equal(await stateOf(outbox, first!, patience()), "confirmed");
-    assert.equal(await stateOf(outbox, second!, patience()), "sold out");
+    const { signal } = new AbortController();
+    assert.equal(await stateOf(outbox, first!, signal), "confirmed");
+    assert.equal(await stateOf(outbox, second!, signal), "sold out");
   },
 };

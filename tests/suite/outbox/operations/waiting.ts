@@ -12,7 +12,7 @@ import {
   unblockKey,
 } from "../../../../mod.ts";
 import { createHealthApp } from "../../../../src/http/mod.ts";
-import { outboxStatus } from "../../../../src/operations/status.ts";
+import { outboxStatus } from "../../../../src/operations/monitor/status.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases } from "../given.ts";

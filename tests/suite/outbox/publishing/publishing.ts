@@ -117,7 +117,7 @@ export const publishingCases: Cases = {
     await given.fire(outbox, ...upTo(3).map(order));
     await using _relay = await given.relay(outbox);
     for (const n of upTo(3)) {
-      await waitFor(() => confirms.length === n, { what: `message ${n}`, timeoutMs: 5000 });
+      await waitFor(() => confirms.length === n, { what: `message ${n}` });
       await waitFor(async () => (await given.outcomes()).filter((one) => one.includes("claimed")).length === 1, {
         what: "the others to be given back",
       });

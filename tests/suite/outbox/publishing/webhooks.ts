@@ -57,6 +57,22 @@ export const webhookCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { dead: 1 });
   },
 
+  "events that get a 502 do not hold up others, and then use their attempts": async (given) => {
+    await using server = await hookServer(({ body }) => ({
+      status: /"orderId":[12]\b/.test(String(body)) ? 502 : 204,
+    }));
+    const publisher = publish(webhookBroker(server.url, { secret }), OrderPlaced, { maxAttempts: 1, batch: 1 });
+    const { outbox, clock } = clocked(given, [publisher]);
+    await given.fire(outbox, order(1), order(2));
+    // A first failure suspends the publisher until the call returns.
+    assert.deepEqual([await deliverPending(outbox), await deliverPending(outbox)], [{ failed: 1 }, { failed: 1 }]);
+    clock.advance({ hours: 1 });
+    await given.fire(outbox, order(3));
+    assert.deepEqual(await deliverPending(outbox), { failed: 2, succeeded: 1 });
+    clock.advance({ hours: 1 });
+    assert.deepEqual(await deliverPending(outbox), { dead: 2 });
+  },
+
   "dead-letters a retired URL and retries a failing one": async (given) => {
     let answer: HookResponse = { status: 500 };
     await using server = await hookServer(() => answer);

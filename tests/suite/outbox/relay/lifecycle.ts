@@ -165,7 +165,7 @@ export const lifecycleCases: Cases = {
     const now = given.hasIntegerTimes ? "0" : "now()";
     await given.database.query(`update ${table} set available_at = ${now}, due_at = null`);
     notifyRelay(outbox);
-    await waitFor(() => ran.length === 1, { what: "the delivery", timeoutMs: 5000 });
+    await waitFor(() => ran.length === 1, { what: "the delivery" });
   },
 
   "notifyRelay rejects an invalid outbox": (given) => {

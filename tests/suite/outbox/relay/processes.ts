@@ -35,17 +35,17 @@ export const processCases: Cases = {
   "a receiver's lease is visible to other connections before it runs": async (
     given,
   ) => {
-    const left: number[] = [];
+    const ends: bigint[] = [];
     const outbox = given.outbox([
       onOrder("long", async (_, ctx) => {
         const [row] = await elsewhere(given).findDeliveries({ receiverKey: "long" });
-        left.push(Number(row!.leasedUntil! / 1000n) - Date.now());
+        ends.push(row!.leasedUntil!);
         await ctx.transaction();
       }, { lease: { minutes: 30 } }),
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
-    assert.ok(left[0]! > 29 * 60_000 && left[0]! < 31 * 60_000, `${left[0]} ms`);
+    given.assertNow(ends[0]!, 30 * 60_000);
   },
 
   "one process delivers and responds to another's events": async (given) => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, MigrationsMissing, receiver, RelayStopped, runRelay } from "../../../../mod.ts";
 import { turn } from "../../../support/fake_time.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { withoutSlotTimeout } from "../../../support/manual_time.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, rejection, upTo } from "../given.ts";
 import { clocked } from "../clocked.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
@@ -27,7 +28,7 @@ export const relayCases: Cases = {
     await using _relay = await given.relay(outbox);
     for (const n of upTo(5)) {
       await given.fire(outbox, order(n));
-      await waitFor(() => ran.length === n, { what: `delivery ${n}`, timeoutMs: 5000 });
+      await waitFor(() => ran.length === n, { what: `delivery ${n}` });
     }
   },
 
@@ -41,7 +42,7 @@ export const relayCases: Cases = {
     ], { settings: onlyWoken });
     await using _relay = await given.relay(outbox);
     await given.fire(outbox, order(1));
-    await waitFor(() => ran.length === 4, { what: "the last child", timeoutMs: 5000 });
+    await waitFor(() => ran.length === 4, { what: "the last child" });
   },
 
   "polling finds work without a wake": async (given) => {
@@ -63,7 +64,7 @@ export const relayCases: Cases = {
     ], { settings: onlyWoken });
     await given.fire(outbox, order());
     await using _relay = await given.relay(outbox);
-    await waitFor(async () => (await given.row()).status === "succeeded", { what: "the retries", timeoutMs: 5000 });
+    await waitFor(async () => (await given.row()).status === "succeeded", { what: "the retries" });
     assert.deepEqual(await given.outcomes(), ["mail succeeded 4"]);
   },
 
@@ -195,13 +196,22 @@ export const relayCases: Cases = {
   },
 
   "survives a failed renewal": async (given) => {
-    const storage = given.changed({ renew: () => Promise.reject(new Error("no")) });
-    const outbox = given.outbox([onOrder("stock", () => takeTime(250), { lease: { milliseconds: 300 } })], { storage });
+    // Only once the handler runs, because nothing starts while renewals fail.
+    let hasStarted = false;
+    const storage = given.changed({
+      renew: (...request) => hasStarted ? Promise.reject(new Error("no")) : given.storage.renew(...request),
+    });
+    const warnings = () => given.logs.lines("warning", "delivery").filter((line) => line.includes("could not renew 1"));
+    const work = () => {
+      hasStarted = true;
+      return waitFor(() => warnings().length > 0, { what: "a renewal to fail" });
+    };
+    const { outbox } = clocked(given, [onOrder("stock", work, { lease: { milliseconds: 300 } })], { storage });
     await given.fire(outbox, order());
     const relay = await given.relay(outbox);
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the delivery" });
     assert.deepEqual(await relay.stop(), { succeeded: 1 });
-    assert.match(given.logs.lines("warning", "delivery")[0]!, /could not renew 1 leases/);
+    assert.equal(warnings().length, 1);
   },
 
   "caps concurrency at the storage's limit, with a warning": async (given) => {
@@ -226,6 +236,7 @@ export const relayCases: Cases = {
   "stops after the given number of passes": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     await given.fire(outbox, ...upTo(5).map(order));
+    using _ = withoutSlotTimeout();
     assert.deepEqual(await runRelay(outbox, { passes: 2, batchSize: 2 }), { succeeded: 4 });
     assert.deepEqual((await given.outcomes()).filter((one) => one === "stock pending 0").length, 1);
   },
@@ -261,7 +272,7 @@ export const relayCases: Cases = {
     assert.ok(error instanceof MigrationsMissing);
     const names = database.storage.migrations.map(({ version, name }) => `${version} "${name}"`);
     const missing = names.length === 1 ? `migration ${names[0]} is` : `migrations ${names.join(", ")} are`;
-    assert.match(error.message, new RegExp(`database at \\S+: ${missing} missing; run the relay's command "migrate"`));
+    assert.match(error.message, new RegExp(`database at \\S+: ${missing} missing; run "owed migrate"`));
   },
 
   "stops completely if onReady fails": async (given) => {
@@ -341,8 +352,9 @@ export const relayCases: Cases = {
 
   "orphans rows of unregistered receivers": async (given) => {
     await given.fire(given.outbox([onOrder("gone")]), order());
-    const outbox = given.outbox([onOrder("stock")], { settings: { orphanAfter: { milliseconds: 600 } } });
+    const { outbox, clock } = clocked(given, [onOrder("stock")], { settings: { orphanAfter: { minutes: 3 } } });
     await using _relay = await given.relay(outbox);
+    for (const _ of upTo(5)) await clock.step({ minutes: 1 });
     await waitFor(async () => (await given.row()).status === "orphaned", { what: "the orphan" });
   },
 
@@ -438,10 +450,11 @@ export const relayCases: Cases = {
   },
 
   "a row waiting for a slot is released uncounted and reclaimed later": async (given) => {
+    const gate = Promise.withResolvers<void>();
     const ran: number[] = [];
     const outbox = given.outbox([
       onOrder("stock", async ({ orderId }) => {
-        if (orderId === 1) await takeTime(400);
+        if (orderId === 1) await gate.promise;
         ran.push(orderId);
       }),
     ]);
@@ -450,6 +463,7 @@ export const relayCases: Cases = {
     await waitFor(async () => (await given.outcomes()).filter((one) => one === "stock pending 0").length === 4, {
       what: "the rest to be handed back",
     });
+    gate.resolve();
     await waitFor(() => ran.length === 5, { what: "all" });
     assert.deepEqual(await relay.stop(), { succeeded: 5 });
     assert.deepEqual(ran, upTo(5));

@@ -4,6 +4,7 @@ import {
   checkOutbox,
   type CreateOutboxOptions,
   event,
+  listWorkers,
   pause,
   publish,
   type Receiver,
@@ -13,10 +14,11 @@ import {
 } from "../../../../mod.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
-import { explainWaiting } from "../../../../src/operations/waiting.ts";
+import { explainWaiting } from "../../../../src/operations/inspect/waiting.ts";
 import { ClaimLoop } from "../../../../src/relay/claim_loop.ts";
 import { resolveRunRelayOptions } from "../../../../src/relay/options.ts";
 import { createHealthApp } from "../../../../src/http/mod.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 
@@ -40,7 +42,7 @@ async function manualRelay(given: Given, receiver: Receiver, options: Partial<Cr
     clock,
     pipeline,
     heartbeat,
-    startOne: async () => await pipeline.submit(await pipeline.fetcher.fetch(pipeline.admission.capacity(1))),
+    startOne: async () => await pipeline.submit(await pipeline.claim(1)),
     async beat(times = 4) {
       for (let i = 0; i < times; i++) {
         clock.advance({ seconds: 20 });
@@ -72,6 +74,31 @@ async function manualRelay(given: Given, receiver: Receiver, options: Partial<Cr
 }
 
 export const stallCases: Cases = {
+  "a relay reports the messages that it is publishing, which use none of its slots": async (given) => {
+    const confirmed = Promise.withResolvers<void>();
+    let sent = 0;
+    const broker = { name: "slow", send: () => (sent++, confirmed.promise) };
+    const { outbox } = clocked(given, [publish(broker, Keyed, { receiverKey: "out", ordered: false })]);
+    await given.fire(outbox, ...Array.from({ length: 40 }, (_, orderId) => Keyed({ orderId })));
+    const core = coreOf(outbox, "monitor it");
+    const resolved = resolveRunRelayOptions(core, { concurrency: 2 });
+    const loop = new ClaimLoop(core, resolved, core.liveness.begin(resolved.signal).begin("deliver"));
+    using pipeline = loop.pipeline;
+    await using heartbeat = new Heartbeat(core, "a", () => loop.monitor.report());
+    try {
+      await pipeline.submit(await pipeline.claim(40));
+      await waitFor(() => sent === 40, { what: "the messages" });
+      await heartbeat.beat();
+      const [worker] = (await listWorkers(outbox))!;
+      assert.deepEqual([worker!.busySlots, worker!.publishing], [0, 40]);
+      const metrics = await createHealthApp(outbox).fetch(new Request("http://localhost/metrics"));
+      assert.match(await metrics.text(), /owed_deliveries_claimed\{receiver="out"\} 40/);
+    } finally {
+      confirmed.resolve();
+      await pipeline.scheduler.idle();
+    }
+  },
+
   "a stall shows in the log, the metric and check until a delivery starts": async (given) => {
     await using relay = await manualRelay(given, onOrder("mail"));
     const metrics = async () =>
@@ -90,8 +117,8 @@ export const stallCases: Cases = {
 
   "a leaked slot is a stall, also when the rows are claimed": async (given) => {
     await using relay = await manualRelay(given, onOrder("mail"));
-    const { admission, fetcher } = relay.pipeline;
-    const claim = await fetcher.fetch(admission.capacity(3));
+    const { admission } = relay.pipeline;
+    const claim = await relay.pipeline.claim(3);
     admission.slots.acquire(admission.stateOf("mail"));
     const stop = new AbortController();
     void relay.pipeline.submit(claim, { signal: stop.signal });
@@ -158,7 +185,10 @@ export const stallCases: Cases = {
     await relay.startOne();
     await relay.pipeline.scheduler.idle();
     await relay.heartbeat.beat();
-    assert.match(await relay.check(), /^W007 warning receiver "publish.down" .*suspended.*$/);
+    assert.match(
+      await relay.check(),
+      /^W007 warning receiver "publish.down" .*suspended.*\nW008 info .*: unknown cause$/,
+    );
   },
 
   "a paused target is no stall, and does not hide another target's": async (given) => {

@@ -148,10 +148,8 @@ export const thrownCases: Cases = {
       }),
     ]);
     await given.fire(outbox, order());
-    const before = Date.now();
     assert.deepEqual(await deliverPending(outbox), { failed: 1 });
-    const wait = Number((await given.row()).availableAt) / 1000;
-    assert.ok(wait >= before + 90_000 - 1 && wait <= Date.now() + 90_000 + 1, `${wait - before} ms`);
+    given.assertNow((await given.row()).availableAt, 90_000);
     assert.deepEqual([await given.outcomes(), await given.notes()], [["partner failed 1"], []]);
   },
 

@@ -8,6 +8,7 @@ import {
   type Receiver,
   type ReceiverOptions,
 } from "../../../../mod.ts";
+import { clocked } from "../clocked.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
@@ -136,10 +137,13 @@ export const notYetCases: Cases = {
   },
 
   "a relay runs the delivery when it is due": async (given) => {
-    const outbox = given.outbox([early(() => later({ ms: 80 }))], { settings: { poll: { minutes: 5 } } });
-    await using _relay = await given.relay(outbox);
+    const { outbox, clock } = clocked(given, [early(() => later({ minutes: 10 }))]);
     await given.fire(outbox, order());
-    await waitFor(async () => (await given.row()).status === "succeeded", { what: "the moment", timeoutMs: 5000 });
+    await deliverPending(outbox);
+    await using _relay = await given.relay(outbox);
+    // The poll interval is an hour, so only the requested time can end the sleep.
+    await clock.pass({ minutes: 20 });
+    await waitFor(async () => (await given.row()).status === "succeeded", { what: "the moment" });
   },
 
   "an offer expires after 48 hours or at its extended deadline": async (given) => {

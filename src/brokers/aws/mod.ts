@@ -1,0 +1,12 @@
+/**
+ * Amazon SNS and SQS adapters for `publish` and `runConsumer`. The application supplies the clients: `SNS` from
+ * `@aws-sdk/client-sns` and `SQS` from `@aws-sdk/client-sqs`.
+ *
+ * @module
+ */
+export type { Broker, BrokerDefaults, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
+export { snsBroker, type SnsBrokerOptions, sqsBroker, type SqsBrokerOptions } from "./broker.ts";
+export type { AwsSns, AwsSqs } from "./client.ts";
+export type { SnsTopicOptions } from "./resources.ts";
+export type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
+export { sqsSubscription, type SqsSubscriptionOptions } from "./subscription.ts";

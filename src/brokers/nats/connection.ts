@@ -1,0 +1,33 @@
+import { failureCauseOf } from "../../util/failure_policy.ts";
+import { replyWithin, timeouts } from "../shared/timeouts.ts";
+import { isClosed } from "./stream.ts";
+
+/** The connection of a JetStream client. It is private there, and a wrapper may lack it. */
+interface Connection {
+  rtt?(): Promise<number>;
+  reconnect?(): Promise<void>;
+  /** The server's last error, which is all that the client keeps of its failed reconnects. It is never cleared. */
+  readonly protocol?: { readonly lastError?: unknown };
+}
+
+/** Each connection's last error when it last worked. */
+const staleErrors = new WeakMap<Connection, unknown>();
+
+/**
+ * Tests the client's connection, and makes it reconnect if it is silent. By itself, the client takes up to six minutes
+ * to notice.
+ *
+ * @throws {Error} if the client is disconnected or gets no reply
+ */
+export async function ping(client: object): Promise<void> {
+  const connection = (client as { readonly nc?: Connection }).nc;
+  if (typeof connection?.rtt !== "function") return;
+  try {
+    await replyWithin(timeouts.silenceMs, "a ping", connection.rtt());
+    staleErrors.set(connection, connection.protocol?.lastError);
+  } catch (error) {
+    if (failureCauseOf(error) === "noReply") await connection.reconnect?.();
+    const { lastError } = connection.protocol ?? {};
+    throw isClosed(error) || lastError === staleErrors.get(connection) ? error : lastError ?? error;
+  }
+}

@@ -1,0 +1,20 @@
+import type { FailureCause } from "../../util/failure_policy.ts";
+import { causeIn, type CauseTable } from "../shared/causes.ts";
+
+// The prefixes of Redis's error replies, and the clients' own errors.
+const CAUSES: CauseTable = [
+  ["credentialsRejected", /\b(NOAUTH|WRONGPASS|DENIED)\b/],
+  ["connectionLimit", /max number of clients/],
+  ["readOnly", /\b(READONLY|LOADING|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|BUSY)\b|instance state changed/],
+  // MISCONF means that it cannot write to its disk.
+  ["full", /\b(OOM|MISCONF)\b/],
+  ["misconfigured", /\b(NOPERM|MOVED|NOGROUP|WRONGTYPE)\b|unknown command|only queued|appendonly is disabled/],
+  ["unreachable", /MaxRetriesPerRequestError|Stream isn't writeable|client is (closed|offline)|no connection within/],
+  ["connectionLost", /Connection is closed|Socket closed|the connection changed/],
+  ["noReply", /Command timed out/],
+];
+
+/** Maps an error of Redis or its client to its cause. */
+export function causeOf(error: unknown): FailureCause {
+  return causeIn(CAUSES, error);
+}

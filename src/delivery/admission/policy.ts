@@ -1,0 +1,320 @@
+/**
+ * The scheduling policy: which rows are claimed, and which claimed row starts next. These functions only read what
+ * `Admission` knows, and do no I/O.
+ *
+ * Receivers and targets are served round-robin: the one that least recently started a delivery is next. When slots are
+ * contended, the one with the fewest running deliveries goes first. A row that is claimed but released uses no turn.
+ */
+import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
+import type { AttemptQueue } from "../scheduler/queue.ts";
+import { type Admission, SLOT_WAIT_TIMEOUT_MS } from "./admission.ts";
+import type { Probe } from "./circuit_breaker.ts";
+import type { ReceiverState } from "./receiver_state.ts";
+import type { Target } from "./target_shares.ts";
+
+/** How many backlogged receivers get a query of their own in one plan. */
+const MAX_BACKLOGGED = 8;
+/** With more busy keys than this, ordinary claims are as efficient. */
+const MAX_HAND_OVERS = 100;
+
+/** One query of a plan. */
+export interface Claim {
+  /** Takes the oldest due rows, the heads of ordering keys, or rows of the targets whose turn it is. */
+  readonly kind: "oldest" | "ordered" | "targets";
+  /** In the order of their turns. A receiver with limits or targets is alone. */
+  readonly receivers: readonly string[];
+  /** The most rows. The fetcher may take fewer, to leave a share for later claims or to keep a stored limit. */
+  readonly limit: number;
+  /** Claims with the same budget count each other's rows against their limits. */
+  readonly budget: unknown;
+}
+
+/** The rule that keeps a due delivery from starting in this process. */
+export type Hold =
+  /** An operator paused its receiver, lane or target. */
+  | "paused"
+  /** Its lane, publisher or target is suspended after a deferral or an outage, or is being probed. */
+  | "suspended"
+  /** It would probably not end before the caller's deadline. */
+  | "deadline"
+  /** A delivery that may crash the process runs alone. */
+  | "crashSuspect"
+  /** Its receiver or target has reached its own `concurrency`. */
+  | "concurrency"
+  /** Its target has reached a limit that holds across processes. */
+  | "targetLimit"
+  /** The free slots are reserved for other receivers or targets. */
+  | "reserved"
+  /** No slot is free. */
+  | "slots";
+
+/** A receiver or a target. */
+interface Contender {
+  readonly running: number;
+  readonly lastStart: number;
+}
+
+const byTurn = (a: Contender, b: Contender): number => a.lastStart - b.lastStart;
+const byNeed = (a: Contender, b: Contender): number => a.running - b.running || byTurn(a, b);
+
+/** Receivers that share a claim. */
+interface Group {
+  readonly states: ReceiverState[];
+  limit: number;
+  readonly budget: unknown;
+}
+
+// Claiming
+
+/**
+ * Lists the claims that together take the next `size` rows, in the order of their turns.
+ *
+ * @param isAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still queued
+ */
+export function planClaims(admission: Admission, size: number, isAhead: boolean = false): Claim[] {
+  const groups = new Map<unknown, Group>();
+  const add = (owner: unknown, state: ReceiverState, limit: number, budget?: unknown): void => {
+    const group = groups.get(owner) ?? { states: [], limit, budget };
+    group.states.push(state);
+    group.limit = Math.min(group.limit, limit);
+    groups.set(owner, group);
+  };
+  const backlogged: ReceiverState[] = [];
+  for (const state of contendersOf(admission, isAhead)) {
+    const { pool, circuit } = state;
+    const allowance = admission.allowanceOf(state);
+    const room = allowance === 0 || startable(admission, state) === 0 ? 0 : roomOf(admission, state, isAhead);
+    if (room === 0) continue;
+    if (allowance === 1) {
+      const sharesProbe = admission.options.breaker?.allowance(circuit!, state.key) === 1;
+      add(state, state, 1, sharesProbe ? circuit : undefined);
+    } else if (room < size && pool.backlogged.has(state)) {
+      backlogged.push(state);
+    } else {
+      const limit = Math.min(size, room, admissible(admission, state));
+      add(ownerOf(admission, state), state, limit, isGloballyLimited(state) ? pool : undefined);
+    }
+  }
+  // Slow receivers are claimed one by one, because the oldest backlog would fill a shared claim.
+  for (const state of backlogged.sort(byNeed).slice(0, MAX_BACKLOGGED)) {
+    add(state, state, Math.min(roomOf(admission, state), admissible(admission, state)));
+  }
+  // A group had its turn when any of its receivers did.
+  for (const { states } of groups.values()) states.sort(byTurn);
+  return [...groups.values()]
+    .sort((a, b) => byTurn(a.states.at(-1)!, b.states.at(-1)!))
+    .map(({ states, limit, budget }) => ({
+      kind: kindOf(admission, states[0]!),
+      receivers: states.map(({ key }) => key),
+      limit,
+      budget,
+    }));
+}
+
+/** How the receiver's rows are found. */
+export function kindOf(admission: Admission, state: ReceiverState): Claim["kind"] {
+  if ((state.hasTargets && !admission.options.isStrict) || mayHoldTargets(admission, state)) return "targets";
+  return state.receiver?.policy.ordered ? "ordered" : "oldest";
+}
+
+/** Whether a pause, limit or suspension may hold some of the receiver's targets. */
+export function mayHoldTargets({ inputs }: Admission, state: ReceiverState): boolean {
+  // A receiver that has lost its targets may still owe rows to a paused one.
+  if (inputs.hasPausedTarget(state.key)) return true;
+  if (!state.hasTargets) return false;
+  return state.receiver!.policy.limits?.perTarget !== undefined || (state.targetBreaker?.suspended().length ?? 0) > 0;
+}
+
+/** Receivers with the same owner share a query. In a fair lane, only those that had no rows last time do. */
+function ownerOf(admission: Admission, state: ReceiverState): unknown {
+  const kind = kindOf(admission, state);
+  if (kind === "targets" || state.receiver!.policy.limits) return state;
+  if (!state.isInFairLane) return kind;
+  return state.turn.hadRows ? state : `idle ${kind}`;
+}
+
+/** Whether every receiver is too busy to take more rows. */
+export function isSaturated(admission: Admission): boolean {
+  return admission.served.length > 0 && !contendersOf(admission).some((state) => roomOf(admission, state) > 0);
+}
+
+/** The served receivers, or only those with slots of their own while nothing may be claimed for the shared ones. */
+function contendersOf(admission: Admission, isAhead: boolean = false): readonly ReceiverState[] {
+  const { served, slots, options: { isFair } } = admission;
+  if (slots.free > 0) return served;
+  // Without shares, claiming for only some receivers would let their rows overtake older ones. With shares, the others
+  // may queue, unless no slot has been freed since a receiver's rows waited in vain.
+  const isBlocked = served.some((state) =>
+    state.pool === slots && roomOf(admission, state, isAhead) === 0 &&
+    (!isFair || (slots.backlogged.has(state) && state.releasedAtExpiry === slots.released))
+  );
+  return isBlocked ? served.filter(({ pool }) => pool !== slots) : served;
+}
+
+/** How many of the receiver's rows may be claimed, as far as slots are concerned. */
+function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = false): number {
+  const { key, pool, targets, rowsPerSlot } = state;
+  const batchRoom = admission.inputs.batchRoom(key);
+  if (targets && admission.options.isFair) {
+    // `planTargets` sizes its claim.
+    const hasRoom = pool.free > 0 || targets.hasRoom || batchRoom > 0 || mayQueue(admission, state);
+    return hasRoom || !pool.backlogged.has(state) ? Infinity : 0;
+  }
+  if (state.queued > 0 && (!isAhead || pool.backlogged.has(state) || isGloballyLimited(state))) return 0;
+  const slots = state.available + Math.ceil(state.prefetch / rowsPerSlot);
+  return Math.max(slots, mayQueue(admission, state) ? 1 : 0) * rowsPerSlot + batchRoom;
+}
+
+/** Slots that pass straight to queued rows are never seen free, so a receiver without one has to queue too. */
+function mayQueue({ options }: Admission, { running, queued, pool, releasedAtExpiry }: ReceiverState): boolean {
+  return options.isFair === true && running + queued === 0 && pool.released > releasedAtExpiry;
+}
+
+/** How many rows may be counted against the receiver's limits. Rows that wait would use up a global limit meanwhile. */
+export function admissible(admission: Admission, state: ReceiverState): number {
+  return isGloballyLimited(state) ? startable(admission, state) : Infinity;
+}
+
+function isGloballyLimited({ receiver }: ReceiverState): boolean {
+  return hasGlobalLimits(receiver?.policy.limits);
+}
+
+/**
+ * How many of the receiver's rows could start now: at least one slot's, or it would starve behind other receivers' rows.
+ * A row that waits only behind its own receiver would keep a global limit from other relays.
+ */
+function startable({ inputs }: Admission, state: ReceiverState): number {
+  const cap = isGloballyLimited(state) ? Math.min(state.cap, state.pool.size) : state.cap;
+  const slots = state.running >= cap ? 0 : Math.max(1, state.available);
+  return slots * state.rowsPerSlot + inputs.batchRoom(state.key);
+}
+
+/** Deals out up to `limit` rows to a receiver's targets, one at a time. None gets more than `capOf` allows. */
+export function planTargets(
+  admission: Admission,
+  state: ReceiverState,
+  candidates: readonly string[],
+  limit: number,
+  capOf: (target: string) => number = () => Infinity,
+): Map<string, number> {
+  const quotas = new Map<string, number>();
+  const take = budgetOf(admission, state);
+  let left = limit;
+  let round = candidates.map((name) => {
+    const target = state.targets!.peek(name);
+    return { name, target, running: target.running + target.queued, lastStart: target.lastStart };
+  }).sort(byNeed);
+  while (round.length > 0) {
+    round = round.filter(({ name, target }) => {
+      if (left <= 0) return false;
+      const granted = quotas.get(name) ?? 0;
+      if (granted >= Math.min(capOf(name), state.targetBreaker?.allowance(name) ?? Infinity)) return false;
+      if (!take(target, granted)) return false;
+      quotas.set(name, granted + 1);
+      return --left > 0;
+    });
+  }
+  return quotas;
+}
+
+/** Whether a row of the target would start soon. */
+export function hasSlotFor(admission: Admission, state: ReceiverState, target: string): boolean {
+  return state.targets === undefined || budgetOf(admission, state)(state.targets.peek(target), 0);
+}
+
+/** Returns a function that adds a row to a target's quota if the row would start soon. */
+function budgetOf(admission: Admission, state: ReceiverState): (target: Target, granted: number) => boolean {
+  if (!admission.options.isFair) return () => true;
+  if (state.available === 0 && !state.targets!.hasRoom && mayQueue(admission, state)) {
+    let left = state.rowsPerSlot;
+    return (target, granted) => {
+      const cost = state.targets!.costOf(target, granted, state.rowsPerSlot);
+      if (cost > left) return false;
+      left -= cost;
+      return true;
+    };
+  }
+  return state.targets!.budget(state.queued, state.rowsPerSlot, admission.inputs.batchRoom(state.key));
+}
+
+/** Whether the receiver is ordered but never hands a key over. Limits size their own claims; one slot keeps due order. */
+export function awaitsClaims({ slots }: Admission, { receiver }: ReceiverState): boolean {
+  return receiver?.policy.ordered === true && (receiver.policy.limits !== undefined || slots.size === 1);
+}
+
+/** A success of an ordered delivery, and the relay's other work at that moment. */
+export interface KeySuccess {
+  readonly target: string;
+  readonly tookMs: number;
+  /** Whether any row waits for a slot. */
+  readonly hasQueue: boolean;
+  /** How many attempts are being recorded. */
+  readonly recording: number;
+}
+
+/** Whether the key's next row may be claimed out of turn, because no other row loses by it. */
+export function mayHandOver(admission: Admission, state: ReceiverState, success: KeySuccess): boolean {
+  const { target, tookMs, hasQueue, recording } = success;
+  if (awaitsClaims(admission, state) || hasQueue || holdOf(admission, state, target)) return false;
+  // Rows that are not claimed yet can wait in the queue for a quick handler. A slow one must leave them a slot.
+  return tookMs < SLOT_WAIT_TIMEOUT_MS / 2 ? recording <= MAX_HAND_OVERS : recording < state.available;
+}
+
+// Starting
+
+/**
+ * The queue whose first row gets the next slot: that of the receiver with the fewest, then of its target with the
+ * fewest, then the one that was claimed first.
+ *
+ * @param queues in the order in which their first rows were claimed
+ */
+export function nextToStart(
+  admission: Admission,
+  queues: readonly AttemptQueue[],
+  joinsBatch: (queue: AttemptQueue) => boolean,
+): AttemptQueue | undefined {
+  let next: AttemptQueue | undefined;
+  let lowest = Infinity;
+  for (const queue of queues) {
+    const { state, target } = queue;
+    const rank = admission.options.isFair ? rankOf(state, target) : 0;
+    if (rank >= lowest) continue;
+    if (admission.isSuspending(queue) || (slotHoldOf(state, target) && !joinsBatch(queue))) continue;
+    if (rank === 0) return queue;
+    next = queue;
+    lowest = rank;
+  }
+  return next;
+}
+
+function rankOf(state: ReceiverState, target: Target | undefined): number {
+  // Batches are filled in the order of the claim.
+  return target === undefined || state.rowsPerSlot > 1 ? state.running : state.targets!.rankOf(target);
+}
+
+/** The rule that keeps a delivery from starting now, if any. */
+export function holdOf(admission: Admission, state: ReceiverState, target: string = ""): Hold | undefined {
+  return refusalOf(admission, state, target) ?? (admission.hasSuspect ? "crashSuspect" : undefined) ??
+    slotHoldOf(state, state.targets?.peek(target));
+}
+
+/** The holds for which a claimed row is released. */
+export function refusalOf(
+  { options, inputs }: Admission,
+  state: ReceiverState,
+  target: string,
+  probes?: readonly Probe[],
+): Hold | undefined {
+  const { key, circuit, targetBreaker, hasTargets } = state;
+  if (inputs.isPaused(key, target)) return "paused";
+  if (circuit !== undefined && options.breaker?.isSuspended(circuit, key, probes)) return "suspended";
+  if (targetBreaker?.isSuspended(hasTargets ? target : "", undefined, probes)) return "suspended";
+  return options.fitsDeadline?.(key) === false ? "deadline" : undefined;
+}
+
+/** The holds for which a claimed row waits in its queue. */
+function slotHoldOf(state: ReceiverState, target: Target | undefined): Hold | undefined {
+  if (target ? state.targets!.mayStart(target) : state.available > 0) return undefined;
+  if (state.running >= state.cap || (target && state.targets!.isAtCap(target))) return "concurrency";
+  return state.pool.free === 0 ? "slots" : "reserved";
+}

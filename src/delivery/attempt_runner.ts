@@ -1,0 +1,249 @@
+import type { Core } from "../core.ts";
+import { rejectSelfDeadlock } from "../firing/ambient.ts";
+import type { VersionSkew } from "../retry/version_skew.ts";
+import type { ClaimedDelivery } from "../storage/records.ts";
+import { captureContext } from "../util/async_context.ts";
+import { errorType, logger, LogThrottle } from "../util/log.ts";
+import type { WriteOutage } from "../util/write_outage.ts";
+import { Attempt } from "./attempt.ts";
+import { commit } from "./completer/commit.ts";
+import { Completer, type CompleterOptions } from "./completer/completer.ts";
+import { AttemptTimeouts } from "./executor/attempt_timeouts.ts";
+import { callHandler } from "./executor/call_handler.ts";
+import { DurableContext } from "./executor/context.ts";
+import { decode } from "./executor/decode.ts";
+import { enqueueTask } from "./executor/enqueue_task.ts";
+import { runMiddleware } from "./executor/middleware.ts";
+import { groupForBatches, OpenBatches } from "./executor/open_batches.ts";
+import type { ReceiverTransactionOptions } from "./executor/receiver_transaction.ts";
+import type { LeaseRenewer } from "./lease_renewer.ts";
+import type { PauseCache } from "./pauses/pause_cache.ts";
+
+const log = logger(["delivery"]);
+
+/** What the runner asks of and tells the component that started an attempt. */
+export interface AttemptScheduler {
+  isPaused(attempt: Attempt): boolean;
+  /** Admits a member of a batch again when the batch closes. Returns what holds it back, if anything. */
+  readmit(attempt: Attempt): string | undefined;
+  /** Attempts that are queued, running or being recorded. */
+  unfinished(): readonly Attempt[];
+  /** The attempt has an outcome, which is not recorded yet. */
+  onExecuted(attempt: Attempt): void;
+  freeSlot(attempt: Attempt): void;
+  /** May claim the next row of the attempt's ordering key, and record the attempt's success with it. */
+  handOver(attempt: Attempt): Promise<void> | undefined;
+  /** The outcome was recorded, or cannot be. */
+  onSettled(attempt: Attempt): void;
+  /** The row of an attempt that did not start is claimable again. */
+  onReleased(attempt: Attempt): void;
+  /** Called for every attempt, including one that skipped the calls above. */
+  onFinished(attempt: Attempt): void;
+}
+
+/** Counts starts against receivers' limits. */
+export interface StartLimiter {
+  onStarted(row: ClaimedDelivery): void;
+  onReleased(row: ClaimedDelivery): Promise<void> | void;
+}
+
+/** What the attempts of one outbox remember for later ones. */
+export interface AttemptState {
+  readonly versionSkew: VersionSkew;
+  readonly longTransactions: Set<string>;
+  readonly warnedOfDeferral: Set<string>;
+}
+
+/** The collaborators of {@linkcode AttemptRunner}. */
+export interface AttemptRunnerDependencies {
+  readonly leases: LeaseRenewer;
+  readonly pauses: PauseCache;
+  readonly limiter: StartLimiter | undefined;
+  readonly scheduler: AttemptScheduler;
+  /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
+  readonly outage: WriteOutage;
+  /** Transactions that cannot be opened. */
+  readonly openings: WriteOutage;
+  readonly state: AttemptState;
+}
+
+/** Options of {@linkcode AttemptRunner}; see `DeliveryPipelineOptions`. */
+export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage" | "onRetry"> {
+  /** Keeps each attempt's slot until its outcome is recorded. */
+  readonly serial: boolean;
+  readonly runsTasks?: boolean;
+  readonly graceMs?: number;
+}
+
+/**
+ * Takes each attempt from its start to its recorded outcome; `#run` and `#callAndRecord` list the steps. The first step
+ * to end the attempt decides its outcome, and those that would have led to the handler are then skipped.
+ *
+ * A step is awaited only if it returns a promise. That keeps a fast drain cheap, and lets a handler that throws at once
+ * suspend its receiver before the next attempt starts.
+ */
+export class AttemptRunner {
+  readonly completer: Completer;
+  readonly batches: OpenBatches;
+  readonly #core: Core;
+  readonly #options: AttemptRunnerOptions;
+  readonly #leases: LeaseRenewer;
+  readonly #pauses: PauseCache;
+  readonly #limiter: StartLimiter | undefined;
+  readonly #scheduler: AttemptScheduler;
+  readonly #outage: WriteOutage;
+  readonly #versionSkew: VersionSkew;
+  readonly #transactions: ReceiverTransactionOptions;
+  readonly #timeouts = new AttemptTimeouts();
+  readonly #logThrottle = new LogThrottle();
+  /** The creator's async context. An attempt is often started by the end of another, whose context it must not inherit. */
+  readonly #isolate = captureContext();
+
+  constructor(core: Core, options: AttemptRunnerOptions, dependencies: AttemptRunnerDependencies) {
+    const { outage, openings, state: { versionSkew, longTransactions, warnedOfDeferral } } = dependencies;
+    this.#core = core;
+    this.#options = options;
+    this.#leases = dependencies.leases;
+    this.#pauses = dependencies.pauses;
+    this.#limiter = dependencies.limiter;
+    this.#scheduler = dependencies.scheduler;
+    this.#outage = outage;
+    this.#versionSkew = versionSkew;
+    this.#transactions = { within: options.within?.storageTx, openings, timeouts: this.#timeouts, longTransactions };
+    this.batches = new OpenBatches(this.#timeouts, (attempt) => this.#onBatchClosed(attempt));
+    const onRetry = (): void => this.#renewUnrecorded();
+    this.completer = new Completer(core, { ...options, outage, onRetry }, warnedOfDeferral);
+  }
+
+  /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
+  accept(rows: readonly ClaimedDelivery[], claimedAt: number): readonly Attempt[] {
+    const options = { claimedAt, graceMs: this.#options.graceMs, isolate: this.#isolate };
+    const attempts = groupForBatches(rows.map((row) => new Attempt(this.#core, row, options)));
+    // A caller's transaction keeps its rows locked, so their leases need no renewal.
+    if (!this.#options.within) this.#leases.add(attempts, claimedAt);
+    return attempts;
+  }
+
+  /** Runs an attempt to which the scheduler has given a slot. */
+  start(attempt: Attempt): void {
+    if (this.completer.hasFailed) this.#finish(attempt);
+    else if (this.#outage.over) void this.#startAfterOutage(attempt);
+    else void this.#isolate(this.#run, attempt);
+  }
+
+  /** Gives up the claim of an attempt that did not start. The row is claimable again after `delayMs`. */
+  async release(attempt: Attempt, delayMs: number): Promise<void> {
+    this.#leases.delete(attempt);
+    await this.completer.release(attempt, delayMs);
+    await this.#limiter?.onReleased(attempt.delivery);
+    this.#finish(attempt);
+    if (delayMs === 0) this.#scheduler.onReleased(attempt);
+  }
+
+  /** Stops the timeouts. */
+  close(): void {
+    this.#timeouts.close();
+  }
+
+  readonly #run = async (attempt: Attempt): Promise<void> => {
+    try {
+      this.#countStart(attempt);
+      const renewing = this.#leases.ensureLive(attempt);
+      if (renewing) await renewing;
+      const decoding = attempt.outcome ? undefined : decode(this.#core, attempt, this.#versionSkew);
+      if (decoding) await decoding;
+      if (!attempt.outcome && this.#isForTaskQueue(attempt)) await this.#enqueue(attempt);
+      if (!attempt.outcome) this.#begin(attempt);
+      await this.#inMiddleware(attempt);
+    } catch (error) {
+      // No step should throw. If one does, the lease lapses and the other deliveries continue.
+      log[this.#logThrottle.level("abandoned", "error")]("delivery {delivery} was abandoned after {error}", {
+        delivery: attempt.fence.id,
+        error: errorType(error),
+      });
+    } finally {
+      this.#finish(attempt);
+    }
+  };
+
+  /** The steps that `aroundDelivery` middleware wraps. */
+  async #callAndRecord(attempt: Attempt): Promise<void> {
+    if (!attempt.outcome) callHandler(attempt);
+    if (!attempt.outcome) await attempt.ended;
+    this.#timeouts.delete(attempt);
+    this.#scheduler.onExecuted(attempt);
+    // A renewal would contend with the outcome's write for the row.
+    this.#leases.delete(attempt);
+    const committing = commit(this.#core, attempt);
+    if (committing) await committing;
+    if (!this.#options.serial) this.#scheduler.freeSlot(attempt);
+    const handingOver = this.#scheduler.handOver(attempt);
+    if (handingOver) await handingOver;
+    if (attempt.settlement) attempt.answer ??= await this.completer.record(attempt);
+    this.#scheduler.onSettled(attempt);
+    const reporting = this.completer.report(attempt);
+    if (reporting) await reporting;
+  }
+
+  /** The relay may be stopped, or the receiver paused, while the attempt waits. */
+  async #startAfterOutage(attempt: Attempt): Promise<void> {
+    await this.#outage.over;
+    if (this.#outage.waits) await this.#pauses.refreshForStart();
+    if (!this.#outage.waits || this.#scheduler.isPaused(attempt)) await this.release(attempt, 0);
+    else this.start(attempt);
+  }
+
+  #countStart(attempt: Attempt): void {
+    if (attempt.receiver?.policy.giveUpAfterMs) attempt.pausedMs = this.#pauses.pausedMs(attempt.delivery);
+    if (!attempt.batch) this.#limiter?.onStarted(attempt.delivery);
+  }
+
+  /** A batch may have lingered, so its members are admitted again and counted from here. */
+  #onBatchClosed(attempt: Attempt): void {
+    const { delivery } = attempt;
+    const hold = this.#scheduler.readmit(attempt);
+    if (hold === "paused" || hold === "suspended") {
+      attempt.interrupt({ kind: "released", reason: new Error(`The delivery was ${hold} before its batch started`) });
+      void this.#limiter?.onReleased(delivery);
+    } else {
+      this.#limiter?.onStarted(delivery);
+    }
+  }
+
+  #isForTaskQueue({ receiver }: Attempt): boolean {
+    return receiver!.policy.site === "task" && !this.#options.runsTasks;
+  }
+
+  /** Replaces the outcome of an interruption, because a claim that was lost to a task worker was handed over. */
+  async #enqueue(attempt: Attempt): Promise<void> {
+    attempt.outcome = await enqueueTask(this.#core, attempt, this.#leases, this.#options.within !== undefined);
+  }
+
+  #begin(attempt: Attempt): void {
+    attempt.context = new DurableContext(this.#core, attempt, this.#transactions);
+    attempt.startedAt = performance.now();
+    this.#timeouts.add(attempt, attempt.startedAt);
+  }
+
+  #inMiddleware(attempt: Attempt): Promise<void> {
+    const core = this.#core;
+    if (!core.aroundDelivery || attempt.outcome) return this.#callAndRecord(attempt);
+    return runMiddleware(core.aroundDelivery, attempt, () => this.#callAndRecord(attempt), () => {
+      if (!this.#options.within) {
+        rejectSelfDeadlock(core, "go on to the receiver inside a transaction of aroundDelivery");
+      }
+    });
+  }
+
+  /** Keeps the claims of outcomes that wait for the database, so that no other relay repeats their work. */
+  #renewUnrecorded(): void {
+    const waiting = this.#scheduler.unfinished().filter(({ settlement, answer }) => settlement && answer === undefined);
+    for (const attempt of waiting) this.#leases.add([attempt], attempt.renewedAt);
+  }
+
+  #finish(attempt: Attempt): void {
+    this.#leases.delete(attempt);
+    this.#scheduler.onFinished(attempt);
+    attempt.dropReferences();
+  }
+}

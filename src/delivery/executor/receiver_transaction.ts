@@ -1,0 +1,153 @@
+import type { Core } from "../../core.ts";
+import { LeaseLost } from "../../errors.ts";
+import { isAnyOpen } from "../../firing/ambient.ts";
+import { TxScope } from "../../firing/transaction.ts";
+import { successSettlement } from "../../retry/decide_settlement.ts";
+import type { Answer, Settlement } from "../../storage/settlement.ts";
+import { mayBeOutage } from "../../storage/shared/errors.ts";
+import type { Acknowledgement, StorageTransaction } from "../../storage/storage.ts";
+import { realSleep } from "../../util/clock.ts";
+import { UNLIMITED_MS } from "../../util/duration.ts";
+import { failureCauseOf } from "../../util/failure_policy.ts";
+import type { WriteOutage } from "../../util/write_outage.ts";
+import type { Attempt, AttemptTransaction } from "../attempt.ts";
+import type { AttemptTimeouts } from "./attempt_timeouts.ts";
+import { type Release, slotsOf } from "./transaction_slots.ts";
+
+/** Options of {@linkcode ReceiverTransaction}. */
+export interface ReceiverTransactionOptions {
+  /** A caller's transaction, in which receivers' transactions become savepoints. */
+  readonly within: StorageTransaction | undefined;
+  /** Retries an opening that fails, and reports that to the relay. */
+  readonly openings: WriteOutage;
+  readonly timeouts: AttemptTimeouts;
+  /** Receivers whose transaction once lasted more than half their lease. */
+  readonly longTransactions: Set<string>;
+}
+
+/** The transaction that commits a receiver's work with the settlements of one attempt or a whole batch. */
+export class ReceiverTransaction implements AttemptTransaction {
+  readonly attempts: readonly Attempt[];
+  /** Resolves as soon as the storage has a connection for it. Rejects if a claim was lost or an attempt interrupted. */
+  readonly opened: Promise<TxScope>;
+  isOpening = true;
+  /** Set once it has opened. */
+  scope: TxScope | undefined;
+  /** The commit, once the first of its attempts has started it. */
+  committing: Promise<void> | undefined;
+  readonly #core: Core;
+  readonly #first: Attempt;
+  readonly #options: ReceiverTransactionOptions;
+  readonly #ambient: { open: boolean };
+  #acknowledgement: Acknowledgement | null = null;
+  #abandoning: Promise<void> | undefined;
+  #releaseSlot: Release | undefined;
+  #openedAt = 0;
+
+  constructor(core: Core, attempts: readonly Attempt[], options: ReceiverTransactionOptions) {
+    this.attempts = attempts;
+    this.#core = core;
+    this.#first = attempts[0]!;
+    this.#options = options;
+    this.#ambient = this.#first.context!.ambient.transaction;
+    this.opened = this.#open();
+  }
+
+  /** Records one settlement per attempt and ends the transaction. If it throws, call it again or abandon. */
+  async finish(settlements: readonly Settlement[]): Promise<Answer[]> {
+    const held = this.#acknowledgement!;
+    const answers = this.#first.batch ? await held.finishAll(settlements) : [await held.finish(settlements[0]!)];
+    this.#onEnded();
+    return answers;
+  }
+
+  /** Rolls back as soon as it has opened, without waiting for a handler that may still be using it. */
+  abandon(): Promise<void> {
+    return this.#abandoning ??= this.opened.then((scope) => {
+      void scope.fail();
+      return this.#acknowledgement!.abandon().finally(() => this.#onEnded());
+    }, () => {});
+  }
+
+  async #open(): Promise<TxScope> {
+    const { receiverKey, ambient } = this.#first.context!;
+    try {
+      // A savepoint needs no connection, and a delivery nested in a transaction could wait for its own caller's slot.
+      if (!this.#options.within && !isAnyOpen(ambient.transaction.outer)) {
+        const slots = slotsOf(this.#core);
+        const target = targetOf(this.#first);
+        // The slots' holders are bounded by their own timeouts.
+        this.#releaseSlot = slots.tryAcquire(receiverKey, target) ??
+          await this.#untimed(slots.wait(receiverKey, this.#first.context!.signal, target));
+      }
+      this.#acknowledgement = await this.#acknowledge().catch((error) => this.#retryDuringOutage(error));
+      if (this.#acknowledgement === null) throw this.#interruptAll();
+      this.#ambient.open = true;
+      return this.scope = new TxScope(this.#core, this.#acknowledgement.tx);
+    } catch (error) {
+      this.#releaseSlot?.();
+      throw error;
+    } finally {
+      this.isOpening = false;
+    }
+  }
+
+  /** Resolves to null if a claim was lost or an attempt interrupted. */
+  async #acknowledge(): Promise<Acknowledgement | null> {
+    // The handler's work covers all attempts. Committing it without one would let the next claim repeat that one's part.
+    if (this.attempts.some(({ interruption }) => interruption)) return null;
+    const { storage, settings } = this.#core;
+    const { within, longTransactions } = this.#options;
+    const { batch, receiver, delivery, timeoutMs } = this.#first;
+    const limits = { timeoutMs: timeoutMs ?? UNLIMITED_MS };
+    this.#openedAt = performance.now();
+    if (batch) return await storage.acknowledgeAll(this.attempts.map(({ fence }) => fence), limits, within);
+    // Writing the success before the work saves a row lock. But it would unblock an ordered key's next row within the
+    // transaction, and a failure then needs a rollback, after which only the lease protects the row.
+    const writesSuccessFirst = !receiver?.policy.ordered && !longTransactions.has(delivery.receiverKey);
+    const success = writesSuccessFirst && { success: successSettlement(settings) };
+    return await storage.acknowledge(delivery.fence, { ...limits, ...success }, within);
+  }
+
+  /**
+   * Opens the transaction once the database allows it, because giving up would repeat what the handler has done so far.
+   * The wait may be as long as the attempts' timeout. Outside a relay, a caller is waiting for the result, so only a
+   * connection limit is waited for.
+   */
+  #retryDuringOutage(error: unknown): Promise<Acknowledgement | null> {
+    const first = this.#first;
+    const { within, openings } = this.#options;
+    const until = performance.now() + (first.timeoutMs ?? Infinity);
+    const shouldRetry = (error: unknown): boolean =>
+      !within && !first.outcome && performance.now() < until &&
+      (openings.waits ? mayBeOutage(error) : failureCauseOf(error) === "connectionLimit");
+    const what = `open the transaction of receiver ${first.delivery.receiverKey}`;
+    return this.#untimed(openings.retry(() => this.#acknowledge(), error, { what, shouldRetry, sleep: realSleep }));
+  }
+
+  /** Waiting for the outbox's database does not count toward the receiver's timeout. */
+  #untimed<R>(wait: Promise<R>): Promise<R> {
+    return this.#options.timeouts.excluding(this.attempts, wait);
+  }
+
+  /** Ends the attempts of a transaction that may not open, and returns the reason. */
+  #interruptAll(): unknown {
+    const { batch, delivery, fence, interruption } = this.#first;
+    if (interruption && !batch) return interruption.reason;
+    const reason = new LeaseLost(delivery.receiverKey, batch ? `${fence.id} or another one of its batch` : fence.id);
+    // Which member was lost is unknown. Releasing it too is harmless: the fence prevents the write.
+    for (const attempt of this.attempts) attempt.interrupt({ kind: batch ? "released" : "lost", reason });
+    return reason;
+  }
+
+  #onEnded(): void {
+    const { delivery, leaseMs } = this.#first;
+    this.#ambient.open = false;
+    this.#releaseSlot?.();
+    if (performance.now() - this.#openedAt >= leaseMs / 2) this.#options.longTransactions.add(delivery.receiverKey);
+  }
+}
+
+function targetOf({ receiver, delivery }: Attempt): string | undefined {
+  return receiver?.policy.targets && delivery.target;
+}

@@ -1,0 +1,145 @@
+/**
+ * Delivers the events that are fired from SQL on Postgres, with `select owed.fire(name, payload)`.
+ *
+ * @example Enable it
+ * ```ts no-run
+ * import { createOutbox, event, receiver } from "@owed/outbox";
+ * import { postgresStorage } from "@owed/outbox/postgres";
+ * import { sqlIntake } from "@owed/outbox/sql-intake";
+ * import postgres from "postgres";
+ *
+ * const OrderPlaced = event<{ orderId: number }>("orders.placed");
+ * const greet = receiver(OrderPlaced, "greet", (order) => console.log("order", order.orderId));
+ * const storage = postgresStorage(postgres("postgres://localhost/shop"));
+ * export const outbox = createOutbox({ storage, receivers: [sqlIntake(), greet] });
+ * ```
+ *
+ * @module
+ */
+import type { Core } from "../core.ts";
+import type { BatchContext } from "../declaration/batch.ts";
+import { decodePayload } from "../declaration/codec.ts";
+import type { AnyEventDefinition } from "../declaration/event.ts";
+import { encodePayload } from "../declaration/payload.ts";
+import { declareReceiver, type Receiver } from "../declaration/receiver.ts";
+import type { ReceiverOptions } from "../declaration/receiver_options.ts";
+import { policyOf } from "../declaration/receiver_policy.ts";
+import { buildDeliveries, immediateDeliveries } from "../firing/deliveries.ts";
+import { keyOf, type Prepared, registerAfterCommit, runInline } from "../firing/fire_into.ts";
+import { countedFrom } from "../firing/stored_deliveries.ts";
+import type { TxScope } from "../firing/transaction.ts";
+import { PermanentFailure } from "../retry/control_errors.ts";
+import { INTAKE_KEY } from "../storage/intake.ts";
+import type { EventRecord, NewDelivery } from "../storage/records.ts";
+import { byId } from "../storage/shared/claimed.ts";
+import { logger } from "../util/log.ts";
+import { isError } from "../util/realm.ts";
+import { rejectUnknownOptions } from "../util/validation.ts";
+import type { DurableContext } from "./executor/context.ts";
+
+const log = logger(["firing"]);
+
+/** Options of {@linkcode sqlIntake}, as for any receiver. */
+export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFailure">;
+
+/**
+ * Declares the receiver, with the key `owed.fire`, that accepts events fired from SQL. It validates each one and adds
+ * its deliveries to the other receivers. For an unknown name or an invalid payload its own delivery is dead at once;
+ * errors of `targets`, `due` and inline receivers get five attempts. It gets no event that is fired from TypeScript.
+ *
+ * @returns the receiver, to be listed in `createOutbox`
+ * @throws {TypeError | RangeError} for an unknown or invalid option
+ *
+ * @example Report refused events
+ * ```ts
+ * import { sqlIntake } from "@owed/outbox/sql-intake";
+ *
+ * const intake = sqlIntake({ onFailure: ({ eventName, cause }) => console.error(eventName, cause) });
+ * console.log(intake.key); // owed.fire
+ * ```
+ */
+export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
+  rejectUnknownOptions(options, ["lane", "backoff", "onFailure"], "declare the SQL intake");
+  const warned = new Set<string>();
+  const handler = (_: never, ctx: unknown) => acceptBatch(ctx as BatchContext, warned);
+  // The SQL function fixes `maxAttempts`; it is repeated here for display.
+  const policy = policyOf(INTAKE_KEY, { ...options, ordered: true, batch: {}, maxAttempts: 5 });
+  return declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
+}
+
+/** Does the second half of a fire for each event, in the transaction that acknowledges the batch. */
+async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void> {
+  const scope = await ctx.transaction() as TxScope;
+  const { core } = scope;
+  const members = [...(ctx.deliveries as readonly DurableContext[]).entries()]
+    .sort(([, a], [, b]) => byId(a.deliveryId, b.deliveryId));
+  const accepted: Prepared[] = [];
+  const deliveries: NewDelivery[][] = [];
+  for (const [index, { event }] of members) {
+    try {
+      const prepared = await validate(core, event);
+      const own = await deliveriesOf(scope, prepared);
+      prepared.isOwed = own.length > 0;
+      accepted.push(prepared);
+      deliveries.push(own.map((delivery) => ({ ...delivery, ...countedFrom(event.occurredAt, delivery) })));
+      if (event.key === null) warnIfOrdered(prepared, warned);
+    } catch (error) {
+      ctx.fail(index, error);
+    }
+  }
+  if (accepted.length === 0) return;
+  const events = accepted.map(({ row }) => row);
+  await core.storage.acceptEvents(scope.storageTx, events, deliveries.flat(), core.clock.now());
+  for (const prepared of accepted) registerAfterCommit(scope, prepared);
+}
+
+/** @throws {PermanentFailure} if the declarations refuse the event; a retry would only hold up its key */
+async function validate(core: Core, event: EventRecord): Promise<Prepared> {
+  const definition = declarationOf(core, event);
+  try {
+    // For its checks of size, depth and characters.
+    encodePayload(event.name, JSON.parse(event.payload), core.settings.payload);
+    const decoded = await decodePayload(definition, event.payload, event.version);
+    const row = {
+      ...event,
+      ...definition.retention,
+      key: keyOf(definition, decoded) ?? event.key,
+      topic: definition.topic ?? null,
+      dedupeKey: null,
+      suppressedReason: null,
+    };
+    return { row, decoded, receivers: core.registry.receiversOf(event.name), isOwed: false };
+  } catch (error) {
+    throw new PermanentFailure(isError(error) ? error.message : `The key function of "${event.name}" failed`);
+  }
+}
+
+function declarationOf({ registry }: Core, { name, version }: EventRecord): AnyEventDefinition {
+  const definition = registry.events.get(name);
+  if (definition !== undefined && version <= definition.version) return definition;
+  const problem = definition === undefined
+    ? "this outbox does not declare it; correct the name in SQL, or list the event"
+    : `it has version ${version}, and version ${definition.version} is declared; correct it in SQL, or deploy that version`;
+  throw new PermanentFailure(`Cannot accept event "${name}": ${problem} and requeue this delivery`);
+}
+
+/** The application's callbacks run in a savepoint, so that their failure spares the rest of the batch. */
+async function deliveriesOf(scope: TxScope, prepared: Prepared): Promise<NewDelivery[]> {
+  const callsBack = prepared.receivers.some(({ policy }) =>
+    policy.mode === "inline" || policy.targets !== undefined || typeof policy.due === "function"
+  );
+  if (!callsBack) return immediateDeliveries(scope.core, prepared) ?? await buildDeliveries(scope, prepared);
+  return await scope.savepoint(async (inner) => {
+    const deliveries = await buildDeliveries(inner, prepared);
+    await runInline(inner, prepared);
+    return deliveries;
+  });
+}
+
+function warnIfOrdered({ row: { name, key }, receivers }: Prepared, warned: Set<string>): void {
+  if (key === null || warned.has(name) || !receivers.some(({ policy }) => policy.ordered)) return;
+  warned.add(name);
+  log.warn("{event} was fired from SQL without a key, so ordered receivers may get it out of order; pass key => ...", {
+    event: name,
+  });
+}

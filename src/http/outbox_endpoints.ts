@@ -1,0 +1,54 @@
+import { coreOf, type Outbox } from "../core.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
+import { gaugeSnapshot, isReadOnly, pendingMigrations } from "../operations/monitor/monitoring.ts";
+import { missingRights } from "../operations/monitor/privileges.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
+import { CachedQuery } from "./cached_query.ts";
+import { deliver } from "./deliver.ts";
+import { metricsOf } from "./metrics.ts";
+import { type CreateHealthAppOptions, resolveCreateHealthAppOptions } from "./options.ts";
+import { checkLiveness, checkReadiness, findDatabaseProblem, type ProbeResult } from "./probes.ts";
+import type { LabelledMetrics } from "./prometheus.ts";
+
+// Privileges rarely change.
+const PRIVILEGES_MAX_AGE_MS = 5_000;
+
+/** One outbox's answers to the health app's requests. */
+export interface OutboxEndpoints {
+  readonly name: string | undefined;
+  live(): ProbeResult;
+  ready(): Promise<ProbeResult>;
+  metrics(): Promise<LabelledMetrics>;
+  /** @param deadlineMs undefined for the option `deadline` */
+  deliver(deadlineMs: number | undefined): Promise<ProbeResult<object>>;
+}
+
+/** @throws {TypeError | RangeError} for an invalid option */
+export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): OutboxEndpoints {
+  const core = coreOf(outbox, "make the health app");
+  const { name } = core;
+  const resolved = resolveCreateHealthAppOptions(core, options);
+  const { signal, heartbeatTimeoutMs, timeoutMs, maxAgeMs, token } = resolved;
+  const metrics = metricsOf(core);
+  const cached = <T>(query: () => Promise<T>, maxAgeMs: number) =>
+    new CachedQuery(() => withOutboxName(name, query), { timeoutMs, maxAgeMs });
+  const queries = {
+    schema: cached(() => pendingMigrations(core), 0),
+    readOnly: cached(() => isReadOnly(core), 0),
+    rights: cached(() => missingRights(core), PRIVILEGES_MAX_AGE_MS),
+  };
+  const gauges = cached(() => gaugeSnapshot(core), maxAgeMs);
+  // Start tracking now, so the first request can use durations measured by a relay.
+  if (token !== undefined) deliveryStateOf(core).trackDurations();
+  return {
+    name,
+    live: () => checkLiveness(core, heartbeatTimeoutMs),
+    ready: () => checkReadiness(core, queries, signal),
+    metrics: async () => ({ labels: name === undefined ? {} : { outbox: name }, all: await metrics.collect(gauges) }),
+    deliver: (deadlineMs = resolved.deadlineMs) =>
+      withOutboxName(
+        name,
+        () => deliver(outbox, { ...resolved, deadlineMs }, () => findDatabaseProblem(queries, true)),
+      ),
+  };
+}

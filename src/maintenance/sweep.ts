@@ -1,0 +1,28 @@
+import type { Core } from "../core.ts";
+import type { ErasureHost } from "../operations/remove/erasure_run.ts";
+import { RemovedEventSweeper } from "../operations/remove/removed_events.ts";
+
+const sweepers = new WeakMap<ErasureHost, RemovedEventSweeper>();
+
+/** The sweeper of an outbox or consumer, whose searches continue from one pass to the next. */
+export function sweeperOf(host: ErasureHost): RemovedEventSweeper {
+  if (!sweepers.has(host)) sweepers.set(host, new RemovedEventSweeper(host));
+  return sweepers.get(host)!;
+}
+
+/**
+ * Cleans up after erased and deleted events. A failure only warns, because deliveries do not depend on it.
+ *
+ * @param scan `page` in a loop that calls this every minute, and `all` in a single pass
+ */
+export async function sweep(
+  host: ErasureHost & Partial<Pick<Core, "registry">>,
+  scan: "page" | "all",
+  signal: AbortSignal,
+): Promise<void> {
+  const sweeper = sweeperOf(host);
+  await sweeper.attempt(async () => {
+    if (host.registry?.orderedKeys.length) await sweeper.unblockKeys();
+    await sweeper.finishErasures(scan, signal);
+  }, signal);
+}

@@ -1,0 +1,84 @@
+import type { Core } from "../core.ts";
+import { assignOrderKeys } from "../delivery/fetcher/ordered_claims.ts";
+import { missingRights } from "../operations/monitor/privileges.ts";
+import { prune } from "../operations/remove/prune.ts";
+import { errorType, logger } from "../util/log.ts";
+import { checkpointSuccesses } from "./last_successes.ts";
+import { endStalled } from "./stalled_sessions.ts";
+import { sweep, sweeperOf } from "./sweep.ts";
+import { Upkeep, type UpkeepTask } from "./upkeep.ts";
+
+const log = logger(["relay"]);
+
+/** When an outbox's task may run. */
+type Occasion =
+  /** Each round of a relay's upkeep loop. */
+  | "round"
+  /** After a relay's empty claim. The task goes on beside later deliveries, so that neither starves the other. */
+  | "idle"
+  /** A call of `deliverPending`. */
+  | "delivery"
+  /** The end of `runOnce`, which ignores intervals because its process may be new each time. */
+  | "pass";
+
+/** The time between a relay's rounds. If an announcement grew as old as `orphanAfter`, its rows would be orphaned. */
+export function roundMsOf({ settings }: Core): number {
+  return Math.min(settings.orphanAfterMs / 3, 60_000);
+}
+
+/** An outbox's tasks, the slowest last. Announcements are not among them, and so never wait behind one. */
+export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: number) => void = () => {}): UpkeepTask[] {
+  const { settings } = core;
+  // Half, so that a timer that fires early skips no round.
+  const everyMs = roundMsOf(core) / 2;
+  const tasks: (UpkeepTask & { readonly on: readonly Occasion[] })[] = [
+    // If this query fails, the next announcement logs the reason.
+    { name: "check privileges", on: ["round"], everyMs, run: () => missingRights(core).catch(() => {}) },
+    { name: "end stalled sessions", on: ["round", "pass"], everyMs, run: () => endStalled(core) },
+    { name: "assign ordering keys", on: ["round"], everyMs, run: () => assignOrderKeys(core) },
+    { name: "check the database", on: ["round"], everyMs, isDelayed: true, run: () => core.databaseCheck.refresh() },
+    { name: "record successes", on: ["round", "delivery"], everyMs: 300_000, run: () => checkpointSuccesses(core) },
+    { name: "clean up", on: ["round", "pass"], everyMs, run: (signal) => sweep(core, "page", signal) },
+    {
+      name: "prune",
+      on: settings.prune ? ["idle", "pass"] : [],
+      everyMs: settings.pruneEveryMs,
+      isDelayed: true,
+      run: async (signal) => onPruned(await pruneExpired(core, signal)),
+    },
+  ];
+  return tasks.filter(({ on }) => on.includes(occasion));
+}
+
+/** Schedules an outbox's tasks of one occasion, until the signal aborts. */
+export function upkeepOf(core: Core, occasion: Occasion, signal: AbortSignal): Upkeep {
+  return new Upkeep(tasksOf(core, occasion), core.clock, signal, (name, error) => {
+    log.warn(`could not ${name} ({error}); trying again later`, { error: errorType(error) });
+  });
+}
+
+/** Prunes by the outbox's settings until done or aborted. Returns the number of events. */
+async function pruneExpired(core: Core, signal: AbortSignal): Promise<number> {
+  const { retentionMs, pruneBatchRows: batchRows } = core.settings;
+  const totals = { events: 0, deliveries: 0 };
+  try {
+    await prune(core, {
+      retentionMs,
+      batchRows,
+      limit: Infinity,
+      signal,
+      onProgress: ({ done, deliveries }) => Object.assign(totals, { events: done, deliveries }),
+    });
+    // Searches one page for deliveries without an event, and goes on only while it finds some.
+    for (let isFinding = true; isFinding && !signal.aborted;) {
+      const { deliveries, hasMore } = await sweeperOf(core).prune(retentionMs);
+      totals.deliveries += deliveries;
+      isFinding = hasMore && deliveries > 0;
+    }
+  } catch (error) {
+    if (error !== signal.reason) throw error;
+  } finally {
+    if (totals.events + totals.deliveries > 0) log.info("pruned {events} events with {deliveries} deliveries", totals);
+  }
+  return totals.events;
+}

@@ -1,0 +1,17 @@
+/** A message's id is its event's id, unless the event is sent as several messages. */
+import { uuidv5 } from "../util/uuid.ts";
+
+/** Ids differ by target, because one service may receive for several targets and deduplicate by message id. */
+export function messageIdOfTarget(eventId: string, target: string): string {
+  return uuidv5(eventId, `target ${target}`);
+}
+
+/** The id of an additional version; see `alsoAs`. */
+export function messageIdOfVersion(eventId: string, version: number): string {
+  return uuidv5(eventId, `version ${version}`);
+}
+
+/** Whether a UUID has the version of the ids above. Event ids have another. */
+export function isDerivedMessageId(uuid: string): boolean {
+  return uuid[14] === "5";
+}

@@ -1,0 +1,131 @@
+import { type Core, coreOf, needsOf, type Outbox } from "../../core.ts";
+import { rejectUnknownOptions } from "../../util/validation.ts";
+import { DatabaseUnreachable, MigrationsDiffer } from "../../errors.ts";
+import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
+import type { DatabaseFault, MissingRight } from "../../storage/operations.ts";
+import { type Finding, LEVELS } from "./finding.ts";
+import { databaseFindings, XA_NOTE } from "./database.ts";
+import { receiverFindings } from "./receivers.ts";
+import { backlogFindings } from "./backlog.ts";
+import { withOutboxName } from "../../util/outbox_name.ts";
+
+/** Options of {@linkcode checkOutbox}. */
+export interface CheckOutboxOptions {
+  /** The reference time. Setting it disables the clock skew check. Default: the database's clock. */
+  readonly now?: InstantLike;
+  /** Aborts between queries; the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/** How long to wait for our own test notification. */
+const LISTEN_TIMEOUT_MS = 3_000;
+
+/**
+ * Diagnoses the declarations, database and running processes: undeliverable or unclaimed deliveries, missing
+ * privileges, migrations and indexes, row-level security, lagging sequences, blocked vacuuming, broken LISTEN, clock
+ * skew, and processes with different receivers. It stores nothing and runs no application code.
+ * `docs/reference/checks.md` explains each finding.
+ *
+ * Invalid declarations are already rejected by `event`, `receiver` and `createOutbox`.
+ *
+ * @returns the findings, errors first; empty if there are no problems
+ * @throws {DatabaseUnreachable} if the database is unreachable; other database errors pass through
+ * @throws the reason of the signal when it aborts first
+ *
+ * @example After a deployment
+ * ```ts
+ * import { checkOutbox, type Outbox } from "@owed/outbox";
+ *
+ * export async function isHealthy(outbox: Outbox): Promise<boolean> {
+ *   const findings = await checkOutbox(outbox, { signal: AbortSignal.timeout(30_000) });
+ *   for (const { id, what, hint } of findings) console.warn(`${id}: ${what}. ${hint}`);
+ *   return findings.every(({ level }) => level === "info");
+ * }
+ * ```
+ */
+export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
+  return (await checkWithNotes(outbox, options)).filter((finding) => finding !== XA_NOTE);
+}
+
+/** Like `checkOutbox`, whose result must be empty when all is well, but with notes for a person to read. */
+export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
+  const core = coreOf(outbox, "check the outbox");
+  rejectUnknownOptions(options, ["now", "signal"], "check the outbox");
+  const { signal } = options;
+  const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
+  const { storage } = core;
+  signal?.throwIfAborted();
+  const needs = needsOf(core);
+  const rights = await storage.operations.missingRights(needs);
+  signal?.throwIfAborted();
+  if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
+  const policies = faultFindings("P002", await storage.operations.rowSecurity(needs));
+  const migrations = await missingMigrations(core.storage);
+  // Row-level security can hide the migration records too.
+  if (migrations.length > 0) return sorted([...policies, ...migrations]);
+  signal?.throwIfAborted();
+  const access = [...rights.map(privilegeFinding), ...policies];
+  try {
+    return sorted([...access, ...await stateFindings(core, now, signal)]);
+  } catch (error) {
+    // A policy can raise an error in every query of its table.
+    const isRestricted = policies.some(({ level }) => level !== "info");
+    if (!isRestricted || error instanceof DatabaseUnreachable || signal?.aborted) throw error;
+    return sorted(access);
+  }
+}
+
+/** The checks that read the outbox's tables. */
+async function stateFindings(
+  core: Core,
+  now: Instant | undefined,
+  signal: AbortSignal | undefined,
+): Promise<Finding[]> {
+  const { storage, settings } = core;
+  const startedAt = Date.now();
+  const inspection = await storage.operations.inspect(now);
+  const finishedAt = Date.now();
+  signal?.throwIfAborted();
+  const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
+  signal?.throwIfAborted();
+  return [
+    ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
+    ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
+    ...receiverFindings(inspection, core),
+    ...await withOutboxName(core.name, () => backlogFindings(core, now)),
+  ];
+}
+
+function sorted(findings: Finding[]): Finding[] {
+  return findings.sort((a, b) =>
+    LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+  );
+}
+
+function privilegeFinding({ what, remedy }: MissingRight): Finding {
+  return { id: "P001", level: "error", what: `this process may not ${what}, which a relay needs`, hint: remedy };
+}
+
+function faultFindings(id: string, faults: readonly DatabaseFault[]): Finding[] {
+  return faults.map(({ level, what, repair }) => ({
+    id,
+    level: level === "fatal" ? "error" : level,
+    what,
+    hint: `Run: ${repair};`,
+  }));
+}
+
+async function missingMigrations(storage: Outbox["storage"]): Promise<Finding[]> {
+  try {
+    const missing = await storage.pendingMigrations();
+    return missing.map(({ version, name }) => ({
+      id: "M001",
+      level: "error",
+      what: `migration ${version} "${name}" is missing`,
+      hint: "Run `relay migrate`; no other checks were run",
+    }));
+  } catch (error) {
+    if (error instanceof DatabaseUnreachable || !(error instanceof MigrationsDiffer)) throw error;
+    return [{ id: "M002", level: "error", what: error.message, hint: "No other checks were run" }];
+  }
+}

@@ -1,0 +1,225 @@
+import { coreOf, type Outbox } from "../../core.ts";
+import { isSupported } from "../../storage/backend.ts";
+import type {
+  DeliverySearch,
+  ListedDelivery,
+  ListedStatus,
+  StatusCount,
+  StorageDeliveryLog,
+} from "../../storage/delivery_log.ts";
+import { byId } from "../../storage/shared/claimed.ts";
+import { isDeliveryId } from "../../storage/shared/keys.ts";
+import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
+import { requireEventId } from "../../util/uuid.ts";
+import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
+import {
+  batchesOf,
+  requireChoices,
+  requireDeliveryIds,
+  requireKeys,
+  requireTarget,
+  requireText,
+} from "../shared/filters.ts";
+import { hasFingerprint, requireFingerprint } from "../shared/fingerprint.ts";
+
+export type { ListedDelivery, ListedStatus, StatusCount };
+
+/** Options of {@linkcode listDeliveries}. All filters must match, and an empty list matches nothing. */
+export interface ListDeliveriesOptions {
+  /**
+   * Only deliveries in one of these statuses. `pending` excludes `scheduled`. Like the counts of failing deliveries,
+   * `failed` includes a retry that is running, which is listed as `claimed`.
+   */
+  readonly statuses?: readonly ListedStatus[] | undefined;
+  /** Only deliveries to these receivers, registered or not. */
+  readonly receivers?: readonly string[] | undefined;
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string | undefined;
+  /** Only deliveries of events with this key. */
+  readonly key?: string | undefined;
+  /** Only deliveries of this event, even if it was deleted. */
+  readonly eventId?: string | undefined;
+  /** Only these deliveries. */
+  readonly deliveryIds?: readonly string[] | undefined;
+  /** Only deliveries whose last error has this fingerprint. */
+  readonly fingerprint?: string | undefined;
+  /** Only deliveries whose last error contains this text, in any case. It has no wildcards. */
+  readonly error?: string | undefined;
+  /** Only deliveries that were settled at or after this time or, if still owed, became owed then. */
+  readonly since?: InstantLike | undefined;
+  /** Only deliveries that were settled before this time or, if still owed, became owed then. */
+  readonly until?: InstantLike | undefined;
+  /** Continues from the `next` of an earlier page. */
+  readonly after?: string | undefined;
+  /** The page size, from 1 to 1000. Default 20. */
+  readonly limit?: number | undefined;
+  /** Aborts between queries; the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A page of {@linkcode listDeliveries}. */
+export interface DeliveryPage {
+  /** The matches, newest first. */
+  readonly deliveries: readonly ListedDelivery[];
+  /** Pass this as `after` to continue. Null on the last page. */
+  readonly next: string | null;
+}
+
+/** Every status that a listed delivery can have. */
+export const LISTED_STATUSES: readonly ListedStatus[] = [
+  "scheduled",
+  "pending",
+  "claimed",
+  "failed",
+  "succeeded",
+  "dead",
+  "orphaned",
+  "cancelled",
+];
+
+const OPERATION = "list deliveries";
+const FILTERS = ["statuses", "receivers", "target", "key", "eventId", "deliveryIds", "fingerprint", "error"];
+
+const MAX_COUNTED_ROWS = 10_000;
+
+/** The longest stored error. SQLite rejects very long patterns. */
+const MAX_PATTERN_LENGTH = 2000;
+
+/** The years 1 to 9999, which both databases can compare. */
+const [EARLIEST, LATEST] = [-62_135_596_800_000_000n, 253_402_300_799_000_000n];
+
+/**
+ * Lists deliveries in any status, newest first, without payloads. The search is exact: every page but the last is full.
+ * Pages follow the deliveries' ids, so none is repeated or skipped when its status changes between calls.
+ *
+ * A search with few matches reads all successful deliveries, unless `statuses` excludes them or ids are given. A search
+ * by `key` reads all events instead.
+ *
+ * @throws {TypeError} for an unknown option, or an invalid filter or cursor
+ * @throws {RangeError} for a limit out of range, or if `since` is later than `until`
+ * @throws the signal's reason when it aborts
+ * @throws the database's error if a query fails
+ *
+ * @example Print one customer's failing deliveries
+ * ```ts
+ * import { listDeliveries, type Outbox } from "@owed/outbox";
+ *
+ * export async function printFailures(outbox: Outbox, target: string) {
+ *   let after: string | undefined;
+ *   do {
+ *     const page = await listDeliveries(outbox, { target, statuses: ["failed", "dead"], after });
+ *     for (const { id, status, lastError } of page.deliveries) console.log(id, status, lastError);
+ *     after = page.next ?? undefined;
+ *   } while (after !== undefined);
+ * }
+ * ```
+ */
+export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOptions = {}): Promise<DeliveryPage> {
+  const { storage, clock } = coreOf(outbox, OPERATION);
+  const log = storage.operations.deliveryLog;
+  rejectUnknownOptions(options, [...FILTERS, "since", "until", "after", "limit", "signal"], OPERATION);
+  const { error, fingerprint, limit = 20, signal } = options;
+  requireInteger(limit, 1, 1000, "the option limit");
+  requireFingerprint(fingerprint, OPERATION);
+  const match = matchOf(options);
+  signal?.throwIfAborted();
+  // One more row shows whether another page follows.
+  const rows = fingerprint === undefined && (error === undefined || isExactInSql(error))
+    ? await log.list(match, limit + 1, clock.now())
+    : await searchErrors(log, match, options, limit + 1, clock.now());
+  const deliveries = rows.slice(0, limit);
+  return { deliveries, next: rows.length > limit ? deliveries.at(-1)!.id : null };
+}
+
+/**
+ * Counts what `listDeliveries` would find in each status, at a bounded cost. Null if a filter has no such cost (`key`) or
+ * no exact SQL, or if a storage wrapper hides the query.
+ */
+export async function countDeliveries(
+  outbox: Outbox,
+  filters: Omit<ListDeliveriesOptions, "statuses" | "after" | "limit">,
+  maxRows = MAX_COUNTED_ROWS,
+): Promise<Record<ListedStatus, StatusCount> | null> {
+  const core = coreOf(outbox, OPERATION);
+  const log = core.storage.operations.deliveryLog;
+  const { key, fingerprint, error = "" } = filters;
+  if (key !== undefined || fingerprint !== undefined || !isExactInSql(error) || !isSupported(log.count)) return null;
+  return await log.count(matchOf(filters), maxRows, core.clock.now());
+}
+
+/** Validates the filters and converts them for the storage. */
+export function matchOf(options: ListDeliveriesOptions): DeliverySearch {
+  const { statuses, receivers, target, key, eventId, deliveryIds, error, after } = options;
+  requireChoices(statuses, LISTED_STATUSES, OPERATION, "statuses");
+  requireKeys(receivers, OPERATION);
+  requireTarget(target, OPERATION);
+  requireText(key, OPERATION, "key");
+  requireText(error, OPERATION, "error");
+  if (eventId !== undefined) requireEventId(eventId, OPERATION);
+  requireDeliveryIds(deliveryIds, OPERATION);
+  if (after !== undefined && !(typeof after === "string" && isDeliveryId(after))) {
+    throw new TypeError(`Cannot ${OPERATION}: after must be the cursor of an earlier page, a string of digits`);
+  }
+  const [since, until] = (["since", "until"] as const).map((name) => boundOf(options[name], name));
+  if (since !== undefined && until !== undefined && since > until) {
+    throw new RangeError(`Cannot ${OPERATION}: since is later than until`);
+  }
+  const errorLike = error ? patternOf(error) : undefined;
+  return {
+    statuses,
+    receiverKeys: receivers,
+    target,
+    key,
+    eventId,
+    ids: deliveryIds,
+    below: after,
+    errorLike,
+    since,
+    until,
+  };
+}
+
+function boundOf(time: InstantLike | undefined, option: string): Instant | undefined {
+  if (time === undefined) return undefined;
+  const instant = instantOf(time, `the option ${option}`);
+  return instant < EARLIEST ? EARLIEST : instant > LATEST ? LATEST : instant;
+}
+
+/** The databases agree only on the case of ASCII letters, so other characters become wildcards. */
+function patternOf(text: string): string {
+  const escaped = text.slice(0, MAX_PATTERN_LENGTH).replaceAll(/[\\%_]/g, "\\$&");
+  return `%${escaped.replaceAll(/\P{ASCII}+/gu, "%").toLowerCase()}%`;
+}
+
+function isExactInSql(text: string): boolean {
+  return text.length <= MAX_PATTERN_LENGTH && !/\P{ASCII}/u.test(text);
+}
+
+/** Applies the error filters that SQL cannot. Returns at least `wanted` rows if that many match. */
+async function searchErrors(
+  log: StorageDeliveryLog,
+  match: DeliverySearch,
+  { error, fingerprint, signal }: ListDeliveriesOptions,
+  wanted: number,
+  now: Instant | undefined,
+): Promise<ListedDelivery[]> {
+  // Upper case, because the lower case of a Greek sigma depends on its position.
+  const text = error?.toUpperCase() ?? "";
+  const isMatch = (stored: string | null): boolean =>
+    (text === "" || (stored ?? "").toUpperCase().includes(text)) &&
+    (fingerprint === undefined || hasFingerprint(stored, fingerprint));
+  const errorLike = match.errorLike ?? (isMatch(null) ? undefined : "%");
+  const rows: ListedDelivery[] = [];
+  for await (const errors of log.errors({ ...match, errorLike }, now)) {
+    const matching = new Set([...new Set(errors.map(([, stored]) => stored))].filter(isMatch));
+    const found = errors.filter(([, stored]) => matching.has(stored)).map(([id]) => id).sort((a, b) => byId(b, a));
+    for (const ids of batchesOf(found)) {
+      // Filters again, because a row may have changed since its error was read.
+      const batch = await log.list({ ...match, ids }, ids.length, now);
+      rows.push(...batch.filter(({ lastError }) => isMatch(lastError)));
+      if (rows.length >= wanted) return rows;
+    }
+    signal?.throwIfAborted();
+  }
+  return rows;
+}

@@ -1,0 +1,67 @@
+// Read-only queries that administrative interfaces use to resolve and check names and ids.
+import { coreOf, type Outbox } from "../../core.ts";
+import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import { timeOfId } from "../../util/uuid.ts";
+
+const RECENT_EVENTS = 100;
+/** Generous, because several consumers may each have a row for one message id. */
+const MAX_MESSAGE_ROWS = 10_000;
+
+/** Returns when the oldest stored event was fired, or undefined if there is none. */
+export async function oldestEventTime(outbox: Outbox): Promise<Date | undefined> {
+  const { storage } = coreOf(outbox, "find the oldest event");
+  const [id] = await storage.operations.eventLog.windowEnd(ALL_EVENTS, 1);
+  return id === undefined ? undefined : timeOfId(id);
+}
+
+/** Returns the id of a delivery's event, or undefined if the delivery does not exist. */
+export async function eventIdOfDelivery({ storage }: Outbox, deliveryId: string): Promise<string | undefined> {
+  return (await storage.findDeliveries({ deliveryId }))[0]?.eventId;
+}
+
+/** Returns the distinct ids that do not exist. */
+export async function unknownIds(
+  { storage }: Outbox,
+  ids: { readonly eventIds: readonly string[]; readonly deliveryIds: readonly string[] },
+): Promise<{ events: readonly string[]; deliveries: readonly string[] }> {
+  return {
+    events: await storage.operations.unknownEvents([...new Set(ids.eventIds)]),
+    deliveries: await storage.operations.unknownDeliveries([...new Set(ids.deliveryIds)]),
+  };
+}
+
+/** Returns the ids that match no dead message, or no gap, of these consumers (default: all). */
+export async function unknownMessageIds(
+  { storage }: Outbox,
+  kind: "dead" | "gaps",
+  messageIds: readonly string[],
+  consumers?: readonly string[],
+): Promise<string[]> {
+  if (messageIds.length === 0) return [];
+  const rows = await storage.inbox[kind]({ consumers, messageIds, limit: MAX_MESSAGE_ROWS });
+  const found = new Set(rows.map(({ messageId }) => messageId));
+  return messageIds.filter((id) => !found.has(id));
+}
+
+/** Receiver keys and event names. */
+export interface KnownNames {
+  readonly receivers: readonly string[];
+  readonly events: readonly string[];
+}
+
+/** Collects names from declarations, announcements, owed or dead deliveries, and recent events. */
+export async function knownNames(
+  outbox: Outbox,
+  options: { readonly includeRegistered: boolean },
+): Promise<KnownNames> {
+  const { registry, storage } = coreOf(outbox, "list known names");
+  const { announced } = await storage.operations.inspect();
+  const { receivers } = await storage.health();
+  const recent = await storage.operations.latestEvents(RECENT_EVENTS);
+  const registered = options.includeRegistered ? registry.receivers.keys() : [];
+  const stored = [...announced, ...receivers].map(({ receiverKey }) => receiverKey);
+  return {
+    receivers: [...new Set([...registered, ...stored])],
+    events: [...new Set([...registry.events.keys(), ...recent.map(({ name }) => name)])],
+  };
+}

@@ -1,0 +1,66 @@
+// What operators may see of payloads and message bodies: nothing, unless a declaration says which fields are private.
+import type { Core } from "../../core.ts";
+import { applyUpgrade } from "../../declaration/codec.ts";
+import { type AnyEventDefinition, publishedTopic } from "../../declaration/event.ts";
+import type { Json } from "../../declaration/json.ts";
+import { redact } from "../../declaration/redact.ts";
+import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
+import type { KeptMessage } from "../../storage/inbox.ts";
+import { isError, isInstance } from "../../util/realm.ts";
+
+/** A payload with `[private]` at its event's private paths, or the reason it is withheld. */
+export type ShownPayload = { readonly value: unknown } | { readonly withheld: string };
+
+/** Redacts a payload that was written under `version`. `read` returns it, upgraded to the declared version. */
+export function redactedPayload(definition: AnyEventDefinition, version: number, read: () => unknown): ShownPayload {
+  if (version > definition.version) {
+    return { withheld: `it is of version ${version}, and version ${definition.version} is declared here` };
+  }
+  try {
+    const value = redact(definition, read());
+    // Typically JSON that was encoded twice.
+    if (typeof value === "string" && definition.private.length > 0) {
+      return { withheld: "it is a string, so its private fields cannot be found" };
+    }
+    return { value };
+  } catch (error) {
+    // Omits the message, since an upgrade's error may quote the payload.
+    return { withheld: `it cannot be read by its declaration (${isError(error) ? error.name : "an error"})` };
+  }
+}
+
+/** Redacts a stored message's payload. If it has no envelope, returns its text, unless its event has private fields. */
+export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
+  const { topic, messageId: id, key, headers, body } = message;
+  const events = eventsOfTopic(core, topic);
+  if (!events[0]) {
+    return { withheld: `no event declared here has the topic "${topic}", so its private fields are unknown` };
+  }
+  const paths = events.flatMap((event) => event.private ?? []);
+  // The sender chose the shape, so a private field may be at any depth.
+  const anywhere: Pick<AnyEventDefinition, "private"> = { private: [...paths, ...paths.map((path) => `..${path}`)] };
+  const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
+  if (isUnreadable(envelope) || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
+    if (paths.length === 0) return { value: new TextDecoder().decode(body) };
+    return { withheld: "it has no readable JSON payload, so its private fields cannot be found" };
+  }
+  const { payload, version } = envelope;
+  // An upgrade may move a private field, and the topic does not tell which event's upgrade applies.
+  if (paths.length > 0 && events.length > 1 && events.some((event) => event.version !== version)) {
+    return { withheld: `events of other versions share the topic "${topic}", so its private fields are unknown` };
+  }
+  const event = events.find((one) => one.version === version) ?? events[0];
+  return redactedPayload(
+    event,
+    version,
+    () => redact(anywhere as AnyEventDefinition, applyUpgrade(event, payload as Json, version)),
+  );
+}
+
+/** An outbox does not list its consumers, so their events are found by name, topic or a publisher's topic. */
+function eventsOfTopic({ registry }: Core, topic: string): AnyEventDefinition[] {
+  return [...registry.events.values()].filter((event) =>
+    event.name === topic || publishedTopic(event) === topic ||
+    registry.receiversOf(event.name).some(({ policy }) => policy.publishes?.topic === topic)
+  );
+}

@@ -1,0 +1,24 @@
+import { type Core, needsOf } from "../../core.ts";
+import { logger } from "../../util/log.ts";
+import type { MissingRight } from "../../storage/operations.ts";
+
+const log = logger(["relay"]);
+
+/** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
+export async function missingRights(core: Core): Promise<MissingRight[]> {
+  const { operations } = core.storage;
+  const needs = needsOf(core);
+  const missing = [...await operations.missingRights(needs)];
+  for (const { level, what, repair } of await operations.rowSecurity(needs)) {
+    if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair};`, hides: true });
+  }
+  const now = missing.map(({ what }) => what).join("; ");
+  const before = core.logged.missingPrivileges;
+  core.logged.missingPrivileges = now;
+  if (now === before) return missing;
+  if (now === "") log.info("the privileges that a relay needs have been restored");
+  for (const { what, remedy } of missing) {
+    log.error("this process may not {what}, which a relay needs. {remedy}", { what, remedy });
+  }
+  return missing;
+}

@@ -1,0 +1,31 @@
+import { coreOf, type Outbox } from "../../core.ts";
+import { type OutboxHealth, outboxHealth, type ReceiverHealth } from "./health.ts";
+import { activePauses, type Pause } from "../pause.ts";
+
+/** A receiver's counts, and whether it is failing or paused. */
+export interface ReceiverStatus extends ReceiverHealth {
+  /** Owed deliveries whose last attempt failed. */
+  readonly failing: number;
+  readonly paused: boolean;
+}
+
+/** What an operator sees first: the health, failing deliveries and pauses. */
+export interface OutboxStatus extends OutboxHealth {
+  readonly failing: number;
+  readonly receivers: readonly ReceiverStatus[];
+  readonly pauses: readonly Pause[];
+}
+
+/** Reads the status. Its cost grows with the number of owed deliveries. */
+export async function outboxStatus(outbox: Outbox): Promise<OutboxStatus> {
+  const core = coreOf(outbox, "read the outbox's status");
+  const health = await outboxHealth(outbox);
+  const failing = await core.storage.backlog.failing();
+  const pauses = await activePauses(core);
+  const receivers = health.receivers.map((one) => ({
+    ...one,
+    failing: failing.get(one.receiverKey) ?? 0,
+    paused: pauses.some(({ receivers }) => receivers.includes(one.receiverKey)),
+  }));
+  return { ...health, failing: receivers.reduce((sum, one) => sum + one.failing, 0), receivers, pauses };
+}

@@ -1,0 +1,211 @@
+/** The reports that workers store with their heartbeats. Other releases read them, so fields may only be added. */
+import { type Core, coreOf, type Outbox } from "../../core.ts";
+import type { Hold } from "../../delivery/admission/policy.ts";
+import type { Instant } from "../../util/instant.ts";
+import { rejectUnknownOptions } from "../../util/validation.ts";
+
+/** A worker is lost after missing four heartbeats. */
+export const LOST_AFTER_MS = 20_000;
+
+/** Why a relay starts none of a receiver's due deliveries. `stalled` means that no rule explains it. */
+export type WaitReason = Hold | "rateLimit" | "globalConcurrency" | "stalled";
+
+/** A receiver whose due deliveries do not start. */
+export interface ReceiverWait {
+  readonly receiverKey: string;
+  readonly reason: WaitReason;
+  /** The target of the delivery that was examined; empty if it has none. */
+  readonly target: string;
+  /** How long the relay has seen no progress, in milliseconds. */
+  readonly forMs: number;
+}
+
+/** A receiver or consumer that cannot use its broker or endpoint. */
+export interface Outage {
+  readonly name: string;
+  /** Such as `credentials rejected`. */
+  readonly cause: string;
+}
+
+/** What relays and consumers both report. */
+export interface WorkerReport {
+  readonly kind: "relay" | "consumer";
+  readonly host: string;
+  readonly app: string;
+  readonly release: string;
+  /** The library's version. */
+  readonly version: string;
+  readonly slots: number;
+  readonly busySlots: number;
+  /** Absent up to 0.3.0. Omits single targets. */
+  readonly outages?: readonly Outage[];
+  /** The class, cause and code of the database error that keeps it from working. */
+  readonly databaseError?: string | undefined;
+}
+
+interface ReportedHold {
+  readonly receiverKey: string;
+  /** How long a suspension lasts after the heartbeat. Null while a probe runs; absent up to 0.3.0. */
+  readonly remainingMs?: number | null;
+}
+
+/** A relay's report. */
+export interface RelayReport extends WorkerReport {
+  readonly kind: "relay";
+  readonly lanes: readonly string[];
+  readonly receivers: readonly string[];
+  /** How many messages are being sent. Absent up to 0.3.0. */
+  readonly publishing?: number;
+  /** The receivers whose handlers are running. */
+  readonly running: readonly string[];
+  /** False while the relay drains or cannot read the deliveries. Empty `waits` then prove nothing. */
+  readonly isMonitoring: boolean;
+  readonly waits: readonly ReceiverWait[];
+  /** The receivers that are suspended as a whole. */
+  readonly suspended: readonly string[];
+  /** When those suspensions end. Absent up to 0.3.0. */
+  readonly suspensions?: readonly ReportedHold[];
+  /** Targets that are suspended or at a limit. */
+  readonly heldTargets: readonly (ReportedHold & { readonly target: string; readonly hold: Hold })[];
+  /** Whether a list was cut to bound the report's size. */
+  readonly isPartial: boolean;
+}
+
+/** A consumer's report. */
+export interface ConsumerReport extends WorkerReport {
+  readonly kind: "consumer";
+  readonly consumer: string;
+  readonly topics: readonly string[];
+}
+
+/** A relay or consumer, as of its last heartbeat. */
+export interface ListedWorker {
+  /** The name on its claims: its worker id, plus a suffix that changes on each start. */
+  readonly worker: string;
+  /** Whether it delivers events or consumes messages. */
+  readonly kind: "relay" | "consumer";
+  /** The machine's host name. */
+  readonly host: string;
+  /** The outbox's `app`; empty for a consumer without an outbox. */
+  readonly app: string;
+  /** The outbox's `release`; empty without one. */
+  readonly release: string;
+  /** The library's version. */
+  readonly version: string;
+  /** The lanes that a relay serves. */
+  readonly lanes: readonly string[];
+  /** A consumer's name; null for a relay. */
+  readonly consumer: string | null;
+  /** The topics that a consumer reads. */
+  readonly topics: readonly string[];
+  /** How many handlers it may run at once. */
+  readonly slots: number;
+  /** How many of those slots were in use. */
+  readonly busySlots: number;
+  /**
+   * How many messages and webhooks a relay was sending. Each publisher has slots of its own for these. Absent for
+   * consumers, and for relays of releases up to 0.3.0.
+   */
+  readonly publishing?: number;
+  /** Milliseconds since the heartbeat, by the database's clock. */
+  readonly heartbeatAgeMs: number;
+  /** Whether it has written no heartbeat for 20 seconds without having shut down. */
+  readonly isLost: boolean;
+}
+
+/** Options of {@linkcode listWorkers}. */
+export interface ListWorkersOptions {
+  /** If already aborted, the call rejects with its reason. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Lists the running relays and consumers, lost ones first. A worker appears five seconds after it starts and leaves when
+ * it shuts down. One that was killed, froze or cannot write to the database is listed as lost for at least an hour.
+ * Workers of releases up to 0.2.0, and calls such as `deliverPending`, write no heartbeat.
+ *
+ * @returns null if the heartbeats cannot be read, because a migration or a grant is missing
+ * @throws {TypeError} for an unknown option
+ * @throws the database's error if the query fails
+ *
+ * @example Alert on a lost relay
+ * ```ts
+ * import { listWorkers, type Outbox } from "@owed/outbox";
+ *
+ * export async function reportLostWorkers(outbox: Outbox) {
+ *   for (const { kind, host, isLost } of await listWorkers(outbox) ?? []) {
+ *     if (isLost) console.error(`The ${kind} on ${host} is lost`);
+ *   }
+ * }
+ * ```
+ */
+export async function listWorkers(outbox: Outbox, options: ListWorkersOptions = {}): Promise<ListedWorker[] | null> {
+  const { storage, clock } = coreOf(outbox, "list the workers");
+  rejectUnknownOptions(options, ["signal"], "list the workers");
+  options.signal?.throwIfAborted();
+  const workers = (await storage.heartbeats.read(clock.now()))?.map(({ worker, ageMs, report }): ListedWorker => {
+    const fields = JSON.parse(report);
+    const { kind, host, app, release, version, lanes = [], consumer = null, topics = [], slots, busySlots } = fields;
+    const heartbeat = { heartbeatAgeMs: Math.max(0, Math.round(ageMs)), isLost: ageMs >= LOST_AFTER_MS };
+    const load = { slots, busySlots, ..."publishing" in fields && { publishing: fields.publishing } };
+    return { worker, kind, host, app, release, version, lanes, consumer, topics, ...load, ...heartbeat };
+  });
+  return workers?.sort((a, b) => Number(b.isLost) - Number(a.isLost)) ?? null;
+}
+
+/** A relay with a recent heartbeat. */
+export interface LiveRelay extends RelayReport {
+  readonly worker: string;
+  /** Milliseconds since the heartbeat. */
+  readonly ageMs: number;
+}
+
+/** A relay or consumer with a recent heartbeat. */
+export type LiveWorker = LiveRelay | ConsumerReport & { readonly worker: string };
+
+/** Lists the live relays. There may be others: older releases and roles without privileges write no heartbeat. */
+export async function liveRelays(core: Core, now: Instant | undefined): Promise<LiveRelay[]> {
+  return (await liveWorkers(core, now)).filter((worker) => worker.kind === "relay");
+}
+
+/** Lists the live relays and consumers. */
+export async function liveWorkers({ storage }: Core, now: Instant | undefined): Promise<LiveWorker[]> {
+  return (await storage.heartbeats.read(now) ?? [])
+    .filter(({ ageMs }) => ageMs < LOST_AFTER_MS)
+    .map(({ worker, ageMs, report }) => ({ ...JSON.parse(report), worker, ageMs }));
+}
+
+/** When the last of these relays lets a delivery to the target start again. Undefined if none gives a future time. */
+export function suspendedUntil(
+  relays: readonly LiveRelay[],
+  { receiverKey, target }: { readonly receiverKey: string; readonly target: string },
+  nowMs: number,
+): Date | undefined {
+  const waitsMs = relays.flatMap(({ suspensions = [], heldTargets, ageMs }) =>
+    [...suspensions, ...heldTargets.filter((held) => held.target === target)]
+      .filter((held) => held.receiverKey === receiverKey).map(({ remainingMs }) => (remainingMs ?? 0) - ageMs)
+  );
+  const waitMs = Math.max(0, ...waitsMs);
+  return waitMs > 0 ? new Date(nowMs + waitMs) : undefined;
+}
+
+/** Explains a reason, such as `limited by rateLimit`. */
+export function describeWait(reason: WaitReason, { slots, running }: RelayReport): string {
+  const holders = running.map((key) => `"${key}"`).join(", ");
+  switch (reason) {
+    case "stalled":
+      return "stalled, although slots are free and no limit or pause applies";
+    case "paused":
+      return "paused";
+    case "suspended":
+      return "suspended after a deferral or an outage of the destination";
+    case "slots":
+      return `waiting for a slot (concurrency ${slots}), held by ${holders}`;
+    case "reserved":
+      return `waiting for handlers of ${holders}; the free slots are reserved for others`;
+    case "crashSuspect":
+      return "waiting while a delivery that may crash the process runs alone";
+    default:
+      return `limited by ${reason === "targetLimit" ? "perTarget" : reason}`;
+  }
+}

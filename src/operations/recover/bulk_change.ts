@@ -1,0 +1,79 @@
+// What `requeueDead` and `retryNow` share: their options, and a rate-limited loop that makes rows due.
+import type { Core } from "../../core.ts";
+import type { Progress } from "../../util/progress.ts";
+import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
+import { BatchRateLimiter } from "./batch_rate_limiter.ts";
+import { requireCanChange, requireDeliveryIds, requireLimit, requireTarget } from "../shared/filters.ts";
+import { requireFingerprint } from "../shared/fingerprint.ts";
+import { scopeOf } from "../shared/preview.ts";
+
+interface BulkOptions {
+  readonly target?: string | undefined;
+  readonly deliveryIds?: readonly string[] | undefined;
+  readonly fingerprint?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly rate?: number | undefined;
+  readonly dryRun?: boolean;
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: Progress) => void;
+}
+
+const OPTIONS = [
+  "receivers",
+  "target",
+  "deliveryIds",
+  "fingerprint",
+  "limit",
+  "rate",
+  "dryRun",
+  "signal",
+  "onProgress",
+];
+
+/** Validates the filters, limit and rate, but not the receivers. `extra` names the operation's own options. */
+export function requireBulkOptions(options: BulkOptions, operation: string, extra: readonly string[] = []): void {
+  rejectUnknownOptions(options, [...OPTIONS, ...extra], operation);
+  requireDeliveryIds(options.deliveryIds, operation);
+  requireFingerprint(options.fingerprint, operation);
+  requireTarget(options.target, operation);
+  requireLimit(options.limit);
+  if (options.rate !== undefined) requireInteger(options.rate, 1, 1_000_000, "the option rate");
+}
+
+/**
+ * Passes the rows to `makeDue` in batches, within the limit and rate. A dry run only counts them.
+ *
+ * @param makeDue returns how many rows it changed
+ * @returns the total
+ */
+export async function makeDueInBatches<Row extends { readonly id: string }>(
+  core: Core,
+  operation: string,
+  pages: AsyncIterable<readonly Row[]>,
+  makeDue: (batch: readonly Row[]) => Promise<number>,
+  options: BulkOptions,
+): Promise<number> {
+  const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
+  requireCanChange(core, options, operation);
+  const { record } = scopeOf(options);
+  const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
+  const change = async (batch: readonly Row[]): Promise<number> => {
+    if (dryRun) return batch.length;
+    const changed = await makeDue(batch);
+    // After every batch, because a rate-limited call can run for hours.
+    if (changed > 0) core.wake();
+    return changed;
+  };
+  let done = 0;
+  if (limit === 0) return done;
+  for await (const page of pages) {
+    for (let from = 0; from < page.length;) {
+      const batch = page.slice(from, from += Math.min(limiter.batch, limit - done));
+      for (const { id } of batch) record?.(id);
+      done += await limiter.next(() => change(batch), signal);
+      onProgress?.({ done });
+      if (done >= limit) return done;
+    }
+  }
+  return done;
+}

@@ -1,0 +1,198 @@
+import type { Core, Outbox } from "../../core.ts";
+import type { Tx } from "../../declaration/context.ts";
+import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
+import { isSupported } from "../../storage/backend.ts";
+import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
+import { rejectSelfDeadlock } from "../../firing/ambient.ts";
+import { deliveryTarget } from "../../firing/target.ts";
+import type { Progress } from "../../util/progress.ts";
+import { byId } from "../../storage/shared/claimed.ts";
+import type { CancelFilter } from "../../storage/operations.ts";
+import type { StorageTransaction } from "../../storage/storage.ts";
+import {
+  batchesOf,
+  requireDeliveryIds,
+  requireEventIds,
+  requireKeys,
+  requireLimit,
+  requireTarget,
+} from "../shared/filters.ts";
+import { otherCopyHint } from "../../util/copies.ts";
+import { scopeOf } from "../shared/preview.ts";
+
+/** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
+export interface CancelDeliveriesOptions {
+  /** Only deliveries to these receivers, registered or not. In every filter, an empty list selects none. */
+  readonly receivers?: readonly string[];
+  /** Only deliveries to this fan-out target. */
+  readonly target?: string;
+  /** Only deliveries of these events. */
+  readonly eventIds?: readonly string[];
+  /** Only deliveries of events with this declaration or name. */
+  readonly event?: string | AnyEventDefinition;
+  /** Only these deliveries. */
+  readonly deliveryIds?: readonly string[];
+  /** Stored as each delivery's last error. 1 to 1000 characters; do not include secrets. */
+  readonly reason: string;
+  /** At most this many, the oldest first; 0 means none. Default: all. */
+  readonly limit?: number;
+  /** Counts matching rows, including locked ones, without changing them. */
+  readonly dryRun?: boolean;
+  /**
+   * Aborts between batches; the call rejects with the signal's reason. Outside a transaction, batches reported to
+   * `onProgress` stay committed.
+   */
+  readonly signal?: AbortSignal;
+  /** Called after each batch with the numbers cancelled and found so far. */
+  readonly onProgress?: (progress: Progress) => void;
+}
+
+/** What {@linkcode cancelDeliveries} did. */
+export interface Cancelled {
+  /** The number of deliveries cancelled. */
+  readonly cancelled: number;
+}
+
+const OPERATION = "cancel deliveries";
+const OPTIONS = [
+  "receivers",
+  "target",
+  "eventIds",
+  "event",
+  "deliveryIds",
+  "reason",
+  "limit",
+  "dryRun",
+  "signal",
+  "onProgress",
+];
+
+/** Ids per query, which bounds memory use. */
+const PAGE_IDS = 100_000;
+
+/**
+ * Cancels pending, failed, released and lapsed deliveries, storing the reason as their last error. Skips running and
+ * settled ones. A worker whose lease lapsed can no longer record its outcome. Use `replayEvents` to undo.
+ *
+ * @param into a transaction to cancel in, or an outbox to commit in batches of 500
+ * @returns how many were cancelled
+ * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id
+ * @throws {RangeError} for a limit out of range
+ * @throws the signal's reason when it aborts
+ * @throws the database's error if a query fails
+ *
+ * @example The order is cancelled, and so are its reminders
+ * ```ts
+ * import { cancelDeliveries, type Outbox } from "@owed/outbox";
+ *
+ * export async function cancelOrder(outbox: Outbox, placedEventId: string) {
+ *   await outbox.transaction(async (tx) => {
+ *     // ... the order's own rows
+ *     await cancelDeliveries(tx, {
+ *       eventIds: [placedEventId],
+ *       receivers: ["payment.reminder"],
+ *       reason: "the order was cancelled",
+ *     });
+ *   });
+ * }
+ * ```
+ */
+export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOptions): Promise<Cancelled> {
+  // Not async or chained: the transaction must track the same promise that the caller receives (see TxScope.track).
+  try {
+    const { core, within } = deliveryTarget(into, OPERATION);
+    const filter = filterOf(options);
+    // A storage written before targets could be selected would ignore the filter, and cancel every target.
+    if (filter.target !== undefined && !isSupported(core.storage.targets.count)) {
+      throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);
+    }
+    options.signal?.throwIfAborted();
+    if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, options, scope.storageTx));
+    rejectSelfDeadlock(core, OPERATION);
+    return cancel(core, filter, options, undefined);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+type Filter = Omit<CancelFilter, "limit" | "after">;
+
+function filterOf(options: CancelDeliveriesOptions): Filter {
+  rejectUnknownOptions(options, OPTIONS, OPERATION);
+  const { receivers, target, eventIds, event, deliveryIds } = options;
+  requireReason(options.reason);
+  requireLimit(options.limit);
+  requireFlag(options.dryRun, OPERATION, "dryRun");
+  requireCallable(options.onProgress, OPERATION, "onProgress");
+  requireKeys(receivers, OPERATION);
+  requireTarget(target, OPERATION);
+  requireEventIds(eventIds, OPERATION);
+  requireDeliveryIds(deliveryIds, OPERATION);
+  const eventName: unknown = isEvent(event) ? event.name : event;
+  if (eventName !== undefined && (typeof eventName !== "string" || eventName === "")) {
+    throw new TypeError(
+      `Cannot ${OPERATION}: event must be a declared event or its name, got ${show(event)}${otherCopyHint(event)}`,
+    );
+  }
+  if ([receivers, target, eventIds, eventName, deliveryIds].every((one) => one === undefined)) {
+    throw new TypeError(
+      `Cannot ${OPERATION}: give receivers, eventIds, event, deliveryIds or target to select them`,
+    );
+  }
+  return { receiverKeys: receivers, target, eventIds, eventName, deliveryIds };
+}
+
+function requireReason(reason: unknown): void {
+  if (typeof reason !== "string" || reason.trim() === "") {
+    throw new TypeError(
+      `Cannot ${OPERATION}: reason must be a non-empty string, got ${reason === "" ? "an empty text" : show(reason)}`,
+    );
+  }
+  if (reason.length > 1000 || reason.includes("\0") || !reason.isWellFormed()) {
+    throw new TypeError(`Cannot ${OPERATION}: reason must have at most 1000 characters, no NUL and no lone surrogate`);
+  }
+}
+
+async function cancel(
+  core: Core,
+  filter: Filter,
+  options: CancelDeliveriesOptions,
+  within: StorageTransaction | undefined,
+): Promise<Cancelled> {
+  const { reason, limit = Infinity, dryRun, signal, onProgress } = options;
+  const { record, confirmed } = scopeOf(options);
+  const { operations } = core.storage;
+  let done = 0;
+  for (const part of partsOf(filter)) {
+    let after: string | undefined;
+    for (let more = true; more && done < limit;) {
+      signal?.throwIfAborted();
+      // A confirmed run may have to pass over any number of rows that were not previewed.
+      const atMost = confirmed ? PAGE_IDS : Math.min(PAGE_IDS, limit - done);
+      const next = { ...part, owedAt: confirmed?.takenAt, after, limit: atMost };
+      const page = await operations.cancellable(next, core.clock.now(), within);
+      more = page.length === atMost;
+      after = page.at(-1);
+      const ids = page.filter((id) => confirmed?.includes(id) ?? true).slice(0, limit - done);
+      if (record) ids.forEach(record);
+      const before = done;
+      for (const batch of dryRun ? [] : batchesOf(ids)) {
+        signal?.throwIfAborted();
+        done += (await operations.cancel(batch, reason, core.clock.now(), within)).length;
+        onProgress?.({ done, total: before + ids.length });
+      }
+      if (dryRun) done += ids.length;
+    }
+  }
+  return { cancelled: done };
+}
+
+// Splits long id lists into disjoint filters, oldest first, to avoid resending every id with each page.
+function partsOf(filter: Filter): Filter[] {
+  const { eventIds, deliveryIds } = filter;
+  if (deliveryIds !== undefined) {
+    return batchesOf(deliveryIds.toSorted(byId)).map((ids) => ({ ...filter, deliveryIds: ids }));
+  }
+  if (eventIds !== undefined) return batchesOf(eventIds.toSorted()).map((ids) => ({ ...filter, eventIds: ids }));
+  return [filter];
+}

@@ -1,0 +1,262 @@
+import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { isIntake, type Receiver } from "../../declaration/receiver.ts";
+import { isSupported } from "../../storage/backend.ts";
+import { rejectUnknownOptions, requireFlag } from "../../util/validation.ts";
+import type { Progress } from "../../util/progress.ts";
+import { logger } from "../../util/log.ts";
+import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
+import type { EventHeader } from "../../storage/event_log.ts";
+import { INTAKE_KEY } from "../../storage/intake.ts";
+import type { NewDelivery } from "../../storage/records.ts";
+import type { Reopening } from "../../storage/storage.ts";
+import { requireEventId } from "../../util/uuid.ts";
+import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
+import { BATCH_ROWS, requireCanChange, requireTarget } from "../shared/filters.ts";
+import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
+
+const log = logger(["firing"]);
+
+/** Events per query. Kept small because payloads are loaded too. */
+const EVENTS_PER_QUERY = 200;
+
+/** Options of {@linkcode replayEvents}. */
+export interface ReplayEventsOptions {
+  /** Replays only to these durable receivers. Default: all current ones. */
+  readonly receivers?: readonly string[] | undefined;
+  /** Replays only to this fan-out target. Default: all. */
+  readonly target?: string | undefined;
+  /**
+   * Applies each receiver's `due`, counting delays from when the event was fired. By default deliveries are due
+   * immediately, with a warning if that may be early; `false` silences the warning.
+   */
+  readonly respectDue?: boolean;
+  /** Only counts. Anything that a `targets` function writes or fires is rolled back. */
+  readonly dryRun?: boolean;
+  /**
+   * Checked before each batch. If aborted, the call rejects with its reason. Batches already reported to `onProgress`
+   * stay committed.
+   */
+  readonly signal?: AbortSignal;
+  /** Called after each batch with the running totals. */
+  readonly onProgress?: (progress: ReplayProgress) => void;
+}
+
+/** What {@linkcode replayEvents} did. */
+export interface Replayed {
+  /** Settled deliveries that are owed again. */
+  readonly reopened: number;
+  /** Deliveries to receivers or targets that had none, or whose success was not kept (`keepSettled: false`). */
+  readonly added: number;
+}
+
+/** The running totals of {@linkcode replayEvents}. */
+export interface ReplayProgress extends Progress, Replayed {}
+
+/** The names of {@linkcode ReplayEventsOptions}. */
+export const REPLAY_OPTIONS: readonly string[] = [
+  "receivers",
+  "target",
+  "dryRun",
+  "signal",
+  "onProgress",
+  "respectDue",
+];
+
+/** The targets to replay an event to, in place of the receiver's own. Without fan-out, the only target is empty. */
+export type ChosenTargets = (eventId: string, receiverKey: string) => readonly string[];
+
+/**
+ * Delivers stored events again, to their current receivers. Settled deliveries are reset and missing ones are added,
+ * all due immediately unless `respectDue` is set. Deliveries that are still owed, or whose target is no longer
+ * returned, are unchanged. All fan-out targets are resolved first; the writes then run in transactions of about 500
+ * deliveries. To give past events to a new receiver, use `backfill`.
+ *
+ * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped.
+ * @returns how many deliveries were reopened and how many were added
+ * @throws {TypeError} for a malformed event id
+ * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed
+ * @throws the signal's reason when it aborts
+ * @throws {Error} when `targets` needs a payload that cannot be decoded; nothing is changed
+ * @throws the database's error when it is unreachable
+ *
+ * @example Deliver an event a second time
+ * ```ts
+ * import { createClient } from "@libsql/client";
+ * import { createOutbox, deliverPending, event, fire, receiver, replayEvents } from "@owed/outbox";
+ * import { libsqlStorage } from "@owed/outbox/libsql";
+ *
+ * const OrderPlaced = event<{ orderId: number }>("orders.placed");
+ * const index = receiver(OrderPlaced, "search.index", (order) => console.log("indexing", order.orderId));
+ * const storage = libsqlStorage(createClient({ url: ":memory:" }));
+ * await using outbox = createOutbox({ storage, receivers: [index] });
+ * const id = await outbox.transaction((tx) => fire(tx, OrderPlaced({ orderId: 1 })));
+ * await deliverPending(outbox);
+ *
+ * await replayEvents(outbox, [id!], { receivers: ["search.index"] }); // { reopened: 1, added: 0 }
+ * await deliverPending(outbox);
+ * ```
+ */
+export async function replayEvents(
+  outbox: Outbox,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions = {},
+): Promise<Replayed> {
+  const core = coreOf(outbox, "replay events");
+  rejectUnknownOptions(options, REPLAY_OPTIONS, "replay events");
+  if (!Array.isArray(eventIds)) throw new TypeError("Cannot replay events: expected a list of their ids");
+  for (const id of eventIds) requireEventId(id, "replay events");
+  requireReplayOptions(core, options, "replay events");
+  return await replay(core, eventIds, options);
+}
+
+/** Validates the values of {@linkcode ReplayEventsOptions}, and that the replay may start. */
+export function requireReplayOptions(core: Core, options: ReplayEventsOptions, operation: string): void {
+  core.registry.requireDurable(options.receivers, "replay to");
+  requireTarget(options.target, operation);
+  requireFlag(options.respectDue, operation, "respectDue");
+  requireCanChange(core, options, operation);
+}
+
+/** Replays events with validated options. */
+export async function replay(
+  core: Core,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions,
+  chosen?: ChosenTargets,
+): Promise<Replayed> {
+  const reopenings = await reopeningsOf(core, eventIds, options, chosen);
+  if (options.respectDue === undefined) await warnIfEarly(core, eventIds, options, chosen);
+  let [done, reopened, added] = [0, 0, 0];
+  for (const batch of batchesOf(reopenings)) {
+    options.signal?.throwIfAborted();
+    const part = options.dryRun
+      ? await countChanges(core, batch, (counts) => counts.reopened + counts.added, options)
+      : await core.storage.reopen(batch, core.clock.now());
+    if (!options.dryRun && part.reopened + part.added > 0) core.wake();
+    reopened += part.reopened;
+    added += part.added;
+    options.onProgress?.({ done: done += batch.length, total: reopenings.length, reopened, added });
+  }
+  return { reopened, added };
+}
+
+/** Resolves all deliveries before writing, so a failing `targets` cannot leave a partial replay. */
+async function reopeningsOf(
+  core: Core,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
+): Promise<Reopening[]> {
+  const { target, respectDue, dryRun, signal } = options;
+  const reopenings: Reopening[] = [];
+  const { eventLog } = core.storage.operations;
+  const usesHeaders = respectDue || isSupported(eventLog.headers);
+  const headers = new Map<string, EventHeader>();
+  for (const ids of pagesOf(eventIds)) {
+    signal?.throwIfAborted();
+    for (const header of usesHeaders ? await eventLog.headers(ALL_EVENTS, { ids }, ids.length) : []) {
+      headers.set(header.id, header);
+    }
+    for (const event of await core.storage.findEvents({ ids })) {
+      if (usesHeaders && !headers.has(event.id)) continue; // committed after the replay began
+      const firedAt = respectDue ? headers.get(event.id)!.recordedAt : undefined;
+      let deliveries: NewDelivery[] = [];
+      const intake = headers.get(event.id)?.isSuppressed ? await intakeOf(core, event.id) : undefined;
+      for (const receiver of receiversFor(core, event, options, chosen, intake && [intake])) {
+        const targets = chosen?.(event.id, receiver.key);
+        deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }));
+      }
+      deliveries = onlyPreviewed(deliveries.filter((one) => target === undefined || one.target === target), options);
+      if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
+    }
+  }
+  if (usesHeaders) reopenings.sort((a, b) => byWriteOrder(headers.get(a.eventId)!, headers.get(b.eventId)!));
+  return reopenings;
+}
+
+/** One event's deliveries are never split, so a batch can exceed `BATCH_ROWS`. */
+function batchesOf(reopenings: readonly Reopening[]): Reopening[][] {
+  const batches: Reopening[][] = [];
+  let rows = BATCH_ROWS;
+  for (const reopening of reopenings) {
+    if (rows + reopening.deliveries.length > BATCH_ROWS) {
+      batches.push([]);
+      rows = 0;
+    }
+    batches.at(-1)!.push(reopening);
+    rows += reopening.deliveries.length;
+  }
+  return batches;
+}
+
+/** What a replay would leave out or run early. */
+export interface ReplayPreview {
+  /** The number of events that the application does not declare. */
+  undeclared: number;
+  /** The number of events that no selected receiver listens to. */
+  noReceiver: number;
+  /** Receivers whose `due` delay has not elapsed for some event, or whose `due` is a function. */
+  readonly early: Set<string>;
+}
+
+/** Inspects the events of a replay without loading payloads or running the application's code. */
+export async function previewReplay(
+  core: Core,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions,
+  chosen?: ChosenTargets,
+): Promise<ReplayPreview> {
+  const preview: ReplayPreview = { undeclared: 0, noReceiver: 0, early: new Set() };
+  const now = core.clock.now() ?? BigInt(Date.now()) * 1000n;
+  const { eventLog } = core.storage.operations;
+  for (const ids of isSupported(eventLog.headers) ? pagesOf(eventIds) : []) {
+    for (const { id, name, recordedAt } of await eventLog.headers(ALL_EVENTS, { ids }, ids.length)) {
+      const receivers = receiversFor(core, { id, name }, options, chosen);
+      if (receivers.length === 0) preview[core.registry.events.has(name) ? "noReceiver" : "undeclared"]++;
+      const ageMs = Number(now - recordedAt) / 1000;
+      for (const { key, policy: { due } } of receivers) {
+        if (typeof due === "function" || due !== undefined && due > ageMs) preview.early.add(key);
+      }
+    }
+  }
+  return preview;
+}
+
+async function warnIfEarly(
+  core: Core,
+  eventIds: readonly string[],
+  options: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
+): Promise<void> {
+  if ([...core.registry.receivers.values()].every(({ policy }) => policy.due === undefined)) return;
+  for (const receiver of (await previewReplay(core, eventIds, options, chosen)).early) {
+    log.warn("replay ignores the due time of receiver {receiver}, which may run early; set respectDue", { receiver });
+  }
+}
+
+/** A suppressed event that has a delivery to the intake was fired from SQL, and is replayed there to be validated. */
+async function intakeOf({ registry, storage }: Core, eventId: string): Promise<Receiver | undefined> {
+  const intake = registry.receivers.get(INTAKE_KEY);
+  if (intake === undefined || !isIntake(intake)) return undefined;
+  const deliveries = await storage.findDeliveries({ eventId });
+  return deliveries.some(({ receiverKey }) => receiverKey === INTAKE_KEY) ? intake : undefined;
+}
+
+function receiversFor(
+  core: Core,
+  event: Pick<EventHeader, "id" | "name">,
+  { receivers, target }: ReplayEventsOptions,
+  chosen: ChosenTargets | undefined,
+  candidates = core.registry.receiversOf(event.name),
+): Receiver[] {
+  return candidates.filter(({ key, policy }) =>
+    policy.mode === "durable" && (receivers === undefined || receivers.includes(key)) &&
+    (chosen ? chosen(event.id, key).length > 0 : target === undefined || policy.targets !== undefined)
+  );
+}
+
+function* pagesOf(eventIds: readonly string[]): Generator<string[]> {
+  // Id order approximates write order for a storage without an event log.
+  const ids = [...new Set(eventIds)].sort();
+  for (let from = 0; from < ids.length; from += EVENTS_PER_QUERY) yield ids.slice(from, from + EVENTS_PER_QUERY);
+}

@@ -1,0 +1,114 @@
+import { coreOf, type Outbox } from "../../core.ts";
+import { byId } from "../../storage/shared/claimed.ts";
+import { SETTLED } from "../../storage/states.ts";
+import { instantOf } from "../../util/instant.ts";
+import { rejectUnknownOptions, show } from "../../util/validation.ts";
+import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit } from "../shared/filters.ts";
+import { listDeliveries, type ListedDelivery } from "../inspect/list_deliveries.ts";
+import { isPreviewed } from "./reopen_preview.ts";
+import {
+  type ChosenTargets,
+  previewReplay,
+  replay,
+  REPLAY_OPTIONS,
+  type ReplayEventsOptions,
+  type ReplayPreview,
+  requireReplayOptions,
+} from "./replay.ts";
+
+/** Options of {@linkcode replayDeliveries}. `deliveryIds` or `status` is required, and all given filters must match. */
+export interface ReplayDeliveriesOptions extends ReplayEventsOptions {
+  /** Only these deliveries, if settled. An empty list selects none. */
+  readonly deliveryIds?: readonly string[] | undefined;
+  /** Only deliveries with this status. */
+  readonly status?: "succeeded" | "dead" | "orphaned" | "cancelled" | undefined;
+  /** At most this many, the oldest first; 0 means none. Default: all. */
+  readonly limit?: number | undefined;
+}
+
+const OPERATION = "replay deliveries";
+
+/**
+ * Makes selected settled deliveries owed again, as {@linkcode replayEvents} does. It adds none, and each keeps its
+ * target without a call to `targets`. Skips deliveries whose event was deleted or erased, or whose receiver no longer
+ * listens to it.
+ *
+ * @returns how many deliveries were reopened
+ * @throws {TypeError} for a missing selection, an unknown option or status, or an invalid id
+ * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed
+ * @throws the signal's reason when it aborts
+ * @throws the database's error if a query fails
+ *
+ * @example Undo the cancellation of one customer's webhooks
+ * ```ts
+ * import { type Outbox, replayDeliveries } from "@owed/outbox";
+ *
+ * export async function onAccountReopened(outbox: Outbox, target: string) {
+ *   const { reopened } = await replayDeliveries(outbox, { receivers: ["webhooks"], target, status: "cancelled" });
+ *   console.log(`${reopened} webhooks are owed again`);
+ * }
+ * ```
+ */
+export async function replayDeliveries(
+  outbox: Outbox,
+  options: ReplayDeliveriesOptions,
+): Promise<{ readonly reopened: number }> {
+  const core = coreOf(outbox, OPERATION);
+  rejectUnknownOptions(options ??= {}, [...REPLAY_OPTIONS, "deliveryIds", "status", "limit"], OPERATION);
+  requireSelection(options);
+  requireReplayOptions(core, options, OPERATION);
+  const { eventIds, chosen } = await select(outbox, options);
+  const { reopened, added } = await replay(core, eventIds, options, chosen);
+  // A row counts as added if it was deleted after it was selected.
+  return { reopened: reopened + added };
+}
+
+/** Inspects the events of the selected deliveries, like `previewReplay`. */
+export async function previewReplayDeliveries(
+  outbox: Outbox,
+  options: ReplayDeliveriesOptions,
+): Promise<ReplayPreview> {
+  const { eventIds, chosen } = await select(outbox, options);
+  return await previewReplay(coreOf(outbox, OPERATION), eventIds, options, chosen);
+}
+
+function requireSelection({ deliveryIds, status, limit }: ReplayDeliveriesOptions): void {
+  requireDeliveryIds(deliveryIds, OPERATION);
+  requireLimit(limit);
+  if (status === undefined && deliveryIds === undefined) {
+    throw new TypeError(`Cannot ${OPERATION}: give deliveryIds or a status, such as "cancelled", to select them`);
+  }
+  if (status === undefined || SETTLED.includes(status)) return;
+  const got = typeof status === "string" ? JSON.stringify(status) : show(status);
+  throw new TypeError(`Cannot ${OPERATION}: status must be "succeeded", "dead", "orphaned" or "cancelled", got ${got}`);
+}
+
+async function select(
+  outbox: Outbox,
+  options: ReplayDeliveriesOptions,
+): Promise<{ eventIds: string[]; chosen: ChosenTargets }> {
+  const { receivers, target, deliveryIds, status, limit, signal } = options;
+  const filter = { statuses: status === undefined ? SETTLED : [status], receivers, target, limit: BATCH_ROWS, signal };
+  const { registry } = coreOf(outbox, OPERATION);
+  // Rows that will be skipped must not use up the limit, or repeated calls would never get past them.
+  const counts = ({ eventName, receiverKey }: ListedDelivery): boolean =>
+    limit === undefined ||
+    registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
+  const rows: Pick<ListedDelivery, "id" | "eventId" | "receiverKey" | "target">[] = [];
+  for (const ids of deliveryIds === undefined ? [undefined] : batchesOf(deliveryIds)) {
+    let after: string | undefined;
+    do {
+      const page = await listDeliveries(outbox, { ...filter, deliveryIds: ids, after });
+      for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts)) {
+        const row = { id, eventId, receiverKey, target };
+        if (isPreviewed(row, options, instantOf(completedAt!, "the completion time"))) rows.push(row);
+      }
+      after = page.next ?? undefined;
+    } while (after !== undefined);
+  }
+  const byEvent = Map.groupBy(rows.sort((a, b) => byId(a.id, b.id)).slice(0, limit), ({ eventId }) => eventId);
+  return {
+    eventIds: [...byEvent.keys()],
+    chosen: (eventId, key) => byEvent.get(eventId)!.filter((row) => row.receiverKey === key).map((row) => row.target),
+  };
+}

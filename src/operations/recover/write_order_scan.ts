@@ -1,0 +1,81 @@
+// Events have no index in write order, and their ids can be arbitrarily far from it. This scan therefore reads the range
+// twice: once to find each page's earliest event, and again to merge the pages. Only overlapping pages are held at once.
+import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/event_log.ts";
+import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
+import { timeOfId } from "../../util/uuid.ts";
+import { type HeaderPage, type ScanLimits, scanPages } from "../shared/event_scan.ts";
+
+/** Like `scanPages`, but in the order in which the events were written, and only those that remain after `start`. */
+export async function* scanInWriteOrder(
+  eventLog: StorageEventLog,
+  range: EventRange,
+  match: EventMatch,
+  options: ScanLimits & { readonly start: ScanStart },
+): AsyncGenerator<HeaderPage> {
+  const isWanted = options.start.isWanted;
+  const read = (above: string, last: string): AsyncGenerator<HeaderPage> =>
+    scanPages(eventLog, { ...range, above }, match, { ...options, last, limit: options.window });
+
+  const pages: { above: string; last: string; earliest: EventHeader }[] = [];
+  let { above } = range;
+  for await (const { events, next } of read(above, options.last)) {
+    const [earliest] = events.filter(isWanted).sort(byWriteOrder);
+    const last = next ?? options.last;
+    if (earliest !== undefined) pages.push({ above, last, earliest });
+    above = last;
+  }
+  pages.sort((a, b) => byWriteOrder(a.earliest, b.earliest));
+
+  const held: EventHeader[] = [];
+  for (const [index, { above, last }] of pages.entries()) {
+    for await (const { events } of read(above, last)) held.push(...events.filter(isWanted));
+    held.sort(byWriteOrder);
+    const unread = pages[index + 1]?.earliest;
+    const ready = held.splice(0, held.findLastIndex((event) => !unread || byWriteOrder(event, unread) < 0) + 1);
+    for (let from = 0; from < ready.length; from += options.limit) {
+      options.signal?.throwIfAborted();
+      const events = ready.slice(from, from + options.limit);
+      yield { events, next: cursorOf(events.at(-1)!) };
+    }
+  }
+  yield { events: [], next: null };
+}
+
+/** Where a scan resumes. */
+export interface ScanStart {
+  isWanted(event: EventHeader): boolean;
+  /** Whether an earlier run may have stopped at this event, and the operator has chosen to skip it. */
+  mayHavePassed?(event: EventHeader): boolean;
+}
+
+/**
+ * A position in write order that outlives its event. It is a UUID v8, so it is accepted wherever an id is: the time and
+ * counter of the event's id, followed by `recordedAt`.
+ */
+export function cursorOf({ id, recordedAt }: EventHeader): string {
+  const time = recordedAt.toString(16).padStart(15, "0");
+  return `${id.slice(0, 14)}8${id.slice(15, 19)}8${time.slice(0, 3)}-${time.slice(3)}`;
+}
+
+/** Resolves a cursor or an event id. In doubt, an event is scanned again rather than missed. */
+export async function startAfter(eventLog: StorageEventLog, after: string | undefined): Promise<ScanStart> {
+  if (after === undefined) return { isWanted: () => true };
+  return await (after[14] === "8" ? afterCursor : afterEvent)(eventLog, after);
+}
+
+async function afterCursor(eventLog: StorageEventLog, cursor: string): Promise<ScanStart> {
+  const prefix = `${cursor.slice(0, 14)}7${cursor.slice(15, 19)}`;
+  const range = { ...ALL_EVENTS, above: `${prefix}0000-000000000000`, below: `${prefix}ffff-ffffffffffff` };
+  const [last] = await eventLog.headers(range, {}, 1);
+  if (last !== undefined && cursorOf(last) === cursor) return { isWanted: (event) => byWriteOrder(event, last) > 0 };
+  const recordedAt = BigInt(`0x${cursor.slice(20).replace("-", "")}`);
+  return { isWanted: (event) => event.recordedAt >= recordedAt };
+}
+
+/** The id may come from a run in id order, so an event remains if it is later in either order. */
+async function afterEvent(eventLog: StorageEventLog, id: string): Promise<ScanStart> {
+  const [last] = await eventLog.headers(ALL_EVENTS, { ids: [id] }, 1);
+  const firedAt = BigInt(timeOfId(id).getTime()) * 1000n;
+  const isLater = (event: EventHeader): boolean => last ? byWriteOrder(event, last) > 0 : event.recordedAt >= firedAt;
+  return { isWanted: (event) => event.id > id || isLater(event), mayHavePassed: (event) => !isLater(event) };
+}

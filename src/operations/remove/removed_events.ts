@@ -1,0 +1,103 @@
+import type { StorageErasure } from "../../storage/erasure.ts";
+import type { Instant } from "../../util/instant.ts";
+import { errorType, logger } from "../../util/log.ts";
+import { type ErasureHost, ErasureRun } from "./erasure_run.ts";
+import { BATCH_ROWS } from "../shared/filters.ts";
+
+const log = logger(["relay"]);
+
+/** Cleans up after events that were erased or deleted by hand. Each search continues where the last call stopped. */
+export class RemovedEventSweeper {
+  readonly #core: ErasureHost;
+  readonly #erased: Record<"unlisted" | "finished", string | null> = { unlisted: null, finished: null };
+  #ordered: string | null = null;
+  #expired: string | null = null;
+  #failure: string | undefined;
+
+  constructor(core: ErasureHost) {
+    this.#core = core;
+  }
+
+  /**
+   * Finishes the erasures that were interrupted or found rows in use. Then erases messages that were stored after their
+   * event was erased.
+   *
+   * @param scan how many of the erased events to check for such messages
+   * @throws the signal's reason when it aborts
+   */
+  async finishErasures(scan: "page" | "all", signal: AbortSignal | undefined): Promise<void> {
+    const { storage: { operations: { erasure } }, clock } = this.#core;
+    const run = new ErasureRun(this.#core, { signal });
+    for await (const page of run.pagesOf("unfinished")) await run.finishUnreported(await run.eraseRows(page));
+    const cascade = new ErasureRun(this.#core, { signal, includeCaused: true });
+    for await (const page of cascade.pagesOf("cascading")) {
+      await cascade.eraseEvents(page);
+      await cascade.finish();
+    }
+    for (const state of ["unlisted", "finished"] as const) {
+      do {
+        signal?.throwIfAborted();
+        const page = await erasure.erasedEvents(state, this.#erased[state], BATCH_ROWS, clock.now());
+        if (page.length > 0) await run.eraseMessagesOf(page);
+        if (state === "unlisted") await run.finishUnreported(page);
+        this.#erased[state] = page[BATCH_ROWS - 1] ?? null;
+      } while (scan === "all" && this.#erased[state] !== null);
+    }
+  }
+
+  /** Whether a scan of the erased events has more pages. */
+  get hasUnchecked(): boolean {
+    return Object.values(this.#erased).some((after) => after !== null);
+  }
+
+  /** Runs cleanup that the caller does not depend on. A failure only warns, and not again while it persists. */
+  async attempt(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    try {
+      signal?.throwIfAborted();
+      await work();
+      this.#failure = undefined;
+    } catch (thrown) {
+      const error = errorType(thrown);
+      if (signal?.aborted || error === this.#failure) return;
+      this.#failure = error;
+      log.warn("could not clean up after erased or deleted events ({error})", { error });
+    }
+  }
+
+  /** Cancels a page of ordered deliveries without an event. No claim reaches a dead one, and the rest hold their key. */
+  async unblockKeys(): Promise<{ hasMore: boolean }> {
+    const erasure = await this.#ifSeesAllEvents();
+    const { deliveries = 0, next = null } = await erasure?.cancelStranded(this.#ordered, this.#core.clock.now()) ?? {};
+    this.#ordered = next;
+    if (deliveries > 0) {
+      log.warn("cancelled {deliveries} ordered deliveries whose events were deleted by hand", { deliveries });
+      this.#core.wake?.();
+    }
+    return { hasMore: next !== null };
+  }
+
+  /** Deletes or counts a page of the deliveries that have no event and ended more than `retentionMs` ago. */
+  async prune(
+    retentionMs: number,
+    { now = this.#core.clock.now(), dryRun = false }: { now?: Instant | undefined; dryRun?: boolean } = {},
+  ): Promise<{ deliveries: number; hasMore: boolean }> {
+    const below = firstIdAt((now === undefined ? Date.now() : Number(now / 1000n)) - retentionMs + 1);
+    const request = { retentionMs, below, after: this.#expired, dryRun };
+    const erasure = await this.#ifSeesAllEvents();
+    const { deliveries = 0, next = null } = await erasure?.pruneStranded(request, now) ?? {};
+    this.#expired = next;
+    return { deliveries, hasMore: next !== null };
+  }
+
+  /** A hidden event would be taken for a deleted one. */
+  async #ifSeesAllEvents(): Promise<StorageErasure | undefined> {
+    const { erasure } = this.#core.storage.operations;
+    return await erasure.mayHideEvents() ? undefined : erasure;
+  }
+}
+
+/** The lowest event id of a millisecond. */
+function firstIdAt(ms: number): string {
+  const hex = Math.min(Math.max(0, Math.floor(ms)), 2 ** 48 - 1).toString(16).padStart(12, "0");
+  return `${hex.slice(0, 8)}-${hex.slice(8)}-0000-0000-000000000000`;
+}

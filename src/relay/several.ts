@@ -1,0 +1,68 @@
+import { type Core, coreOf, type Outbox } from "../core.ts";
+import type { DeliveryCounts } from "../delivery/completer/completer.ts";
+import { DatabaseUnreachable } from "../errors.ts";
+import { ErrorBackoff } from "../util/error_backoff.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
+import { untilAborted } from "../util/timeout.ts";
+import { resolveRunRelayOptions, type RunRelayOptions } from "./options.ts";
+import { onStop } from "./signals.ts";
+
+type Run = (outbox: Outbox, options: RunRelayOptions) => Promise<DeliveryCounts>;
+
+/**
+ * Runs a relay for each outbox, and adds up their counts. One that cannot start keeps trying, so that its database
+ * stops no other. An error after the start, such as that of `onReady`, stops them all.
+ */
+export async function runSeveral(
+  outboxes: readonly Outbox[],
+  options: RunRelayOptions,
+  run: Run,
+): Promise<DeliveryCounts> {
+  const cores = outboxes.map((outbox) => coreOf(outbox, "run a relay"));
+  const [given] = cores.map((core) => resolveRunRelayOptions(core, options));
+  const stopped = new AbortController();
+  using _signals = given!.signals ? onStop(() => stopped.abort()) : null;
+  const relays = cores.map((core, index) => {
+    const signal = AbortSignal.any([given!.signal, stopped.signal, core.closing]);
+    const runOne = (onReady: () => void | Promise<void>) =>
+      run(outboxes[index]!, { ...options, signal, signals: false, onReady });
+    return withOutboxName(core.name, () => keepStarting(core, { ...given!, signal }, runOne));
+  });
+  await Promise.all(relays.map((relay) => relay.catch(() => stopped.abort())));
+  return sumCounts(await Promise.all(relays));
+}
+
+async function keepStarting(
+  core: Core,
+  { signal, passes, onReady }: ReturnType<typeof resolveRunRelayOptions>,
+  run: (onReady: () => void | Promise<void>) => Promise<DeliveryCounts>,
+): Promise<DeliveryCounts> {
+  const backoff = new ErrorBackoff(core.settings.pollMs);
+  let startError: unknown;
+  let hasStarted = false;
+  using _readiness = core.liveness.watch(() => startError);
+  for (let pass = 1; !signal.aborted; pass++) {
+    try {
+      // The relay's own check would delay a stop until an unresponsive database times out.
+      if (await untilAborted(core.storage.pendingMigrations(), signal) === undefined) break;
+      return await run(() => {
+        hasStarted = true;
+        startError = undefined;
+        backoff.over();
+        return onReady();
+      });
+    } catch (error) {
+      if (hasStarted || pass >= passes) throw error;
+      startError = error;
+      await core.clock.sleep(backoff.failed("start", error, !(error instanceof DatabaseUnreachable)), signal);
+    }
+  }
+  return {};
+}
+
+/** Adds up the attempts of several outboxes. */
+export function sumCounts(all: readonly DeliveryCounts[]): DeliveryCounts {
+  const sum: Record<string, number> = {};
+  for (const [status, count] of all.flatMap(Object.entries)) sum[status] = (sum[status] ?? 0) + count;
+  return sum;
+}

@@ -1,0 +1,179 @@
+/**
+ * The library's own view of a storage. `Storage` is public and frozen, because users wrap it. A wrapper that lists its
+ * members one by one lacks those of later releases; `completeStorage` supplies them, so callers need not check.
+ */
+import type { Instant } from "../util/instant.ts";
+import type { StorageBacklog } from "./backlog.ts";
+import type { BackendDeliveryLog } from "./delivery_log.ts";
+import type { StorageErasure } from "./erasure.ts";
+import { type HandedOver, type HandOverRequest, settleThenClaim, shortcutOf } from "./hand_over.ts";
+import type { StorageHeartbeats } from "./heartbeats.ts";
+import type { StorageInbox } from "./inbox.ts";
+import type { AcceptedEvent } from "./intake.ts";
+import type { StorageLimits } from "./limits.ts";
+import type { StorageOperations } from "./operations.ts";
+import type { StoragePauses } from "./pauses.ts";
+import type { NewDelivery } from "./records.ts";
+import type { StorageSamples } from "./samples.ts";
+import type { Migration, Storage, StorageFailover, StorageTransaction } from "./storage.ts";
+import type { StorageTargets } from "./targets.ts";
+
+/** A storage with every part and method of every release. New methods go here, never on `Storage`. */
+export interface Backend<Client = unknown> extends Storage<Client> {
+  readonly operations: Required<StorageOperations> & {
+    readonly erasure: Required<StorageErasure>;
+    readonly deliveryLog: BackendDeliveryLog;
+    /**
+     * Identifies the database that `within` is on, or else the storage's. It may change when the server restarts.
+     * Undefined if unknown, as on a replica, to which a proxy may send any read.
+     */
+    databaseId(within?: StorageTransaction): Promise<string | undefined>;
+  };
+  readonly inbox: Required<StorageInbox>;
+  readonly samples: Required<StorageSamples>;
+  readonly limits: Required<StorageLimits>;
+  readonly heartbeats: StorageHeartbeats;
+  readonly pauses: StoragePauses;
+  readonly targets: StorageTargets;
+  readonly backlog: StorageBacklog;
+  readonly failover: StorageFailover;
+  /** Records successes of ordered deliveries, and claims the next row of each key if `claimOrdered` would. */
+  handOver(request: HandOverRequest): Promise<HandedOver>;
+  /** Completes events that were fired from SQL, and adds their deliveries. Skips erased events. Postgres only. */
+  acceptEvents(
+    tx: StorageTransaction,
+    events: readonly AcceptedEvent[],
+    deliveries: readonly NewDelivery[],
+    now?: Instant,
+  ): Promise<void>;
+}
+
+/** Some members of `T` and of its parts. */
+type Members<T> = {
+  readonly [Name in keyof T]?: T[Name] extends (...args: never) => unknown ? T[Name] : Members<T[Name]>;
+};
+
+type Layer = Readonly<Record<PropertyKey, unknown>> | undefined;
+
+/** The built-in storages by their first migration, an object that every wrapper forwards. */
+const origins = new WeakMap<Migration, Storage>();
+const completed = new WeakMap<Storage, Backend>();
+const unsupportedMethods = new WeakSet<object>();
+
+/** Lets `completeStorage` find a built-in storage behind its wrappers. */
+export function registerOrigin(storage: Storage): void {
+  origins.set(storage.migrations[0]!, storage);
+}
+
+/**
+ * Completes a storage. A member comes from the storage itself, else from its substitutes, the built-in storage that it
+ * wraps, or the fallbacks. Any other method of a part throws. Members are looked up on each use, as a test may replace
+ * them at any time.
+ */
+export function completeStorage<Client>(storage: Storage<Client>): Backend<Client> {
+  let backend = completed.get(storage);
+  if (backend === undefined) {
+    const substitutes = substitutesFor(storage, () => backend!);
+    const layers = [() => storage, () => substitutes, () => origins.get(storage.migrations?.[0]!)];
+    completed.set(storage, backend = overlay(layers as (() => Layer)[], FALLBACKS, "") as Backend);
+  }
+  return backend as Backend<Client>;
+}
+
+/** Whether a method of a `Backend` is implemented. Only for work that can do without it, or must refuse to start. */
+export function isSupported(method: (...args: never) => unknown): boolean {
+  return !unsupportedMethods.has(method);
+}
+
+/**
+ * Methods that are never taken from the wrapped storage. They would bypass the wrapper's own claims and writes, or be
+ * given a transaction that only the wrapper knows.
+ */
+function substitutesFor(storage: Storage, backend: () => Backend): Members<Backend> {
+  return {
+    handOver: (request) => shortcutOf(storage, request)?.(request) ?? settleThenClaim(backend(), request),
+    targets: { isIndexed: answer(false), count: unsupported("targets.count") },
+    pauses: {
+      read: (now) => Promise.resolve({ records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) }),
+      compareAndSet: unsupported("pauses.compareAndSet"),
+    },
+    limits: {
+      async compareAndSetAll(records, within) {
+        const written = new Set<string>();
+        for (const record of records) {
+          if (await backend().limits.compareAndSet(record, within)) written.add(record.receiverKey);
+        }
+        return written;
+      },
+    },
+    operations: {
+      endedTransactions: (joined) => Promise.resolve(joined.filter((tx) => !tx.isOpen)),
+      databaseId: answer(undefined),
+    },
+    inbox: { outageOf: () => undefined, hasSessionEnded: () => false },
+  };
+}
+
+const NO_ROWS = { deliveries: 0, next: null };
+
+/** The answers of a storage without a feature. Lists every part. */
+const FALLBACKS: Members<Backend> = {
+  operations: {
+    eventLog: {},
+    deliveryLog: {},
+    erasure: {
+      erasedEvents: answer([]),
+      mayHideEvents: answer(false),
+      cancelStranded: answer(NO_ROWS),
+      pruneStranded: answer(NO_ROWS),
+    },
+    failuresOfEvent: answer(new Map()),
+    laggingSequences: answer([]),
+    rowSecurity: answer([]),
+  },
+  inbox: {},
+  samples: {},
+  limits: {},
+  heartbeats: { write: answer(undefined), remove: answer(undefined), read: answer(null) },
+  pauses: {},
+  targets: {},
+  backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
+  failover: { isReadOnly: answer(false), onError: () => {} },
+  acceptEvents: unsupported("acceptEvents"),
+};
+
+/** Returns a view that takes each member from the first layer that has it. Methods are bound to that layer. */
+function overlay(layers: readonly (() => Layer)[], fallbacks: NonNullable<Layer>, path: string): object {
+  const parts = new Map<PropertyKey, object>();
+  for (const [name, part] of Object.entries(fallbacks)) {
+    if (typeof part !== "object") continue;
+    const inner = layers.map((layer) => () => layer()?.[name] as Layer);
+    parts.set(name, overlay(inner, part as NonNullable<Layer>, `${path}${name}.`));
+  }
+  // The target is not the storage, because a proxy may not bind the methods of a frozen target.
+  return new Proxy({}, {
+    get(_, name) {
+      if (parts.has(name)) return parts.get(name);
+      for (const layer of layers) {
+        const owner = layer();
+        const value = owner?.[name];
+        if (typeof value === "function") return unsupportedMethods.has(value) ? value : value.bind(owner);
+        if (value !== undefined && value !== null) return value;
+      }
+      const isMethodOfPart = path !== "" && typeof name === "string" && name !== "then";
+      return fallbacks[name] ?? (isMethodOfPart ? unsupported(path + name) : undefined);
+    },
+  });
+}
+
+function answer<T>(value: T): () => Promise<T> {
+  return () => Promise.resolve(value);
+}
+
+function unsupported(path: string): () => never {
+  function method(): never {
+    throw new TypeError(`Cannot continue: the storage lacks ${path}; forward it in your wrapper`);
+  }
+  unsupportedMethods.add(method);
+  return method;
+}

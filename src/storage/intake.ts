@@ -1,0 +1,11 @@
+/** What the Postgres function `fire` leaves for `sqlIntake()`. Its migration fixes these values. */
+import type { NewEvent } from "./records.ts";
+
+/** The intake's receiver key, and the app under which the function announces it so that it is never orphaned. */
+export const INTAKE_KEY = "owed.fire";
+
+/** What to do when deliveries to the intake wait. */
+export const INTAKE_ADVICE = "Add sqlIntake() from @owed/outbox/sql-intake to the receivers, and start a relay";
+
+/** The columns of an event that only its declaration knows. */
+export type AcceptedEvent = Pick<NewEvent, "id" | "key" | "topic" | "retentionSeconds" | "deleteWhen">;

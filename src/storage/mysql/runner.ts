@@ -1,0 +1,72 @@
+import type { Queries } from "../sql/queries.ts";
+import type { Columns, Runner } from "../sql/runner.ts";
+import type { Connections } from "./connection/connections.ts";
+import { mysqlDialect } from "./dialect.ts";
+import { pruneQueries } from "./statements/prune.ts";
+import type { MysqlQueries, MysqlSession } from "./session.ts";
+import { columns, sql } from "./sql.ts";
+import type { MysqlTables } from "./identifiers.ts";
+import { erasureQueries } from "./statements/erasure.ts";
+import { eventOf } from "./statements/fragments.ts";
+import { inboxQueries } from "./statements/inbox.ts";
+import { operationQueries } from "./statements/operations.ts";
+import { outboxQueries } from "./statements/queries.ts";
+import { relayQueries } from "./statements/relay.ts";
+import { runningAmong } from "./statements/running.ts";
+import { sampleQueries } from "./statements/samples.ts";
+import { targetQueries } from "./statements/targets.ts";
+
+/** The quick queries on which delivery depends, and which must not wait for receivers' transactions. */
+const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
+  ...["strangers", "giveOrder", "releaseUnknown", "readLimits", "writeLimits", "writeTargetLimits"] as const,
+  ...["hasPauses", "writeHeartbeat", "removeHeartbeat", "recentTargets", "sweepTargets"] as const,
+  "nextMessage",
+]);
+
+/**
+ * Relays and consumers wait for these too. They get the short deadline, so that a dead connection shows soon. Inserts
+ * into the inbox do not: they wait for any handler that is processing a copy of the message.
+ */
+const BRIEF_QUERIES: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
+  ...["announce", "rememberSuccess", "predecessor", "findEvents", "announceConsumer", "settleMessage"] as const,
+]);
+
+/** Runs the shared queries on MySQL. */
+export function mysqlRunner(connections: Connections): Runner {
+  const queries = mysqlQueries(connections.tables);
+  return {
+    dialect: mysqlDialect(connections.tables),
+    on(what, within) {
+      const rows = async (name: keyof Queries, ...args: unknown[]): Promise<readonly Columns[]> => {
+        const query = queries[name] as (session: MysqlSession, ...args: unknown[]) => Promise<readonly Columns[]>;
+        const kind = ON_RELAY_POOL.has(name) ? "relay" : BRIEF_QUERIES.has(name) ? "brief" : "work";
+        return await query(connections.sessionOf(what, within, kind), ...args);
+      };
+      return { rows, values: async (name, ...args) => (await rows(name, ...args)).map(([value]) => value) };
+    },
+    session(what, route, within) {
+      const kind = route === "relay" ? route : route === "lookup" || route === "poll" ? "brief" : "work";
+      const session = connections.sessionOf(what, within, kind);
+      return {
+        select: (list, rest) => session.query(sql`select ${columns(...list.map((one) => one.expression))} ${rest}`),
+        examineLeases: (among, now) => runningAmong(session, connections.tables, among, now),
+      };
+    },
+    instant: (column) => BigInt(column as string),
+    event: eventOf,
+  };
+}
+
+/** All queries over the tables of a prefix. */
+function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
+  return {
+    ...outboxQueries(tables),
+    ...operationQueries(tables),
+    ...sampleQueries(tables),
+    ...erasureQueries(tables),
+    ...relayQueries(tables),
+    ...targetQueries(tables),
+    ...inboxQueries(tables),
+    ...pruneQueries(tables),
+  };
+}

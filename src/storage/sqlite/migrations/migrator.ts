@@ -1,0 +1,98 @@
+import {
+  type AppliedMigration,
+  checksumOf,
+  type ExistingSchema,
+  isAlreadyApplied,
+  MIGRATION_TABLES,
+  type MigrationTable,
+  readPending,
+  requireOwnRecords,
+  tableOfMigration,
+} from "../../shared/migrations.ts";
+import type { Migration } from "../../storage.ts";
+import type { Names } from "../identifiers.ts";
+import { tables } from "./001_tables.ts";
+import { ordered } from "./002_ordered.ts";
+import { receiverLimits } from "./003_receiver_limits.ts";
+import { attemptHistory } from "./004_attempt_history.ts";
+import { pauses } from "./005_pauses.ts";
+import { inboxPrune } from "./006_inbox_prune.ts";
+import { targets } from "./007_targets.ts";
+import { heartbeats } from "./008_heartbeats.ts";
+import { latencyIndex } from "./009_latency_index.ts";
+import type { OpenTransaction, Row } from "../drivers/client.ts";
+import type { Statements } from "../statements/statements.ts";
+import { jsonOf } from "../rows.ts";
+
+/** The number of migrations in 0.1.0. */
+const BASELINE = 2;
+
+/** DDL for the tables of applied migrations. Runs before the first migration, under the same lock. */
+export function createMigrations(names: Names): string {
+  return MIGRATION_TABLES.map((table) =>
+    `create table if not exists ${names(table)} (
+  version integer primary key,
+  name text not null,
+  checksum text not null,
+  applied_at integer not null
+) strict`
+  ).join(";\n");
+}
+
+/** All migrations, in order. Append-only: databases store the checksum of each released text. */
+export function migrationsFor(names: Names): readonly Migration[] {
+  return [
+    { version: 1, name: "tables", sql: tables(names) },
+    { version: 2, name: "ordered", sql: ordered(names) },
+    { version: 3, name: "receiver_limits", sql: receiverLimits(names) },
+    { version: 4, name: "attempt_history", sql: attemptHistory(names) },
+    { version: 5, name: "pauses", sql: pauses(names) },
+    { version: 6, name: "inbox_prune", sql: inboxPrune(names) },
+    { version: 7, name: "targets", sql: targets(names) },
+    { version: 8, name: "heartbeats", sql: heartbeats(names) },
+    { version: 9, name: "latency_index", sql: latencyIndex(names) },
+  ];
+}
+
+/** A script that applies and records the migrations after version `after`. Names and checksums need no escaping. */
+export function scriptOf(names: Names, migrations: readonly Migration[], after: number): string {
+  const steps = migrations.filter(({ version }) => version > after).map((migration) =>
+    `-- Migration ${migration.version} ${migration.name}\n${migration.sql.trim()}\n` +
+    `insert into ${names(tableOfMigration(migration.version, BASELINE))} (version, name, checksum, applied_at) ` +
+    `values (${migration.version}, ` +
+    `'${migration.name}', '${checksumOf(migration)}', cast(round(unixepoch('subsec') * 1000) as integer) * 1000);\n`
+  );
+  return `begin immediate;\n${createMigrations(names)};\n\n${steps.join("\n")}\ncommit;\n`;
+}
+
+/** Applies pending migrations. `open` holds the write lock, which serializes concurrent migrators. */
+export async function applyMissing(
+  open: OpenTransaction,
+  sql: Statements,
+  migrations: readonly Migration[],
+  { storage, prefix }: { readonly storage: string; readonly prefix: string },
+): Promise<Migration[]> {
+  const [rows] = await open.run([{ sql: sql.drawn, args: [] }]);
+  const objects = new Set(rows!.map(({ row }) => String(row)));
+  const existing: ExistingSchema = { label: `the ${storage} database`, option: "prefix", objects };
+  requireOwnRecords(`${prefix}migrations`, existing);
+  const read = async (table: MigrationTable) => (await open.run([{ sql: sql.appliedMigrations[table], args: [] }]))[0]!;
+  const missing = await pendingOf(read, migrations, storage);
+  for (const migration of missing) {
+    const { version, name } = migration;
+    if (!isAlreadyApplied(migration, existing)) await open.script(migration.sql);
+    const args = [BigInt(version), name, checksumOf(migration)];
+    await open.run([{ sql: sql.recordMigration[tableOfMigration(version, BASELINE)], args }]);
+  }
+  return missing;
+}
+
+/** Returns the pending migrations. `read` gives a table's rows of `appliedMigrations`. */
+export async function pendingOf(
+  read: (table: MigrationTable) => Promise<readonly Row[]>,
+  migrations: readonly Migration[],
+  storage: string,
+): Promise<Migration[]> {
+  const readApplied = async (table: MigrationTable) => (await read(table)).map(jsonOf) as unknown as AppliedMigration[];
+  return await readPending(migrations, `the ${storage} database`, readApplied);
+}

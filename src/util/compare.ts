@@ -1,0 +1,4 @@
+/** Compares without the locale, so that the order is the same on every machine. */
+export function compareStrings(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}

@@ -1,0 +1,223 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  deliverPending,
+  drainOutbox,
+  DuplicateEvent,
+  erase,
+  fire,
+  listDeliveries,
+  listPauses,
+  listTargets,
+  listWorkers,
+  pruneEvents,
+  receiveMessage,
+  reconcileMessages,
+  replayEvents,
+  replayMessages,
+  requeueDead,
+  resume,
+  retryParked,
+  showEvent,
+  showMessage,
+} from "@owed/outbox";
+import * as app from "./app.ts";
+import { type Backend, openStorage, releasedDatabase } from "./databases.ts";
+import { isSince, type Release } from "./releases.ts";
+
+const twice = (...rows: string[]) => [...rows, ...rows].sort();
+
+export function describeStoredData(release: Release, backend: Backend): void {
+  describe(`a ${backend} database of ${release}`, () => {
+    it("migrates, keeps every delivery and drains", async () => {
+      await using database = await releasedDatabase(release, backend);
+      const storage = openStorage(backend, database.url);
+      const delivered: string[] = [];
+      await using outbox = app.outbox(storage, (order, ctx) => {
+        assert.deepEqual([order.note, ctx.key, ctx.actor, ctx.occurredAt], [
+          app.NOTE,
+          "customer-7",
+          "user:7",
+          app.OCCURRED_AT,
+        ]);
+        delivered.push(`${ctx.receiverKey} ${order.id} ${ctx.target}`.trim());
+      });
+      const rows = async () =>
+        (await storage.findDeliveries({})).filter((row) => !row.receiverKey.startsWith("controlled."));
+      const states = async () =>
+        (await rows()).map((row) => `${row.receiverKey}: ${row.status}, ${row.attempts}`).sort();
+      await storage.migrate();
+      assert.deepEqual(await storage.pendingMigrations(), []);
+      assert.deepEqual(await states(), [
+        "blocked: dead, 1",
+        "blocked: pending, 0",
+        ...twice(
+          "cancelled: cancelled, 0",
+          "claimed: pending, 0",
+          "dead: dead, 1",
+          "failed: failed, 1",
+          "orphaned: orphaned, 0",
+          "pending: pending, 0",
+          "scheduled: pending, 0",
+          "succeeded: succeeded, 1",
+        ),
+      ]);
+
+      await deliverPending(outbox);
+      assert.deepEqual(delivered.splice(0).sort(), [
+        "claimed 1",
+        "claimed 2",
+        "failed 1",
+        "failed 2",
+        "pending 1",
+        "pending 2",
+      ]);
+
+      await requeueDead(outbox, { receivers: ["blocked"] });
+      await deliverPending(outbox);
+      assert.deepEqual(delivered.splice(0), ["blocked 1", "blocked 2"]);
+
+      const eventIds = [...new Set((await rows()).map(({ eventId }) => eventId))];
+      await requeueDead(outbox, { receivers: ["dead"] });
+      await replayEvents(outbox, eventIds, { receivers: ["cancelled", "orphaned"] });
+      await deliverPending(outbox);
+      assert.deepEqual(delivered.splice(0).sort(), [
+        "cancelled 1",
+        "cancelled 2",
+        "dead 1",
+        "dead 2",
+        "orphaned 1",
+        "orphaned 2",
+      ]);
+
+      await drainOutbox(outbox, { now: app.SCHEDULED_FOR });
+      assert.deepEqual(delivered.splice(0).sort(), ["scheduled 1 eu", "scheduled 2 eu"]);
+      assert.deepEqual((await rows()).map(({ status }) => status), Array(18).fill("succeeded"));
+
+      const place = (id: number) =>
+        outbox.transaction((tx) => fire(tx, app.OrderPlaced({ id, note: "" }), { dedupeKey: `order-${id}` }));
+      await assert.rejects(place(1), DuplicateEvent);
+      await place(3);
+      assert.equal(new Set((await rows()).map(({ id }) => id)).size, 27);
+    });
+
+    it("migrates, remembers consumed messages and drains the inbox", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.outbox(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      const handled: unknown[] = [];
+      const billing = app.billing(outbox, (order, ctx) => void handled.push([ctx.messageId, order]));
+
+      for (const id of ["processed", "stale", "parked", "claimed", "dead", "discarded"]) {
+        assert.equal(await receiveMessage(billing, app.message(id)), "duplicate", id);
+      }
+      assert.equal(await receiveMessage(billing, app.message("lower-rank", 4)), "stale");
+      assert.deepEqual(await retryParked(billing), ["processed"]);
+      assert.equal(await replayMessages(outbox), 1);
+      assert.deepEqual(await retryParked(billing), ["processed"]);
+      assert.equal((await reconcileMessages(outbox)).reconciled, 1);
+      assert.deepEqual(await retryParked(billing), ["processed"]);
+      assert.deepEqual(handled, ["parked", "dead", "claimed"].map((id) => [id, { id: 5, note: app.NOTE }]));
+    });
+
+    if (!isSince(release, "0.2.0")) return;
+
+    it("keeps its pauses and the used part of its limits", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.controlled(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      assert.deepEqual(
+        (await listPauses(outbox)).filter(({ target }) => target === undefined).map((
+          { name, reason, actor, until },
+        ) => [name, reason, actor, until]).sort(),
+        [
+          ["bulk", null, null, new Date("2100-01-02T00:00:00Z")],
+          ["controlled.paused", app.NOTE, "user:7", null],
+        ],
+      );
+      const deliverAt = (time: string) => deliverPending(outbox, { now: new Date(time) });
+      assert.deepEqual(await deliverAt("2100-01-01T00:30:00Z"), {});
+      assert.deepEqual(await deliverAt("2100-01-01T01:30:00Z"), { succeeded: 1 });
+      assert.deepEqual(await deliverAt("2100-01-02T00:00:01Z"), { succeeded: 2 });
+      await resume(outbox, { receiver: "controlled.paused" });
+      assert.deepEqual(await deliverAt("2100-01-03T00:00:00Z"), { succeeded: 2 });
+    });
+
+    it("keeps attempt history, also after a later success", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.outbox(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      await deliverPending(outbox);
+      const [row] = await outbox.storage.findDeliveries({ receiverKey: "failed" });
+      const delivery = (await showEvent(outbox, row!.eventId))!.deliveries.find(({ id }) => id === row!.id)!;
+      const [message] = await showMessage(outbox, "parked");
+      assert.equal(delivery.status, "succeeded");
+      for (const { failures } of [delivery, message!]) {
+        assert.deepEqual(failures!.map(({ attempt, error }) => [attempt, error.message]), [[1, "gateway timed out"]]);
+      }
+    });
+
+    if (!isSince(release, "0.3.0")) return;
+
+    it("keeps a target's pause and the used part of each target's limit", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.tenants(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      const { targets } = await listTargets(outbox, { receivers: ["controlled.hooks"] });
+      assert.deepEqual(targets.map(({ target, pause }) => [target, pause?.reason]).sort(), [
+        [app.PAUSED_TARGET, app.NOTE],
+        ["acme", undefined],
+        ["globex", undefined],
+      ]);
+      const succeededAt = async (time: string) =>
+        (await deliverPending(outbox, { now: new Date(time) })).succeeded ?? 0;
+      assert.equal(await succeededAt("2100-01-01T00:30:00Z"), 0);
+      assert.equal(await succeededAt("2100-01-01T01:30:00Z"), 2);
+      await resume(outbox, { receiver: "controlled.hooks", target: app.PAUSED_TARGET });
+      assert.equal(await succeededAt("2100-01-01T01:31:00Z"), 1);
+    });
+
+    it("lists its workers", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.outbox(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      assert.deepEqual(
+        (await listWorkers(outbox))!.map((
+          one,
+        ) => [one.kind, one.version, one.lanes, one.consumer, one.topics, one.isLost]),
+        [["consumer", release, [], "billing", ["order.placed"], true], [
+          "relay",
+          release,
+          ["default"],
+          null,
+          [],
+          false,
+        ]],
+      );
+    });
+
+    it("keeps erased events erased, and finishes an erasure that a running handler held up", async () => {
+      await using database = await releasedDatabase(release, backend);
+      let calls = 0;
+      await using outbox = app.tenants(openStorage(backend, database.url), () => void calls++);
+      await outbox.storage.migrate();
+      const deliveries = async () => (await listDeliveries(outbox, { receivers: ["controlled.welcome"] })).deliveries;
+      const [unfinished, finished] = (await deliveries()).map(({ eventId }) => eventId) as [string, string];
+      for (const id of [finished, unfinished]) assert.equal((await showEvent(outbox, id))!.isErased, true);
+
+      // The key stays stored until the erasure is finished.
+      const remaining = async () => (await erase(outbox, { key: "user-2", dryRun: true })).deliveries;
+      assert.equal(await remaining(), 1);
+      await pruneEvents(outbox, { olderThan: { days: 20_000 }, now: new Date("2060-01-01") });
+      assert.equal(await remaining(), 0);
+
+      await replayEvents(outbox, [finished, unfinished]);
+      assert.deepEqual((await deliveries()).map(({ status }) => status), ["cancelled", "cancelled"]);
+      assert.equal(await receiveMessage(app.billing(outbox), app.message(finished)), "duplicate");
+
+      await outbox.transaction((tx) => fire(tx, app.UserRegistered({ id: 1, note: "" }), { dedupeKey: "user-1" }));
+      await deliverPending(outbox);
+      assert.equal(calls, 1);
+    });
+  });
+}

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { createOutbox, event, fire, joinTransaction, outboxHealth, receiver, type Storage } from "../../../mod.ts";
+import { WAIT_MS } from "../../../src/firing/own_database.ts";
+import { realTimers } from "../../../src/util/clock.ts";
+import { waitFor } from "../../support/wait_for.ts";
+
+const Placed = event<{ id: number }>("order.placed");
+
+/** A storage, and the way that the application opens its own transactions on that database. */
+export interface Shard {
+  readonly storage: Storage;
+  begin(work: (trx: unknown) => Promise<unknown>): Promise<unknown>;
+}
+
+/** Checks that a named outbox joins only its own database's transactions. */
+export async function assertJoinsOwnDatabase(own: Shard, other: Shard): Promise<void> {
+  const ran: number[] = [];
+  const receivers = [
+    receiver(Placed, "notify", ({ id }) => void ran.push(id), { mode: "on-commit" }),
+    receiver(Placed, "mail", () => {}),
+  ];
+  await using eu = createOutbox({ name: "eu", storage: own.storage, receivers });
+  await using us = createOutbox({ name: "us", storage: other.storage, receivers });
+  for (const { storage } of [eu, us]) await storage.migrate();
+  const joining = ({ begin }: Shard, id: number) =>
+    eu.joining((join) => begin((trx) => fire(join(trx), Placed({ id }))));
+  const watched = ({ begin }: Shard, id: number) => begin((trx) => fire(joinTransaction(eu, trx), Placed({ id })));
+
+  const refusal = /Cannot fire in outbox "eu": the joined transaction is not on its database/;
+  await joining(own, 1);
+  {
+    using _ = withoutTimeLimit();
+    await assert.rejects(joining(other, 2), refusal);
+    await assert.rejects(watched(other, 3), refusal);
+  }
+  await watched(own, 4);
+  await waitFor(() => ran.includes(4), { what: "the on-commit receiver" });
+  assert.deepEqual([ran, (await outboxHealth(eu)).owed, (await outboxHealth(us)).owed], [[1, 4], 2, 0]);
+}
+
+/** A check that is not answered in time lets the fire go ahead, which a busy machine must not cause. */
+function withoutTimeLimit(): Disposable {
+  const { setTimeout } = realTimers;
+  realTimers.setTimeout = (run, ms) => ms === WAIT_MS ? undefined : setTimeout(run, ms);
+  return { [Symbol.dispose]: () => void (realTimers.setTimeout = setTimeout) };
+}

@@ -1,0 +1,63 @@
+/**
+ * Writes the API reference of every entry point to dist/docs, or to the folder given.
+ *
+ * `deno doc` groups by `@category` only for a single declaration file, and reads the tag only at a symbol's declaration.
+ * So this documents a copy of the source, in which each symbol is tagged with the category of the list that exports it.
+ * @module
+ */
+import { execFileSync } from "node:child_process";
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import process from "node:process";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import config from "../deno.json" with { type: "json" };
+
+/** The part of `deno doc --json` that is used here. */
+interface ModuleDoc {
+  readonly module_doc?: { readonly doc?: string; readonly tags?: readonly { kind: string; doc?: string }[] };
+  readonly symbols: readonly { readonly declarations: readonly { location: { filename: string; line: number } }[] }[];
+}
+
+const output = resolve(process.argv[2] ?? "dist/docs");
+process.chdir(fileURLToPath(new URL("..", import.meta.url)));
+const entryPoints = Object.entries(config.exports);
+// Inside the repository, so that the copy finds its dependencies.
+const copy = resolve(mkdtempSync(".api-docs-"));
+const denoDoc = (...args: string[]): string =>
+  execFileSync(process.execPath, ["doc", ...args], { cwd: copy, encoding: "utf8", maxBuffer: Infinity });
+
+try {
+  for (const part of ["mod.ts", "relay.ts", "src"]) cpSync(part, join(copy, part), { recursive: true });
+  // The first list that exports a symbol decides, so the core is what no group of mod.ts has.
+  const lists = [...globSync("src/api/*.ts").map((path) => [".", path] as const), ...entryPoints];
+  const modules: Record<string, ModuleDoc> = JSON.parse(denoDoc("--json", ...lists.map(([, path]) => path))).nodes;
+  const sources = new Map<string, string[]>();
+  const descriptions: Record<string, string | undefined> = {};
+  for (const [name, path] of lists) {
+    const { module_doc: header, symbols } = modules[pathToFileURL(join(copy, path)).href]!;
+    const category = header?.tags?.find(({ kind }) => kind === "category")?.doc ?? `outbox${name.slice(1)}`;
+    if (symbols.length > 0) descriptions[category] = header?.doc?.split("\n\n", 1)[0];
+    for (const { location: { filename, line } } of symbols.flatMap(({ declarations }) => declarations)) {
+      const file = fileURLToPath(filename);
+      if (!sources.has(file)) sources.set(file, readFileSync(file, "utf8").split("\n"));
+      tagComment(sources.get(file)!, line, category);
+    }
+  }
+  for (const [file, lines] of sources) writeFileSync(file, lines.join("\n"));
+  const [introduction] = readFileSync("mod.ts", "utf8").replace(" * @category Core\n", "").split(/(?<=\*\/\n)/, 1);
+  const reexports = entryPoints.map(([, path]) => `export * from "${path}";\n`);
+  writeFileSync(join(copy, "all.d.ts"), [introduction, ...reexports].join(""));
+  writeFileSync(join(copy, "categories.json"), JSON.stringify(descriptions));
+  denoDoc("--html", `--name=${config.name}`, "--category-docs=categories.json", `--output=${output}`, "all.d.ts");
+} finally {
+  rmSync(copy, { recursive: true });
+}
+
+/** Adds the tag to the comment that ends above a line, counted from 0, unless it has one. */
+function tagComment(lines: string[], line: number, category: string): void {
+  const index = lines.slice(0, line).findLastIndex((text) => !text.startsWith("//"));
+  const end = lines[index];
+  if (end?.endsWith("*/") && !end.includes("@category")) {
+    lines[index] = `${end.slice(0, -2)}\n * @category ${category}\n */`;
+  }
+}
