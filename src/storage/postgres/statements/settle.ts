@@ -106,7 +106,9 @@ select ${answer} from (select i from s except (select id from won union all sele
 
   // Locks in id order, so that overlapping batches cannot deadlock.
   const lockedBatch = `
-  select 1 from (select json_array_elements_text(g.i)::bigint as i, g.w, g.c from ${claims} order by 1) s
+  select 1 from (
+    select json_array_elements_text(g.i)::bigint as i, g.w, g.c from (select * from ${claims} ${LOW_ROW_ESTIMATE}) g
+    order by 1 ${LOW_ROW_ESTIMATE}) s
   cross join lateral (
     select 1 from ${owed}.deliveries d where ${fence("s.i", "s.w", "s.c")} limit 1 for no key update) d`;
 
