@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import {
@@ -21,6 +20,7 @@ import { webhookBroker } from "../../src/brokers/webhook/mod.ts";
 import { buildOutbox } from "../../src/outbox.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { ManualClock } from "../../src/testing/mod.ts";
+import { withBody } from "../support/http_server.ts";
 import { secret } from "./customer_webhooks/send.ts";
 
 const Sent = event<{ name: string; key?: string }>("sent", { key: ({ name, key }) => key ?? name });
@@ -35,14 +35,14 @@ async function given(
   defaults?: Broker["defaults"],
 ) {
   const state = { isDown: false, accepted: [] as string[], dead: [] as DeliveryFailure[] };
-  const server = createServer(async (request, response) => {
-    const { data: { name } } = await json(request) as { data: { name: string } };
+  const server = createServer(withBody((body, request, response) => {
+    const { data: { name } } = JSON.parse(body.toString()) as { data: { name: string } };
     if (!state.isDown && !name.startsWith("bad")) {
       state.accepted.push(name);
       response.writeHead(204, { connection: "close" }).end();
     } else if (failure === "502") response.writeHead(502, { connection: "close" }).end();
     else if (failure === "reset") request.socket.destroy();
-  });
+  }));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const webhook = webhookBroker(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { secret, timeout });
   // On a busy machine, a good event would exceed the short timeouts too.
@@ -74,9 +74,12 @@ async function given(
       await deliverPending(by);
     },
     /** Delivers a new event before any retry is due. */
-    async accept(name: string, by = outbox) {
+    async send(name: string, by = outbox) {
       await outbox.transaction((tx) => fire(tx, Sent({ name })));
-      assert.deepEqual(await deliverPending(by), { succeeded: 1 });
+      return await deliverPending(by);
+    },
+    async accept(name: string, by = outbox) {
+      assert.deepEqual(await this.send(name, by), { succeeded: 1 });
     },
     rows: () => storage.findDeliveries({}),
     outcomes: async () => (await storage.findDeliveries({})).map(({ status, attempts }) => `${status} ${attempts}`),
@@ -126,7 +129,8 @@ describe("a failure that could be the delivery's or an outage", () => {
   it("does not count at an overloaded endpoint, which accepts events that it failed before", async () => {
     await using endpoint = await given("502", { maxAttempts: 1 });
     endpoint.isDown = true;
-    for (const name of ["lucky", "bad luck"]) await endpoint.round([name]);
+    // If both were due, the first failure could suspend the publisher before the other started.
+    for (const name of ["lucky", "bad luck"]) assert.deepEqual(await endpoint.send(name), { failed: 1 });
     endpoint.isDown = false;
     await endpoint.accept("new");
     await retryNow(endpoint.outbox, { deliveryIds: [(await endpoint.rows())[0]!.id] });

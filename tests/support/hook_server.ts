@@ -1,8 +1,9 @@
-import { Buffer } from "node:buffer";
-import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
+import type { Buffer } from "node:buffer";
+import { createServer, type IncomingHttpHeaders } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
+import { withBody } from "./http_server.ts";
 
 /** A recorded request. */
 export interface RecordedRequest {
@@ -34,15 +35,12 @@ export async function hookServer(
   { host = "127.0.0.1", port = 0, tls }: { host?: string; port?: number; tls?: ServerOptions } = {},
 ): Promise<HookServer> {
   const hooked: RecordedRequest[] = [];
-  const listener: RequestListener = async (request, response) => {
-    const chunks = [];
-    for await (const chunk of request) chunks.push(chunk);
-    const { method = "", url = "", headers } = request;
-    const one = { method, path: url, headers, body: Buffer.concat(chunks) };
+  const listener = withBody((body, { method = "", url = "", headers }, response) => {
+    const one = { method, path: url, headers, body };
     hooked.push(one);
     const given = answer(one);
     if (given) response.writeHead(given.status, given.headers).end(given.body);
-  };
+  });
   const server = tls ? createTlsServer(tls, listener) : createServer(listener);
   let connections = 0;
   server.on("connection", () => connections++);

@@ -1,8 +1,9 @@
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
-import { createServer, type IncomingMessage, type Server } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { withBody } from "./http_server.ts";
 
 /** A libSQL server as far as `@libsql/client` needs one: Hrana 2 over HTTP, in front of a SQLite file. */
 export interface HranaServer extends AsyncDisposable {
@@ -29,13 +30,13 @@ export async function startHrana(file: string, port = 0, idleMs?: number): Promi
   const streams = new Map<string, Stream>();
   const limits: HranaLimits = { replyBytes: 10_000_000, status: 200 };
   let requests = 0;
-  const server: Server = createServer(async (request, response) => {
-    const answer = (status: number, body: unknown) => {
+  const server: Server = createServer(withBody((body, request, response) => {
+    const answer = (status: number, reply: unknown) => {
       response.writeHead(status, { "content-type": "application/json" });
-      response.end(JSON.stringify(body));
+      response.end(JSON.stringify(reply));
     };
     if (request.method === "GET") return answer(request.url === "/v2" ? 200 : 404, {});
-    const { baton, requests: asked } = JSON.parse(await textOf(request)) as Pipeline;
+    const { baton, requests: asked } = JSON.parse(body.toString()) as Pipeline;
     requests += 1;
     if (limits.status !== 200) return answer(limits.status, {});
     const stream = baton ? streams.get(baton) : new Stream(file, limits);
@@ -47,7 +48,7 @@ export async function startHrana(file: string, port = 0, idleMs?: number): Promi
     streams.set(next, stream);
     if (idleMs !== undefined) setTimeout(() => void (streams.delete(next) && stream.close()), idleMs).unref();
     answer(200, { baton: next, base_url: null, results });
-  });
+  }));
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
@@ -258,11 +259,4 @@ function errorOf(error: unknown): { message: string; code: string } {
   const primary = (errcode ?? (typeof code === "number" ? code : 1)) & 255;
   const known = /locked|busy/.test(message) ? 5 : primary;
   return { message, code: CODES[known] ?? "SQLITE_UNKNOWN" };
-}
-
-async function textOf(request: IncomingMessage): Promise<string> {
-  request.setEncoding("utf8"); // a character may lie in two chunks
-  let text = "";
-  for await (const chunk of request) text += chunk;
-  return text;
 }
