@@ -118,10 +118,10 @@ export class TargetShares {
     for (const name of unseen) Object.assign(this.get(name), { crowd, lastStart: nextTurn() });
   }
 
-  /** Orders by the receiver's slots, then by the target's. Slow targets do not count against one that is not. */
-  rankOf({ running, speed }: Target): number {
+  /** Orders by the receiver's slots, then by the target's. */
+  rankOf({ running }: Target): number {
     const slots = this.#slots.length;
-    return slots === this.#slowSlots && speed !== "slow" ? 0 : slots + running / (slots + 1);
+    return slots + running / (slots + 1);
   }
 
   isAtCap(target: Target): boolean {

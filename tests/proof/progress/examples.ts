@@ -17,6 +17,31 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "a target beside a hung one": oneRelay({ key: "a", perTarget: {}, loads: [hung, healthy] }),
   "an ordered target beside a hung one": oneRelay({ key: "a", ordered: true, perTarget: {}, loads: [hung, healthy] }),
   "a target beside twenty hung ones": oneRelay({ key: "a", perTarget: {}, loads: [{ ...hung, targets: 20 }, healthy] }),
+  "a target beside hung ones, after other receivers have taken the free slots": {
+    ...oneRelay(
+      { key: "a", perTarget: {}, loads: [{ ...hung, targets: 5 }, healthy] },
+      ...["b", "c", "d"].map((key) => ({ key, loads: [{ count: 200, at: 1_500, takesMs: 60 }] })),
+    ),
+    endMs: 8_000,
+  },
+  "slow receivers beside a fast backlog, without reserved slots": {
+    relays: [{ slots: 2 }],
+    receivers: [
+      { key: "a", loads: [{ count: 600, takesMs: 20 }] },
+      { key: "b", loads: [{ count: 30, at: 100, takesMs: 400 }] },
+      { key: "c", loads: [{ count: 30, at: 200, takesMs: 400 }] },
+    ],
+    reservedSlots: 0,
+    endMs: 12_000,
+  },
+  "a target beside a fast backlog, without reserved slots": {
+    relays: [{ slots: 2 }],
+    receivers: [
+      { key: "a", loads: [{ count: 900, takesMs: 20 }] },
+      { key: "b", perTarget: {}, loads: [{ count: 5, at: 1_000, everyMs: 1_000, takesMs: 20 }] },
+    ],
+    reservedSlots: 0,
+  },
   "a receiver beside a busy target with a limit": oneRelay(
     { key: "a", perTarget: {}, concurrency: 2, loads: [{ count: 10, takesMs: 300 }] },
     { key: "b", loads: [{ count: 10, at: 320, takesMs: 4_000 }] },

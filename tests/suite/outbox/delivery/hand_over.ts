@@ -179,4 +179,17 @@ export const handOverCases: Cases = {
     assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), { succeeded: 20 });
     assert.ok(claims < 50, `${claims} claims`);
   },
+
+  "a target's key that is not handed over does not wait for a scan of its waiting keys": async (given) => {
+    let claims = 0;
+    const targets = given.storage.targets!;
+    const claim: typeof targets.claim = (request) => (claims++, targets.claim(request));
+    const storage = given.changed({ targets: { ...targets, claim } });
+    const due = ({ key }: { key: string }) => later({ hours: key === "a" ? 0 : 2 });
+    const options = { ordered: true, due, targets: () => ["acme"], perTarget: { concurrency: 1 } };
+    const outbox = given.outbox([receiver(Step, "walk", () => {}, options)], { storage });
+    await given.fire(outbox, ...upTo(600).flatMap((n) => of(`waiting-${n}`, 1)), ...of("a", 20));
+    assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), { succeeded: 20 });
+    assert.ok(claims < 50, `${claims} claims`);
+  },
 };
