@@ -10,6 +10,7 @@ import {
 import { coreOf } from "../../../src/core.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
+import { realSleep } from "../../../src/util/clock.ts";
 import { turn } from "../../support/fake_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "./given.ts";
@@ -65,6 +66,16 @@ export function clocked(
   const backoff = { base: { minutes: 10 }, cap: { minutes: 10 } };
   const settings = { backoff, poll: { hours: 1 }, ...options.settings };
   return { outbox: buildOutbox({ storage: given.storage, receivers, ...options, settings }, clock), clock };
+}
+
+/**
+ * Like {@link clocked}, but sleeps take real time. With a short lease, an outcome can find its row locked by a renewal,
+ * and then sleeps before it is sent again.
+ */
+export function clockedWithRealSleeps(...args: Parameters<typeof clocked>): ReturnType<typeof clocked> {
+  const made = clocked(...args);
+  made.clock.sleep = realSleep;
+  return made;
 }
 
 /** Simulates a process that polls once a minute for the given time. */

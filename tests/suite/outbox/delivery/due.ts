@@ -185,8 +185,10 @@ export const dueCases: Cases = {
   "a relay wakes when it is due": async (given) => {
     const { outbox, clock } = clocked(given, [onOrder("expire", () => {}, { due: { minutes: 10 } })]);
     await using _relay = await given.relay(outbox);
+    // Otherwise a loop's first sleep could pass for the one after the fire.
+    await clock.pass({ seconds: 0 });
     await clock.asleepAfter(() => given.fire(outbox, order()));
-    await clock.asleepAfter(() => clock.advance({ minutes: 9 }));
+    await clock.step({ minutes: 9 });
     assert.deepEqual(await given.outcomes(), ["expire pending 0"]);
     // The poll interval is an hour, so only the due time can end the sleep.
     await clock.pass({ minutes: 1 });

@@ -3,7 +3,7 @@ import { cancelDeliveries, deliverPending, fire, LeaseLost, type Outbox } from "
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
-import { clocked, type WatchedClock } from "../clocked.ts";
+import { clockedWithRealSleeps, type WatchedClock } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 
@@ -30,7 +30,7 @@ const aborted = (signal: AbortSignal) => waitFor(() => signal.aborted, { what: "
 
 export const leaseCases: Cases = {
   "a receiver that takes longer than its lease keeps its row": async (given) => {
-    const { outbox, clock } = clocked(given, [
+    const { outbox, clock } = clockedWithRealSleeps(given, [
       onOrder("stock", async (_, ctx) => {
         await outliveLease(given, clock);
         assert.equal(ctx.signal.aborted, false);
@@ -42,7 +42,7 @@ export const leaseCases: Cases = {
   },
 
   "rows waiting behind a slow receiver stay claimed": async (given) => {
-    const { outbox, clock } = clocked(given, [
+    const { outbox, clock } = clockedWithRealSleeps(given, [
       onOrder("stock", async ({ orderId }) => {
         if (orderId === 1) await outliveLease(given, clock);
       }, short),

@@ -19,7 +19,7 @@ import {
   TaskRefused,
 } from "../../../../mod.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
-import { clocked } from "../clocked.ts";
+import { clocked, clockedWithRealSleeps } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
@@ -409,7 +409,7 @@ export const taskSiteCases: Cases = {
     };
     const receivers = [onOrder("mail", work, task({ lease: { milliseconds: 400 } }))];
     const relay = given.outbox(receivers, { tasks: queue });
-    const { outbox, clock } = clocked(given, receivers, { tasks: queue });
+    const { outbox, clock } = clockedWithRealSleeps(given, receivers, { tasks: queue });
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), {});
     assert.equal(await deliverTask(outbox, queue.messages[0]!), "succeeded");
