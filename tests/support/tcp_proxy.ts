@@ -44,8 +44,8 @@ interface Connection {
   loses: "silence" | "cut" | null;
 }
 
-/** Starts a proxy to the host and port of a URL. */
-export async function tcpProxy(url: string): Promise<TcpProxy> {
+/** Starts a proxy to the host and port of a URL. By default the system chooses the port that it listens on. */
+export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
   let target = new URL(url);
   const open = new Set<Connection>();
   /** The server session of a silenced connection outlives its client and keeps its locks. */
@@ -83,7 +83,7 @@ export async function tcpProxy(url: string): Promise<TcpProxy> {
       });
     }
   });
-  server.listen(0, "127.0.0.1");
+  server.listen(port, "127.0.0.1");
   await once(server, "listening");
   const through = new URL(url);
   through.hostname = "127.0.0.1";

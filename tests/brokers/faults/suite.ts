@@ -20,6 +20,7 @@ import { createHealthApp } from "../../../src/http/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { describeCause, type FailureCause } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { freePort } from "../../support/free_port.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
@@ -63,12 +64,15 @@ export interface Fault<C = Clients> {
   readonly consumer?: readonly FailureCause[];
   /** Whether to wait for `check` to name the cause, which takes a heartbeat. */
   readonly isChecked?: boolean;
+  /** Whether the proxy stops listening, so that it needs a port that no other test is given meanwhile. */
+  readonly unplugs?: boolean;
 }
 
 /** The faults that need no server's help. */
 const NETWORK_FAULTS: Readonly<Record<string, Fault>> = {
   "refused connections": {
     begin: ({ proxy }) => (proxy.unplug(), proxy.cut("reset")),
+    unplugs: true,
     publisher: ["unreachable"],
     consumer: ["unreachable"],
   },
@@ -106,7 +110,8 @@ export function faultSuite<C extends Clients>(
       const handled: number[] = [];
       const onHandled = (n: number) => void handled.push(n);
       await using afterwards = new AsyncDisposableStack();
-      await using proxy = await tcpProxy(await service.url(afterwards, onHandled));
+      const url = await service.url(afterwards, onHandled);
+      await using proxy = await tcpProxy(url, fault.unplugs ? await freePort() : 0);
       const until = (what: string, condition: () => unknown) =>
         waitFor(condition, { what, timeoutMs: 40_000, everyMs: 25 }).catch((error) => {
           throw new Error(`${error.message}. The log has:\n${logs.lines("warning").join("\n")}`);

@@ -38,6 +38,10 @@ for (const { version, url } of postgresUrls()) {
       statements = statementsOf(place.schema);
       sql = postgres(url, { max: 1, onnotice: () => {} });
       const { schema } = place;
+      // Autovacuum would add statistics in the middle of the tests that have none.
+      for (const table of ["events", "deliveries"]) {
+        await sql.unsafe(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
+      }
       // 30,000 dead rows of three receivers, as many of another end, and 20,000 that are owed.
       await sql.unsafe(`
         insert into ${schema}.events (id, name, version, payload, recorded_at, occurred_at)
@@ -104,6 +108,8 @@ for (const { version, url } of postgresUrls()) {
 
       // 20,000 rows are owed, and an earlier test briefly made 500 more owed.
       it(`a page of failed rows is read by the index of owed ones, ${when}`, async () => {
+        // A bitmap scan also counts the index entries of rows that were rolled back.
+        if (statistics) await sql.unsafe(`vacuum (index_cleanup on) ${place.schema}.deliveries`);
         await sql.unsafe(statistics ? CLIENT : RELAY);
         for (const [receiver, most] of [["", 21_000], ["x", 11_000], ["y", 1_000]] as const) {
           const after = { receiverKey: receiver, availableAt: FAR_FUTURE, id: "0" };

@@ -42,8 +42,10 @@ class TestListener implements AsyncDisposable {
 
   static async open(driver: keyof typeof factories, through: string, times = quick): Promise<TestListener> {
     const place = await freshSchema(url);
-    // A short deadline, so statements on a silenced connection time out quickly.
-    const connections = new Connections<unknown>(factories[driver](through, place.schema) as never, null, null, 500);
+    // Short, so statements on a silenced connection time out quickly. A patient listener must not lose its only test.
+    const deadlineMs = times === patient ? undefined : 500;
+    const factory = factories[driver](through, place.schema) as never;
+    const connections = new Connections<unknown>(factory, null, null, deadlineMs);
     const ear = new TestListener(place, await recordLogs(), connections);
     const statements = statementsOf(place.schema);
     await listen(connections, statements, ear.channel, () => ear.heard++, ear.#stop.signal, times);
