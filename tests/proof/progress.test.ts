@@ -12,6 +12,31 @@ describeProgress("memory", EXAMPLES, 300);
 describeProgress("Postgres", EXAMPLES, DATABASE_SEEDS);
 describeProgress("libSQL", EXAMPLES, DATABASE_SEEDS);
 
+// The oracle excuses any wait while all slots are busy, so it would miss this.
+describe("a target beside hung ones gets turns while more receivers are busy than slots are reserved", () => {
+  const memory = sharedDatabase("memory");
+  const variants = { "single deliveries": {}, batches: { batch: { max: 5 } }, "a limit": { globalConcurrency: 10 } };
+  for (const [variant, options] of Object.entries(variants)) {
+    for (const [targets, busy] of [[1, 4], [20, 12]] as const) {
+      it(`${variant}, ${targets} hung, ${busy} busy`, async () => {
+        const healthy = { count: 5, at: 2_500 };
+        const { deliveries } = await play(await memory(), {
+          relays: [{ slots: 10 }],
+          receivers: [
+            { key: "a", perTarget: {}, ...options, loads: [{ count: 60, takesMs: 12_000, targets }, healthy] },
+            ...Array.from(
+              { length: busy },
+              (_, i) => ({ key: `r${i}`, loads: [{ count: 70, at: 1_500, takesMs: 60 }] }),
+            ),
+          ],
+          endMs: 4_000,
+        });
+        assert.equal(deliveries.filter(({ load, calls }) => load === healthy && calls.length > 0).length, 5);
+      });
+    }
+  }
+});
+
 describe("a relay wastes few statements and claims", () => {
   const memory = sharedDatabase("memory");
 

@@ -2,8 +2,8 @@
  * The scheduling policy: which rows are claimed, and which claimed row starts next. These functions only read what
  * `Admission` knows, and do no I/O.
  *
- * Receivers and targets are served round-robin: the one that least recently started a delivery is next. When slots are
- * contended, the one with the fewest running deliveries goes first. A row that is claimed but released uses no turn.
+ * Receivers and targets are claimed round-robin: the one that least recently started a delivery is next, so a row that
+ * is released uses no turn. A contended slot goes to the one with the fewest running deliveries.
  */
 import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
 import type { AttemptQueue } from "../scheduler/queue.ts";
@@ -166,8 +166,9 @@ function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = f
 }
 
 /** Slots that pass straight to queued rows are never seen free, so a receiver without one has to queue too. */
-function mayQueue({ options }: Admission, { running, queued, pool, releasedAtExpiry }: ReceiverState): boolean {
-  return options.isFair === true && running + queued === 0 && pool.released > releasedAtExpiry;
+function mayQueue({ options }: Admission, state: ReceiverState): boolean {
+  const isIdle = state.queued === 0 && (state.targets?.isAllSlow ?? state.running === 0);
+  return options.isFair === true && isIdle && state.pool.released > state.releasedAtExpiry;
 }
 
 /** How many rows may be counted against the receiver's limits. Rows that wait would use up a global limit meanwhile. */
@@ -225,16 +226,7 @@ export function hasSlotFor(admission: Admission, state: ReceiverState, target: s
 /** Returns a function that adds a row to a target's quota if the row would start soon. */
 function budgetOf(admission: Admission, state: ReceiverState): (target: Target, granted: number) => boolean {
   if (!admission.options.isFair) return () => true;
-  if (state.available === 0 && !state.targets!.hasRoom && mayQueue(admission, state)) {
-    let left = state.rowsPerSlot;
-    return (target, granted) => {
-      const cost = state.targets!.costOf(target, granted, state.rowsPerSlot);
-      if (cost > left) return false;
-      left -= cost;
-      return true;
-    };
-  }
-  return state.targets!.budget(state.queued, state.rowsPerSlot, admission.inputs.batchRoom(state.key));
+  return state.targets!.budget(state, admission.inputs.batchRoom(state.key), mayQueue(admission, state) ? 1 : 0);
 }
 
 /** Whether the receiver is ordered but never hands a key over. Limits size their own claims; one slot keeps due order. */
@@ -288,8 +280,9 @@ export function nextToStart(
 }
 
 function rankOf(state: ReceiverState, target: Target | undefined): number {
+  const rank = target === undefined ? state.running : state.targets!.rankOf(target);
   // Batches are filled in the order of the claim.
-  return target === undefined || state.rowsPerSlot > 1 ? state.running : state.targets!.rankOf(target);
+  return state.rowsPerSlot > 1 ? Math.floor(rank) : rank;
 }
 
 /** The rule that keeps a delivery from starting now, if any. */

@@ -12,14 +12,15 @@ export class SlotPool {
   /** How many slots have been released so far. */
   released = 0;
   #free: number;
-  #idle: number;
+  #owners: number;
+  #busy = 0;
   /** Busy owners with targets. Any of them may have an idle target. */
   #busyWithTargets = 0;
 
   constructor(size: number, reserved: number, owners: number) {
     this.size = this.#free = size;
     this.reserved = reserved;
-    this.#idle = owners;
+    this.#owners = owners;
   }
 
   /** Slots that are not in use. */
@@ -29,7 +30,7 @@ export class SlotPool {
 
   /** Changes the number of owners for which slots are reserved. */
   addOwners(count: number): void {
-    this.#idle += count;
+    this.#owners += count;
   }
 
   /** How many more slots the owner may take now. */
@@ -44,14 +45,15 @@ export class SlotPool {
 
   /** Whether a busy owner may take a reserved slot for an idle target. It never gets more than it could have alone. */
   mayBorrow({ running, cap }: Share): boolean {
-    const reserve = this.#reserveFor(this.#idle);
-    return this.#free > Math.min(1, reserve) && running < Math.min(cap, this.size - reserve);
+    // With more busy owners than reserved slots, only the last slot is ever free, and it is promised to no one.
+    const kept = this.#busy > this.reserved ? 0 : Math.min(1, this.#reserveFor(this.#idle));
+    return this.#free > kept && running < Math.min(cap, this.size - this.#reserveFor(this.#owners - 1));
   }
 
   acquire(share: Share): void {
     this.#free--;
     if (share.running++ > 0) return;
-    this.#idle--;
+    this.#busy++;
     if (share.hasTargets) this.#busyWithTargets++;
   }
 
@@ -59,8 +61,12 @@ export class SlotPool {
     this.#free++;
     this.released++;
     if (--share.running > 0) return;
-    this.#idle++;
+    this.#busy--;
     if (share.hasTargets) this.#busyWithTargets--;
+  }
+
+  get #idle(): number {
+    return this.#owners - this.#busy;
   }
 
   #reserveFor(owners: number): number {

@@ -118,10 +118,15 @@ export class TargetShares {
     for (const name of unseen) Object.assign(this.get(name), { crowd, lastStart: nextTurn() });
   }
 
-  /** Orders by the receiver's slots, then by the target's. */
-  rankOf({ running }: Target): number {
+  /** Whether slow targets hold all of the receiver's slots. For its other targets, it then counts as idle. */
+  get isAllSlow(): boolean {
+    return this.#slowSlots === this.#slots.length;
+  }
+
+  /** The whole part counts the receiver's slots, and the fraction the target's. The lowest goes first. */
+  rankOf({ running, speed }: Target): number {
     const slots = this.#slots.length;
-    return slots + running / (slots + 1);
+    return this.isAllSlow && speed !== "slow" ? 0 : slots + running / (slots + 1);
   }
 
   isAtCap(target: Target): boolean {
@@ -139,11 +144,15 @@ export class TargetShares {
   /**
    * Returns a function that adds one row of a target to a claim, if it would start soon.
    *
-   * @param queued the receiver's claimed rows that have not started
    * @param batchRoom how many rows can join open batches
+   * @param awaited how many slots the receiver may wait for although none is available
    */
-  budget(queued: number, rowsPerSlot: number, batchRoom: number): (target: Target, granted: number) => boolean {
-    const room = this.#room();
+  budget(
+    { queued, rowsPerSlot }: { readonly queued: number; readonly rowsPerSlot: number },
+    batchRoom: number,
+    awaited: number,
+  ): (target: Target, granted: number) => boolean {
+    const room = this.#room(awaited);
     const rowsIn = (slots: number): number => Math.max(0, slots) * rowsPerSlot + batchRoom;
     const ahead = Math.max(0, this.#prefetch * rowsPerSlot - queued);
     let total = 0;
@@ -151,7 +160,8 @@ export class TargetShares {
     return (target, granted) => {
       const own = target.queued + granted;
       if (own >= rowsIn(this.#cap - target.running)) return false;
-      const cost = this.costOf(target, granted, rowsPerSlot);
+      // A batch that other targets cannot join takes a whole slot's rows.
+      const cost = !this.#runsAlone(target) ? 1 : granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
       if (cost === 0) return true;
       const leavesLast = this.#leavesLastSlot(target, room);
       if (leavesLast && target.crowd && this.#slowSlots >= room.part - 1) return false;
@@ -165,12 +175,6 @@ export class TargetShares {
       total += cost;
       return true;
     };
-  }
-
-  /** How many rows' room the target's next row takes. A batch that other targets cannot join takes a whole slot's. */
-  costOf(target: Target, granted: number, rowsPerSlot: number): number {
-    if (!this.#runsAlone(target)) return 1;
-    return granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
   }
 
   #runsAlone({ hasTimedOut }: Target): boolean {
@@ -254,9 +258,9 @@ export class TargetShares {
     }
   }
 
-  #room(): Room {
+  #room(awaited: number = 0): Room {
     const pool = this.#pool;
-    const available = pool.availableTo(this.#share);
+    const available = Math.max(pool.availableTo(this.#share), awaited);
     const part = this.#share.running + available;
     if (pool.reserved === 0) return { first: available, further: available, slow: Infinity, part };
     const now = this.#now();
@@ -264,7 +268,7 @@ export class TargetShares {
     const reserve = reserveForTargets(part);
     const slowPart = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(part / 2) : part - reserve;
     // Slow targets may hold the receiver's whole part, if it shrank after they started.
-    const borrows = available === 0 && this.#slowSlots === this.#slots.length && pool.mayBorrow(this.#share);
+    const borrows = available === 0 && this.isAllSlow && pool.mayBorrow(this.#share);
     return { first: borrows ? 1 : available, further: available - reserve, slow: slowPart - this.#slowSlots, part };
   }
 
