@@ -48,9 +48,9 @@ export async function claimEager(
 
 /** Releases rows that wait behind slow handlers, and claims those that no relay took as slots become free. */
 async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<void> {
-  const { admission, scheduler, completer: { rejections } } = pipeline;
+  const { admission, scheduler, completer: { batcher } } = pipeline;
   const released: ClaimedDelivery[] = [];
-  const signal = rejections.failed;
+  const signal = batcher.failed;
   await pipeline.submit(claim, {
     signal,
     slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
@@ -69,20 +69,20 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
   } finally {
     await pipeline.idle();
   }
-  if (rejections.firstRejection) throw rejections.firstRejection;
+  if (batcher.firstRejection) throw batcher.firstRejection;
 }
 
-/** Whether any of the receivers has limits, and each that does is in the lane of a running relay. */
+/** Whether any of the receivers has limits, and a running relay serves each that does. */
 async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<boolean> {
   const { registry, clock, storage } = core;
   const { relayedUntil } = deliveryStateOf(core);
-  const limited = keys.map((key) => registry.receivers.get(key)!.policy).filter(({ limits }) => limits);
-  const isRelayed = (): boolean => limited.every(({ lane }) => (relayedUntil.get(lane) ?? 0) > clock.monotonic());
+  const limited = keys.filter((key) => registry.receivers.get(key)!.policy.limits);
+  const isRelayed = (): boolean => limited.every((key) => (relayedUntil.get(key) ?? 0) > clock.monotonic());
   if (isRelayed()) return limited.length > 0;
   for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
-    const { lanes = [] }: { lanes?: string[] } = JSON.parse(report);
-    for (const lane of lanes) relayedUntil.set(lane, Math.max(until, relayedUntil.get(lane) ?? 0));
+    const { receivers = [] }: { receivers?: string[] } = JSON.parse(report);
+    for (const key of receivers) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
   }
   return isRelayed();
 }

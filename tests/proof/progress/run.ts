@@ -101,7 +101,7 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
   const simulation = new Simulation(realSleep);
   const history = new History(scenario);
   // Eager delivery yields only to relays with a recent heartbeat, and later heartbeats run in real time.
-  const report = JSON.stringify({ kind: "relay", lanes: ["default", "other"] });
+  const report = JSON.stringify({ kind: "relay", receivers: scenario.receivers.map(({ key }) => key) });
   await storage.heartbeats!.write("previous relay", report, HORIZON_MS, simulation.clock.now());
   const byName = new Map<string, Delivery>();
   const events = new Map(

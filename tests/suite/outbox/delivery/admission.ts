@@ -26,8 +26,9 @@ function hook(options: ReceiverOptions = {}) {
 }
 
 /** Stores the heartbeat of a relay that delivers nothing. */
-function announceRelay(given: Given, lane: string, now: bigint | undefined): Promise<void> {
-  return given.storage.heartbeats!.write(lane, JSON.stringify({ kind: "relay", lanes: [lane] }), 60_000, now);
+function announceRelay(given: Given, receiverKey: string, now: bigint | undefined): Promise<void> {
+  const report = { kind: "relay", lanes: ["default"], receivers: [receiverKey] };
+  return given.storage.heartbeats!.write(receiverKey, JSON.stringify(report), 60_000, now);
 }
 
 async function deliversBesideHung(given: Given, options: ReceiverOptions, hung: number): Promise<void> {
@@ -166,17 +167,17 @@ export const admissionCases: Cases = {
     assert.deepEqual(seen, [1, 2]);
   },
 
-  "eager delivery keeps a reserve for other targets only while its lane has a relay": async (given) => {
+  "eager delivery keeps a reserve for other targets only while a relay serves its receiver": async (given) => {
     const { declared, calls } = hook({ concurrency: 5, eager: true });
     const { outbox, clock } = clocked(given, [declared]);
     await given.fire(outbox, ...sent("none", 5));
     await announceRelay(given, "other", clock.now());
-    await given.fire(outbox, ...sent("otherLane", 5));
-    await announceRelay(given, "default", clock.now());
+    await given.fire(outbox, ...sent("otherApp", 5));
+    await announceRelay(given, "hook", clock.now());
     await given.fire(outbox, ...sent("running", 5));
     clock.advance({ minutes: 1 });
     await given.fire(outbox, ...sent("lost", 5));
-    assert.deepEqual(calls, { none: 5, otherLane: 5, running: 4, lost: 5 });
+    assert.deepEqual(calls, { none: 5, otherApp: 5, running: 4, lost: 5 });
   },
 
   "a relay announces itself to limited eager receivers before its first regular heartbeat": async (given) => {
@@ -188,7 +189,7 @@ export const admissionCases: Cases = {
     const { report } = await waitFor(async () => (await given.storage.heartbeats!.read())?.[0], {
       what: "a heartbeat",
     });
-    assert.deepEqual(JSON.parse(report).lanes, ["default"]);
+    assert.deepEqual(JSON.parse(report).receivers, ["hook"]);
   },
 
   "eager delivery that reaches a limit yields to a due retry only while a relay runs": async (given) => {
@@ -200,7 +201,7 @@ export const admissionCases: Cases = {
     await given.fire(outbox, order(1));
     clock.advance({ minutes: 1 });
     for (const n of [2, 3]) await given.fire(outbox, order(n));
-    await announceRelay(given, "default", clock.now());
+    await announceRelay(given, "mail", clock.now());
     for (const n of [4, 5]) await given.fire(outbox, order(n));
     assert.deepEqual(seen, [1, 2, 3, 4]);
   },
