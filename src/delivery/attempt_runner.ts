@@ -17,14 +17,15 @@ import { runMiddleware } from "./executor/middleware.ts";
 import { groupForBatches, OpenBatches } from "./executor/open_batches.ts";
 import type { ReceiverTransactionOptions } from "./executor/receiver_transaction.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
+import type { Limiter } from "./limits/limiter.ts";
 import type { PauseCache } from "./pauses/pause_cache.ts";
+import type { DeliveryState } from "./state.ts";
 
 const log = logger(["delivery"]);
 
 /** What the runner asks of and tells the component that started an attempt. */
 export interface AttemptScheduler {
-  isPaused(attempt: Attempt): boolean;
-  /** Admits a member of a batch again when the batch closes. Returns what holds it back, if anything. */
+  /** Admits an attempt again after it has waited with its slot. Returns what holds it back, if anything. */
   readmit(attempt: Attempt): string | undefined;
   /** Attempts that are queued, running or being recorded. */
   unfinished(): readonly Attempt[];
@@ -41,30 +42,17 @@ export interface AttemptScheduler {
   onFinished(attempt: Attempt): void;
 }
 
-/** Counts starts against receivers' limits. */
-export interface StartLimiter {
-  onStarted(row: ClaimedDelivery): void;
-  onReleased(row: ClaimedDelivery): Promise<void> | void;
-}
-
-/** What the attempts of one outbox remember for later ones. */
-export interface AttemptState {
-  readonly versionSkew: VersionSkew;
-  readonly longTransactions: Set<string>;
-  readonly warnedOfDeferral: Set<string>;
-}
-
 /** The collaborators of {@linkcode AttemptRunner}. */
 export interface AttemptRunnerDependencies {
   readonly leases: LeaseRenewer;
   readonly pauses: PauseCache;
-  readonly limiter: StartLimiter | undefined;
+  readonly limiter: Limiter | undefined;
   readonly scheduler: AttemptScheduler;
   /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
   readonly outage: WriteOutage;
   /** Transactions that cannot be opened. */
   readonly openings: WriteOutage;
-  readonly state: AttemptState;
+  readonly state: DeliveryState;
 }
 
 /** Options of {@linkcode AttemptRunner}; see `DeliveryPipelineOptions`. */
@@ -89,7 +77,7 @@ export class AttemptRunner {
   readonly #options: AttemptRunnerOptions;
   readonly #leases: LeaseRenewer;
   readonly #pauses: PauseCache;
-  readonly #limiter: StartLimiter | undefined;
+  readonly #limiter: Limiter | undefined;
   readonly #scheduler: AttemptScheduler;
   readonly #outage: WriteOutage;
   readonly #versionSkew: VersionSkew;
@@ -185,11 +173,11 @@ export class AttemptRunner {
     if (reporting) await reporting;
   }
 
-  /** The relay may be stopped, or the receiver paused, while the attempt waits. */
+  /** The relay may be stopped, or the receiver paused or suspended, while the attempt waits. */
   async #startAfterOutage(attempt: Attempt): Promise<void> {
     await this.#outage.over;
     if (this.#outage.waits) await this.#pauses.refreshForStart();
-    if (!this.#outage.waits || this.#scheduler.isPaused(attempt)) await this.release(attempt, 0);
+    if (!this.#outage.waits || this.#scheduler.readmit(attempt)) await this.release(attempt, 0);
     else this.start(attempt);
   }
 

@@ -1,11 +1,11 @@
 import type { Tx } from "../declaration/context.ts";
-import { type Duration, positive } from "../util/duration.ts";
+import { type Duration, optional } from "../util/duration.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
-import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
+import { type InstantLike, instantOf } from "../util/instant.ts";
 import type { Core, Outbox } from "../core.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesOrphans } from "./lanes.ts";
-import { DeliveryPipeline } from "./pipeline.ts";
+import { DeliveryPipeline, type DeliveryPipelineOptions } from "./pipeline.ts";
 import { CircuitBreaker } from "./admission/circuit_breaker.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
@@ -83,43 +83,32 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
   if (limit !== undefined) requireInteger(limit, 0, 10_000, "the option limit");
   if (batchSize !== undefined) requireInteger(batchSize, 1, 1000, "the option batchSize");
   const now = options.now === undefined ? undefined : instantOf(options.now, "the option now");
-  const stop = stopSignal(signal, options.deadline);
-  try {
-    return await deliverDue(target, {
-      worker: workerName(options.workerId),
-      limit: limit ?? batchSize ?? target.core.settings.batchSize,
-      once: limit !== undefined,
-      concurrency: options.concurrency ?? 1,
-      graceMs: target.core.settings.orphanAfterMs,
-      lane: options.lane ?? null,
-      claimNow: now,
-      settleNow: now,
-      stop: stop.signal,
-      fitsDeadline: stop.fits(target.core),
-    });
-  } finally {
-    stop.close();
-  }
+  const { core } = target;
+  const deadlineMs = optional(options.deadline, "the option deadline");
+  using deadline = deadlineMs === undefined ? undefined : startDeadline(core, deadlineMs, signal);
+  return await deliverDue(target, {
+    worker: workerName(options.workerId),
+    limit: limit ?? batchSize ?? core.settings.batchSize,
+    once: limit !== undefined,
+    concurrency: options.concurrency ?? 1,
+    graceMs: core.settings.orphanAfterMs,
+    lane: options.lane ?? null,
+    claimNow: now,
+    settleNow: now,
+    stop: deadline?.signal ?? signal,
+    fitsDeadline: deadline?.fits,
+  });
 }
 
 /** Validated options of {@linkcode deliverDue}. */
-export interface DueRequest {
-  readonly worker: string;
+export interface DueRequest extends DeliveryPipelineOptions {
   readonly limit: number;
   /** Stops after one claim. */
   readonly once: boolean;
-  readonly concurrency: number;
   /** How long a row may wait for a process that can run it. */
   readonly graceMs: number;
   readonly lane: LaneSelection;
-  readonly ignoreBackoff?: boolean;
-  /** The time used for claims. Undefined reads the clock each time, so newly fired events are due. */
-  readonly claimNow: Instant | undefined;
-  /** The time recorded with outcomes. Undefined reads the clock. */
-  readonly settleNow: Instant | undefined;
   readonly stop: AbortSignal | undefined;
-  /** Whether an attempt of the receiver is likely to end before the deadline. */
-  readonly fitsDeadline?: ((receiverKey: string) => boolean) | undefined;
 }
 
 /** Claims and delivers until nothing is due. */
@@ -166,25 +155,20 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   return completer.counts;
 }
 
-interface Stop {
-  readonly signal: AbortSignal | undefined;
-  /** Builds the `fitsDeadline` predicate; undefined without a deadline. */
-  fits(core: Core): ((receiverKey: string) => boolean) | undefined;
-  close(): void;
+interface Deadline extends Disposable {
+  /** Aborts at the deadline, or with the caller's signal. */
+  readonly signal: AbortSignal;
+  fits(receiverKey: string): boolean;
 }
 
-function stopSignal(signal: AbortSignal | undefined, deadline: Duration | undefined): Stop {
-  if (deadline === undefined) return { signal, fits: () => undefined, close: () => {} };
+function startDeadline(core: Core, ms: number, signal: AbortSignal | undefined): Deadline {
+  const durations = deliveryStateOf(core).trackDurations();
   const controller = new AbortController();
-  const ms = positive(deadline, "the option deadline");
   const endsAt = performance.now() + ms;
   const timer = setTimeout(() => controller.abort(), ms);
   return {
     signal: signal ? AbortSignal.any([signal, controller.signal]) : controller.signal,
-    fits: (core) => {
-      const durations = deliveryStateOf(core).trackDurations();
-      return (key) => durations.expectedMs(key) <= endsAt - performance.now();
-    },
-    close: () => clearTimeout(timer),
+    fits: (key) => durations.expectedMs(key) <= endsAt - performance.now(),
+    [Symbol.dispose]: () => clearTimeout(timer),
   };
 }

@@ -57,7 +57,6 @@ export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = 
     ignoreBackoff: true,
     lane: null,
     claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
-    settleNow: undefined,
     stop: options.signal,
   });
 }

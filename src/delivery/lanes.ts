@@ -11,14 +11,9 @@ export function lanesOf(core: Core): string[] {
   return [...lanes].sort();
 }
 
-/** A receiver's lane. It is not stored, so changing it also moves existing deliveries. */
-export function laneOf(core: Core, receiverKey: string): string {
-  return core.registry.receivers.get(receiverKey)?.policy.lane ?? DEFAULT_LANE;
-}
-
-/** The keys of the durable receivers in the selected lanes. */
-export function receiversOf(core: Core, lane: LaneSelection): readonly string[] {
-  return core.registry.durableKeys.filter((key) => servesLane(lane, laneOf(core, key)));
+/** The keys of the durable receivers in the selected lanes. Lanes are not stored, so a change moves owed deliveries too. */
+export function receiversOf({ registry }: Core, lane: LaneSelection): readonly string[] {
+  return registry.durableKeys.filter((key) => servesLane(lane, registry.receivers.get(key)!.policy.lane));
 }
 
 /** Whether the selection includes the lane. */

@@ -122,15 +122,8 @@ export class DeliveryPipeline implements Disposable {
     this.fetcher = new Fetcher(core, { ...options, admission, limiter, pauses, keyCursor, within, now });
     this.suspensions = new Suspensions(core, admission, shared.ambiguousFailures, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
-    const runner = this.runner = new AttemptRunner(core, resolved, {
-      leases,
-      pauses,
-      limiter,
-      outage,
-      openings,
-      scheduler,
-      state: shared,
-    });
+    const forRunner = { leases, pauses, limiter, outage, openings, scheduler, state: shared };
+    const runner = this.runner = new AttemptRunner(core, resolved, forRunner);
     this.completer = runner.completer;
     this.scheduler = new Scheduler(core, { admission, pauses, orderingKeys, limiter, runner, onClaimable });
     this.handOver = new HandOver(core, {
@@ -149,10 +142,9 @@ export class DeliveryPipeline implements Disposable {
       onClaimable();
     };
     return {
-      isPaused: ({ delivery }) => admission.inputs.isPaused(delivery.receiverKey, delivery.target),
       readmit: ({ delivery, batch, probes }) => {
         const state = admission.stateOf(delivery.receiverKey);
-        if (batch!.slot) state.targets!.resume(batch!.slot);
+        if (batch?.slot) state.targets!.resume(batch.slot);
         return refusalOf(admission, state, delivery.target, probes);
       },
       unfinished: () => this.scheduler.unfinished,
@@ -222,10 +214,10 @@ export class DeliveryPipeline implements Disposable {
    * @throws the database's error if it rejected an outcome permanently
    */
   async deliver(claim: ClaimResult, { signal }: Pick<WaitLimits, "signal"> = {}): Promise<DeliveryCounts> {
-    const { rejections, counts } = this.completer;
-    await this.submit(claim, { signal: signal ? AbortSignal.any([signal, rejections.failed]) : rejections.failed });
+    const { batcher, counts } = this.completer;
+    await this.submit(claim, { signal: signal ? AbortSignal.any([signal, batcher.failed]) : batcher.failed });
     await this.idle();
-    if (rejections.firstRejection) throw rejections.firstRejection;
+    if (batcher.firstRejection) throw batcher.firstRejection;
     return counts;
   }
 

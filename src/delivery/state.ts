@@ -1,7 +1,5 @@
 import type { Core } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
-import type { Clock } from "../util/clock.ts";
-import type { Observers } from "../util/observers.ts";
 import { Rotation } from "./admission/receiver_state.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
 import { LocalSlots } from "./limits/local_slots.ts";
@@ -20,7 +18,7 @@ export function deliveryStateOf(core: Core): DeliveryState {
 }
 
 /** In-memory state that all pipelines of one outbox share. None of it needs to survive a restart. */
-class DeliveryState {
+export class DeliveryState {
   readonly rotation: Rotation = new Rotation();
   readonly keyCursor: KeyCursor = new KeyCursor();
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
@@ -28,7 +26,7 @@ class DeliveryState {
   readonly localSlots: LocalSlots = new LocalSlots();
   /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
   readonly eagerBacklogUntil: Map<string, number> = new Map();
-  /** Monotonic time until which eager delivery counts on a relay for each lane. */
+  /** Monotonic time until which eager delivery counts on a relay for each receiver. */
   readonly relayedUntil: Map<string, number> = new Map();
   readonly pauses: PauseCache;
   readonly versionSkew: VersionSkew;
@@ -38,23 +36,20 @@ class DeliveryState {
   readonly warnedOfDeferral: Set<string> = new Set();
   /** Monotonic time at which missing ordering keys were last assigned. */
   orderKeysAssignedAt = -Infinity;
-  readonly #clock: Clock;
-  readonly #observers: Observers;
+  readonly #core: Core;
   #durations: DurationEstimator | undefined;
 
-  constructor(source: Core) {
-    const { clock, observers, settings: { orphanAfterMs } } = source;
-    this.pauses = new PauseCache(source);
-    this.#clock = clock;
-    this.#observers = observers;
-    this.versionSkew = new VersionSkew(clock, orphanAfterMs);
+  constructor(core: Core) {
+    this.#core = core;
+    this.pauses = new PauseCache(core);
+    this.versionSkew = new VersionSkew(core.clock, core.settings.orphanAfterMs);
   }
 
   /** Returns the receivers' recent run times. Measuring starts at the first call, because only deadlines need it. */
   trackDurations(): DurationEstimator {
     if (this.#durations) return this.#durations;
-    const durations = this.#durations = new DurationEstimator(() => this.#clock.monotonic());
-    this.#observers.add({
+    const durations = this.#durations = new DurationEstimator(() => this.#core.clock.monotonic());
+    this.#core.observers.add({
       attempted: ({ receiverKey, durationSeconds }) => {
         if (durationSeconds !== null) durations.note(receiverKey, durationSeconds * 1000);
       },

@@ -85,7 +85,7 @@ export class ClaimLoop {
       breaker: new CircuitBreaker(() => core.clock.monotonic()),
       isFair: this.#mayOverlap,
       awaitRepairUntil: options.signal,
-      onClaimable: () => this.wake(),
+      onClaimable: () => this.#alarm.ring(),
       handOver: {
         signal: options.signal,
         slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
@@ -105,28 +105,23 @@ export class ClaimLoop {
     return this.pipeline.outage.error ?? this.pipeline.openings.error ?? this.#claimError;
   }
 
-  /** Ends the current or next sleep. */
-  wake(): void {
-    this.#alarm.ring();
-  }
-
   /** Handles a notification from the database: rows were written, or a pause was changed. */
   onNotified(): void {
     this.pipeline.pauses.onNotified();
-    this.wake();
+    this.#alarm.ring();
   }
 
   /** Runs until the relay's signal aborts. Database errors are logged and retried. */
   async run(): Promise<void> {
     const { signal, passes } = this.#options;
-    const { outage } = this.pipeline;
+    const { admission, outage } = this.pipeline;
     await using upkeep = upkeepOf(this.#core, "idle", signal);
-    const missedRows = new MissedRowScanner(this.#core, this.#cursors, signal, () => this.wake());
+    const missedRows = new MissedRowScanner(this.#core, this.#cursors, signal, () => this.#alarm.ring());
     try {
       for (let pass = 1; pass <= passes && !signal.aborted; pass++) {
         if (!this.#isAhead) {
           await this.#previous;
-          if (this.#isSaturated) await this.#waitForCapacity();
+          if (isSaturated(admission)) await this.#waitForCapacity();
         }
         if (signal.aborted) break;
         if (this.#alarm.rang) this.#pollBackoff.reset();
@@ -161,7 +156,7 @@ export class ClaimLoop {
           // A write that is being retried shows by itself when the database is back.
           this.#claimError = error === outage.error ? undefined : error;
           if (outage.over !== this.#awaitedRecovery) {
-            void (this.#awaitedRecovery = outage.over)?.then(() => this.wake());
+            void (this.#awaitedRecovery = outage.over)?.then(() => this.#alarm.ring());
           }
           await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
         }
@@ -176,10 +171,6 @@ export class ClaimLoop {
   #dependsOnSettlement({ rows }: ClaimResult, size: number): boolean {
     const { admission } = this.pipeline;
     return rows.length < size && rows.every((row) => awaitsClaims(admission, admission.stateOf(row.receiverKey)));
-  }
-
-  get #isSaturated(): boolean {
-    return isSaturated(this.pipeline.admission);
   }
 
   /** The fault that stops all claims until an operator repairs the database. */
@@ -240,7 +231,7 @@ export class ClaimLoop {
   }
 
   async #waitForCapacity(): Promise<void> {
-    const { scheduler, runner } = this.pipeline;
+    const { admission, scheduler, runner } = this.pipeline;
     const { signal } = this.#options;
     const waited = new AbortController();
     this.#heartbeat.tick(Infinity);
@@ -253,7 +244,7 @@ export class ClaimLoop {
       );
     });
     runner.batches.close();
-    await scheduler.waitUntil(() => !this.#isSaturated, signal);
+    await scheduler.waitUntil(() => !isSaturated(admission), signal);
     waited.abort();
   }
 
@@ -273,7 +264,7 @@ export class ClaimLoop {
     const awake = new AbortController();
     const hasGrown = (): boolean =>
       planClaims(admission, this.#sizer.size).some(({ receivers }) => receivers.some((key) => omitted.has(key)));
-    void scheduler.waitUntil(hasGrown, awake.signal).then(() => awake.signal.aborted || this.wake());
+    void scheduler.waitUntil(hasGrown, awake.signal).then(() => awake.signal.aborted || this.#alarm.ring());
     await this.#sleep(ms);
     awake.abort();
   }

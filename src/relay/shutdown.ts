@@ -48,7 +48,7 @@ export async function shutDown(
   const reason = new RelayStopped();
   for (const attempt of scheduler.running) attempt.interrupt({ kind: "released", reason });
   if (await completesWithin(work, LAST_WAIT_MS, timers)) return;
-  completer.stopRetrying();
+  completer.batcher.giveUp();
   log.warn("some outcomes could not be recorded; their leases will lapse");
 }
 

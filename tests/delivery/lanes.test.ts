@@ -4,7 +4,7 @@ import type { Core } from "../../src/core.ts";
 import { event } from "../../src/declaration/event.ts";
 import { receiver } from "../../src/declaration/receiver.ts";
 import { buildRegistry } from "../../src/declaration/registry.ts";
-import { laneOf, lanesOf, receiversOf, requireLane } from "../../src/delivery/lanes.ts";
+import { lanesOf, receiversOf, requireLane } from "../../src/delivery/lanes.ts";
 import { CircuitBreaker } from "../../src/delivery/admission/circuit_breaker.ts";
 import type { ClaimRequest } from "../../src/storage/storage.ts";
 import { claimed, coreOf } from "./given.ts";
@@ -43,11 +43,6 @@ describe("lanes", () => {
     assert.deepEqual(lanesOf(given(sms, plain, mail).core), ["default", "mail", "phone"]);
     assert.deepEqual(lanesOf(given(mail).core), ["default", "mail"]);
     assert.deepEqual(lanesOf(given().core), ["default"]);
-  });
-
-  it("an unknown receiver is in the default lane", () => {
-    const { core } = given(mail);
-    assert.deepEqual(["mail", "gone"].map((key) => laneOf(core, key)), ["mail", "default"]);
   });
 
   it("have the keys of their durable receivers", () => {

@@ -8,11 +8,13 @@ import {
   fireAll,
   type Receiver,
   receiver,
+  RetryAfter,
   runRelay,
   type RunRelayOptions,
   type Settings,
 } from "../../mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
+import { turn } from "../support/fake_time.ts";
 import { takeTime, waitFor } from "../support/wait_for.ts";
 
 const Placed = event<string>("orders.placed");
@@ -89,6 +91,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     await app.fire(Placed("a1"), Placed("a2"));
     app.startRelay();
     await waitFor(() => app.counts.releases > 0, { what: "the surplus" });
+    await waitFor(() => handler.started.length > 0, { what: "the first delivery" });
     await takeTime(100);
     assert.deepEqual([handler.started, app.counts.releases], [["a1"], 1]);
   });
@@ -98,7 +101,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });
     await using app = await given([book]);
     // Eager delivery keeps the reserve only while a relay runs.
-    await app.storage.heartbeats!.write("other", JSON.stringify({ kind: "relay", lanes: ["default"] }), 60_000);
+    await app.storage.heartbeats!.write("other", JSON.stringify({ kind: "relay", receivers: ["book"] }), 60_000);
     let firing: Promise<unknown>;
     {
       using _ = handler;
@@ -134,5 +137,38 @@ describe("a claim of several queries", () => {
     app.storage.claim = (...args) => ++claims === 2 ? Promise.reject(new Error("timed out")) : claim(...args);
     await assert.rejects(deliverPending(app.outbox), /timed out/);
     assert.deepEqual(await deliverPending(app.outbox), { succeeded: 2 });
+  });
+});
+
+describe("a delivery that has a slot, but waits until outcomes can be recorded again", () => {
+  it("does not start if its lane was suspended meanwhile", async () => {
+    const started: string[] = [];
+    const [failed, throttled] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const book = receiver(Placed, "book", async (name) => {
+      started.push(name);
+      if (name === "succeeds") await waitFor(() => started.includes("defers"), { what: "the second delivery" });
+      if (name === "holds the slot") await failed.promise.then(turn);
+      if (name !== "defers") return;
+      await throttled.promise;
+      throw new RetryAfter({ hours: 1 }, { counts: false, pauses: true });
+    }, { giveUpAfter: { days: 1 } });
+    await using app = await given([book]);
+    const { settle } = app.storage;
+    using repair = new DisposableStack();
+    repair.defer(() => (app.storage.settle = settle, failed.resolve(), throttled.resolve()));
+    app.storage.settle = (group, ...rest) => {
+      if (group.every(({ settlement }) => settlement.kind === "released")) return settle(group, ...rest);
+      failed.resolve();
+      return Promise.reject(new Error("full"));
+    };
+    await app.fire(...["succeeds", "defers", "holds the slot", "waits"].map((name) => Placed(name)));
+    app.startRelay({ concurrency: 2 });
+    await failed.promise;
+    await takeTime(100);
+    throttled.resolve();
+    await turn();
+    repair.dispose();
+    await waitFor(async () => (await app.storage.health()).claimed === 0, { what: "the claims to end" });
+    assert.equal(started.includes("waits"), false);
   });
 });

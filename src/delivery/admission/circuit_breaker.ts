@@ -66,11 +66,6 @@ export class CircuitBreaker {
     return new CircuitBreaker(this.#now);
   }
 
-  /** How many circuits have not recovered yet. */
-  get size(): number {
-    return this.#suspensions.size;
-  }
-
   /** Suspends a circuit for the requested time. Overlapping requests end at the latest one. */
   suspend(circuit: string, ms: number, receiverKey?: string): void {
     const suspension = this.#open(circuit, receiverKey);

@@ -40,44 +40,35 @@ export interface CompleterOptions extends SettlementBatcherOptions {
 /** Records the settlements that no receiver's transaction carries, and reports all of them. */
 export class Completer {
   readonly counts: DeliveryCounts = {};
+  readonly batcher: SettlementBatcher;
+  /** Whether the caller's transaction has failed, so that nothing more can be recorded. */
+  hasFailed = false;
   readonly #core: Core;
   readonly #within: TxScope | undefined;
-  readonly #batcher: SettlementBatcher;
   readonly #warnedOfDeferral: Set<string>;
   readonly #logThrottle = new LogThrottle();
-  #hasFailed = false;
 
   constructor(core: Core, options: CompleterOptions, warnedOfDeferral: Set<string>) {
     const { within, settleNow } = options;
     this.#core = core;
     this.#within = within;
     this.#warnedOfDeferral = warnedOfDeferral;
-    this.#batcher = new SettlementBatcher(
+    this.batcher = new SettlementBatcher(
       (group) => this.#write(group, settleNow ?? core.clock.now()),
       (ms) => core.clock.sleep(ms),
       options,
     );
   }
 
-  /** Whether the caller's transaction has failed, so that nothing more can be recorded. */
-  get hasFailed(): boolean {
-    return this.#hasFailed;
-  }
-
-  /** The permanent errors with which the database has rejected outcomes. */
-  get rejections(): Readonly<Pick<SettlementBatcher, "failed" | "firstRejection">> {
-    return this.#batcher;
-  }
-
   /** Records the attempt's settlement in one statement with those of other attempts. */
   record({ fence, settlement, handOver }: Attempt): Promise<WriteResult> {
-    const recording = this.#batcher.settle(fence, settlement!);
+    const recording = this.batcher.settle(fence, settlement!);
     return handOver === "unanswered" ? recording.then((answer) => resultOfRetry(answer, settlement!)) : recording;
   }
 
   /** Gives up a claim without recording an attempt. The row is claimable again after `delayMs`. */
   release({ delivery }: Attempt, delayMs: number): Promise<WriteResult> {
-    return this.#batcher.settle(delivery.fence, delayMs > 0 ? { kind: "postponed", delayMs } : { kind: "released" });
+    return this.batcher.settle(delivery.fence, delayMs > 0 ? { kind: "postponed", delayMs } : { kind: "released" });
   }
 
   /**
@@ -94,11 +85,6 @@ export class Completer {
     if (!fired?.length) return;
     if (!this.#within) return runAfterCommit(this.#core, fired);
     this.#within.afterCommit.push(...fired);
-  }
-
-  /** Stops retrying writes that fail. The affected leases lapse. */
-  stopRetrying(): void {
-    this.#batcher.giveUp();
   }
 
   #count(attempt: Attempt): void {
@@ -120,7 +106,7 @@ export class Completer {
       return await this.#core.storage.settle(group, now, within.storageTx);
     } catch (error) {
       // A failed transaction rejects every later statement and must not commit, so retrying would never end.
-      this.#hasFailed = true;
+      this.hasFailed = true;
       await within.doom(error);
       return [];
     }

@@ -125,12 +125,7 @@ function warnOfWait(
   if (waitMs > maxRetryAfterMs) {
     log.warn(
       "receiver {receiver} asked to retry delivery {delivery} after {asked} s; capped at maxRetryAfter, {most} s",
-      {
-        receiver: receiverKey,
-        delivery: delivery.fence.id,
-        asked: waitMs / 1000,
-        most: maxRetryAfterMs / 1000,
-      },
+      { receiver: receiverKey, delivery: delivery.fence.id, asked: waitMs / 1000, most: maxRetryAfterMs / 1000 },
     );
   }
   if (!counts && giveUpAfterMs === undefined && !warned.has(receiverKey)) {

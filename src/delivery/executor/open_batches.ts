@@ -62,14 +62,7 @@ export class OpenBatches {
 /** Moves the attempts of each batch receiver up behind its first one, so that they start together and share a batch. */
 export function groupForBatches(attempts: readonly Attempt[]): readonly Attempt[] {
   if (!attempts.some(isForBatch)) return attempts;
-  const groups = new Map<unknown, Attempt[]>();
-  for (const attempt of attempts) {
-    const owner = isForBatch(attempt) ? attempt.receiver : attempt;
-    const group = groups.get(owner);
-    if (group === undefined) groups.set(owner, [attempt]);
-    else group.push(attempt);
-  }
-  return [...groups.values()].flat();
+  return [...Map.groupBy(attempts, (one) => isForBatch(one) ? one.receiver : one).values()].flat();
 }
 
 function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undefined): unknown {

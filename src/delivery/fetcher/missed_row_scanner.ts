@@ -1,5 +1,4 @@
 import type { Core } from "../../core.ts";
-import { partitionOrdered } from "./ordered_claims.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
 
@@ -26,11 +25,11 @@ export class MissedRowScanner {
 
   /** Starts a scan if one is due. It takes no locks or leases, so it need not be awaited. */
   scanIfDue(keys: readonly string[]): void {
-    const began = this.#core.clock.monotonic();
+    const { clock, registry } = this.#core;
+    const began = clock.monotonic();
+    if (!this.#cursors.beginBackgroundScan(began)) return;
     // Ordered receivers use `KeyCursor` instead.
-    if (this.#cursors.beginBackgroundScan(began)) {
-      void this.#scan(partitionOrdered(this.#core, keys).others, began);
-    }
+    void this.#scan(keys.filter((key) => !registry.receivers.get(key)!.policy.ordered), began);
   }
 
   async #scan(keys: readonly string[], began: number): Promise<void> {

@@ -23,16 +23,6 @@ export function orderedOf(core: Core, keys: readonly string[]): OrderedReceiver[
   });
 }
 
-/** Splits receiver keys into ordered and unordered. */
-export function partitionOrdered(
-  core: Core,
-  keys: readonly string[],
-): { ordered: string[]; others: readonly string[] } {
-  if (core.registry.orderedKeys.length === 0) return { ordered: [], others: keys };
-  const isOrdered = (key: string) => core.registry.receivers.get(key)?.policy.ordered === true;
-  return { ordered: keys.filter(isOrdered), others: keys.filter((key) => !isOrdered(key)) };
-}
-
 /** Options of {@linkcode claimHeads}. */
 export interface HeadsClaim extends ClaimSize {
   readonly worker: string;
@@ -53,7 +43,6 @@ export async function claimHeads(
   { worker, cursor, limit, maxBytes, ignoreBackoff, thorough, now }: HeadsClaim,
   within?: StorageTransaction,
 ): Promise<ClaimedDelivery[]> {
-  if (keys.length === 0 || limit < 1) return [];
   const window = Math.max(WINDOW, limit);
   const startedAt = performance.now();
   // Each scan runs to the last key, wraps around, and stops where it started.

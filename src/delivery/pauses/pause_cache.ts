@@ -1,27 +1,17 @@
-import type { Registry } from "../../declaration/registry.ts";
-import type { Backend } from "../../storage/backend.ts";
+import type { Core } from "../../core.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { waitingSince } from "../../storage/shared/claimed.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
-import type { Clock } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { covers, indexByTarget, isActive, pausedBetween } from "./periods.ts";
 
 /** Applies when the poll interval is longer. */
 const MAX_AGE_MS = 1_000;
 
-/** The parts of an outbox that the cache uses. */
-export interface PauseSource {
-  readonly storage: Backend;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly settings: { readonly pollMs: number };
-}
-
 /** A copy of the stored pauses, reread on use once it is old. Claims omit paused receivers, so their SQL pays nothing. */
 export class PauseCache {
-  readonly #source: PauseSource;
+  readonly #core: Core;
   readonly #within: StorageTransaction | undefined;
   readonly #maxAgeMs: number;
   #snapshot: PauseSnapshot = { records: [], nowMs: 0 };
@@ -37,15 +27,15 @@ export class PauseCache {
   #readsSent = 0;
   #latestRead = 0;
 
-  constructor(source: PauseSource, within?: StorageTransaction) {
-    this.#source = source;
+  constructor(core: Core, within?: StorageTransaction) {
+    this.#core = core;
     this.#within = within;
-    this.#maxAgeMs = Math.min(source.settings.pollMs, MAX_AGE_MS);
+    this.#maxAgeMs = Math.min(core.settings.pollMs, MAX_AGE_MS);
   }
 
   /** Reads the pauses now. */
   async reload(): Promise<void> {
-    const { storage, clock } = this.#source;
+    const { storage, clock } = this.#core;
     const read = ++this.#readsSent;
     this.#mayBeResumed = false;
     const snapshot = await storage.pauses.read(clock.now(), this.#within);
@@ -66,13 +56,13 @@ export class PauseCache {
 
   /** Rereads before a claim, if needed. It does so at half the maximum age, so that starts rarely have to wait. */
   refreshForClaim(): Promise<void> | undefined {
-    const isOld = this.#source.clock.monotonic() - this.#readAt >= this.#maxAgeMs / 2;
+    const isOld = this.#core.clock.monotonic() - this.#readAt >= this.#maxAgeMs / 2;
     return isOld || this.#mayBeResumed ? this.#reloadOnce() : undefined;
   }
 
   /** Rereads before a claimed row starts, if needed. Never rejects: the next claim reports an outage. */
   refreshForStart(): Promise<void> | undefined {
-    const { clock } = this.#source;
+    const { clock } = this.#core;
     if (clock.monotonic() - Math.max(this.#readAt, this.#failedAt) < this.#maxAgeMs) return undefined;
     return this.#reloadOnce().catch(() => void (this.#failedAt = clock.monotonic()));
   }
@@ -83,12 +73,7 @@ export class PauseCache {
 
   /** Called when the relay is notified, which `resume` does. */
   onNotified(): void {
-    this.#mayBeResumed = this.#active.length > 0 || this.hasTargets;
-  }
-
-  /** Whether any target was paused at the last read. */
-  get hasTargets(): boolean {
-    return this.#targets.size > 0;
+    this.#mayBeResumed = this.#active.length > 0 || this.#targets.size > 0;
   }
 
   /** Whether one of the receiver's targets was paused at the last read. */
@@ -100,7 +85,7 @@ export class PauseCache {
   remainingMs(key: string, now: Instant | undefined, target?: string): number {
     const targetEndMs = target === undefined ? undefined : this.#targets.get(key)?.get(target);
     if (this.#active.length === 0 && targetEndMs === undefined) return 0;
-    const { clock, registry } = this.#source;
+    const { clock, registry } = this.#core;
     const nowMs = now === undefined ? this.#snapshot.nowMs + clock.monotonic() - this.#readAt : Number(now / 1000n);
     let endMs = Math.max(nowMs, targetEndMs ?? nowMs);
     for (const record of this.#active) {
@@ -118,7 +103,7 @@ export class PauseCache {
   pausedMs(delivery: ClaimedDelivery): number {
     const { receiverKey, target, claimedNow } = delivery;
     const records = this.#recordsOf(target).filter((record) =>
-      covers(record, receiverKey, this.#source.registry, target)
+      covers(record, receiverKey, this.#core.registry, target)
     );
     return pausedBetween(records, Number(waitingSince(delivery) / 1000n), Number(claimedNow / 1000n));
   }

@@ -7,8 +7,8 @@ import { completesWithin } from "../../util/timeout.ts";
 import type { Admission } from "../admission/admission.ts";
 import { mayHandOver, nextToStart, refusalOf } from "../admission/policy.ts";
 import type { Attempt } from "../attempt.ts";
+import type { AttemptRunner } from "../attempt_runner.ts";
 import { AttemptSet } from "../attempt_set.ts";
-import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Limiter } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import type { OrderingKeyGuard } from "./ordering_key_guard.ts";
@@ -26,12 +26,7 @@ export interface SchedulerDependencies {
   readonly orderingKeys: OrderingKeyGuard;
   readonly limiter: Limiter | undefined;
   /** Takes the attempts that leave the queue. Either call must lead to `onFinished`. */
-  readonly runner: {
-    readonly batches: OpenBatches;
-    start(attempt: Attempt): void;
-    /** Gives up the claim; the row is claimable again after `delayMs`. */
-    release(attempt: Attempt, delayMs: number): Promise<void>;
-  };
+  readonly runner: Pick<AttemptRunner, "batches" | "start" | "release">;
   /** Called when a target that was left out of claims may have a slot. */
   onClaimable(): void;
 }

@@ -262,5 +262,5 @@ it("bounds the state of targets, and keeps that of running ones", () => {
   quotas("hook", names(3 * MAX_TARGETS));
   for (const target of names(MAX_TARGETS + 5)) (state.targetBreaker ??= breaker.sibling()).suspend(target, 10);
   assert.ok(state.targets!.size <= MAX_TARGETS);
-  assert.deepEqual([state.targetBreaker!.size, state.targets!.peek("hung").running], [MAX_TARGETS, 8]);
+  assert.deepEqual([state.targetBreaker!.suspended().length, state.targets!.peek("hung").running], [MAX_TARGETS, 8]);
 });
