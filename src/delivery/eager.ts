@@ -2,6 +2,7 @@ import type { Core } from "../core.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
+import { receiversOf } from "./lanes.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
@@ -81,8 +82,10 @@ async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<
   if (isRelayed()) return limited.length > 0;
   for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
-    const { receivers = [] }: { receivers?: string[] } = JSON.parse(report);
-    for (const key of receivers) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
+    const relay: { receivers?: string[]; lanes?: string[]; isPartial?: boolean } = JSON.parse(report);
+    // A long list of receivers is cut.
+    const served = relay.isPartial ? receiversOf(core, relay.lanes ?? []) : relay.receivers ?? [];
+    for (const key of served) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
   }
   return isRelayed();
 }

@@ -35,6 +35,18 @@ describe("a target beside hung ones gets turns while more receivers are busy tha
       });
     }
   }
+
+  it("but a receiver that starts to hang for every target gains only one slot", async () => {
+    const { calls } = await play(await memory(), {
+      relays: [{ slots: 10 }],
+      receivers: [
+        { key: "a", perTarget: {}, loads: [{ count: 12, at: 1_000, everyMs: 500, takesMs: 12_000, targets: 12 }] },
+        ...Array.from({ length: 12 }, (_, i) => ({ key: `r${i}`, loads: [{ count: 100, takesMs: 100 }] })),
+      ],
+      endMs: 8_000,
+    });
+    assert.equal(calls.filter(({ receiver }) => receiver.key === "a").length, 2);
+  });
 });
 
 describe("a relay wastes few statements and claims", () => {

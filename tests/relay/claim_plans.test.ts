@@ -15,6 +15,7 @@ import {
 } from "../../mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { turn } from "../support/fake_time.ts";
+import { withoutSlotTimeout } from "../support/manual_time.ts";
 import { takeTime, waitFor } from "../support/wait_for.ts";
 
 const Placed = event<string>("orders.placed");
@@ -142,6 +143,7 @@ describe("a claim of several queries", () => {
 
 describe("a delivery that has a slot, but waits until outcomes can be recorded again", () => {
   it("does not start if its lane was suspended meanwhile", async () => {
+    using _timeouts = withoutSlotTimeout();
     const started: string[] = [];
     const [failed, throttled] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const book = receiver(Placed, "book", async (name) => {

@@ -167,7 +167,7 @@ function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = f
 
 /** Slots that pass straight to queued rows are never seen free, so a receiver without one has to queue too. */
 function mayQueue({ options }: Admission, state: ReceiverState): boolean {
-  const isIdle = state.queued === 0 && (state.targets?.isAllSlow ?? state.running === 0);
+  const isIdle = state.queued === 0 && (state.running === 0 || state.targets?.countsAsIdle === true);
   return options.isFair === true && isIdle && state.pool.released > state.releasedAtExpiry;
 }
 

@@ -45,9 +45,13 @@ export class SlotPool {
 
   /** Whether a busy owner may take a reserved slot for an idle target. It never gets more than it could have alone. */
   mayBorrow({ running, cap }: Share): boolean {
-    // With more busy owners than reserved slots, only the last slot is ever free, and it is promised to no one.
-    const kept = this.#busy > this.reserved ? 0 : Math.min(1, this.#reserveFor(this.#idle));
-    return this.#free > kept && running < Math.min(cap, this.size - this.#reserveFor(this.#owners - 1));
+    const reserve = this.#reserveFor(this.#idle);
+    return this.#free > Math.min(1, reserve) && running < Math.min(cap, this.size - reserve);
+  }
+
+  /** Whether so many owners are busy that they may be using up the reserve, and this one has room for another slot. */
+  isContendedFor({ running, cap }: Share): boolean {
+    return this.#busy > this.reserved && running < Math.min(cap, this.size - this.reserved);
   }
 
   acquire(share: Share): void {

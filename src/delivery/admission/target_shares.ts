@@ -39,6 +39,8 @@ export class TargetSlot {
   /** Monotonic time at which the handler was called; Infinity while its batch is open. */
   since: number;
   isSlow: boolean;
+  /** Whether it was the pool's last slot, and taken while slow targets held all the receiver's others. */
+  isBorrowed = false;
 
   constructor(since: number, isSlow: boolean) {
     this.since = since;
@@ -118,15 +120,22 @@ export class TargetShares {
     for (const name of unseen) Object.assign(this.get(name), { crowd, lastStart: nextTurn() });
   }
 
-  /** Whether slow targets hold all of the receiver's slots. For its other targets, it then counts as idle. */
-  get isAllSlow(): boolean {
+  /**
+   * Whether the receiver competes for freed slots as an idle one does, although slow targets hold some. Once such a slot
+   * hangs too, it stops, or a receiver that hangs for every target would take one after another.
+   */
+  get countsAsIdle(): boolean {
+    return this.#isAllSlow && this.#pool.isContendedFor(this.#share) && !this.#slots.some((slot) => slot.isBorrowed);
+  }
+
+  get #isAllSlow(): boolean {
     return this.#slowSlots === this.#slots.length;
   }
 
   /** The whole part counts the receiver's slots, and the fraction the target's. The lowest goes first. */
   rankOf({ running, speed }: Target): number {
     const slots = this.#slots.length;
-    return this.isAllSlow && speed !== "slow" ? 0 : slots + running / (slots + 1);
+    return this.#isAllSlow && speed !== "slow" ? 0 : slots + running / (slots + 1);
   }
 
   isAtCap(target: Target): boolean {
@@ -211,7 +220,9 @@ export class TargetShares {
   /** Assigns a slot of the receiver to the target, or adds the target to the slot of a batch of the given group. */
   acquire(target: Target, slot?: TargetSlot, group?: BatchGroup): TargetSlot {
     if (slot === undefined) {
-      this.#slots.push(slot = new TargetSlot(this.#now(), target.speed === "slow"));
+      slot = new TargetSlot(this.#now(), target.speed === "slow");
+      slot.isBorrowed = this.#slowSlots > 0 && this.#isAllSlow && this.#pool.free === 0;
+      this.#slots.push(slot);
       if (slot.isSlow) this.#slowSlots++;
       if (group === target && this.#mayBeginTrial(target)) this.#trial = slot;
     }
@@ -268,7 +279,8 @@ export class TargetShares {
     const reserve = reserveForTargets(part);
     const slowPart = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(part / 2) : part - reserve;
     // Slow targets may hold the receiver's whole part, if it shrank after they started.
-    const borrows = available === 0 && this.isAllSlow && pool.mayBorrow(this.#share);
+    const borrows = available === 0 && this.#isAllSlow &&
+      (pool.mayBorrow(this.#share) || (pool.free > 0 && this.countsAsIdle));
     return { first: borrows ? 1 : available, further: available - reserve, slow: slowPart - this.#slowSlots, part };
   }
 
