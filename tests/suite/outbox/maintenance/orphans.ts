@@ -5,14 +5,17 @@ import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 
+/** Firing announces receivers in the background. Other cases' outboxes may still be announcing theirs. */
+async function announced({ database }: Given, ...keys: string[]): Promise<void> {
+  const listed = `select * from ${database.table("receivers")} where receiver_key in ('${keys.join("', '")}')`;
+  await waitFor(async () => (await database.query(listed)).length === keys.length, { what: "the announcement" });
+}
+
 /** An order is owed to `gone`, and the outbox of a release that does not list it any more. */
 async function removed(given: Given, options: Partial<CreateOutboxOptions> = {}) {
   const before = given.outbox([onOrder("stays"), onOrder("gone")]);
   await given.fire(before, order());
-  // Other cases' outboxes may still be announcing theirs.
-  const listed = () =>
-    given.database.query(`select * from ${given.database.table("receivers")} where receiver_key in ('stays', 'gone')`);
-  await waitFor(async () => (await listed()).length === 2, { what: "the announcement" });
+  await announced(given, "stays", "gone");
   const process = clocked(given, [onOrder("stays")], options);
   process.clock.advance({ seconds: 1 }); // what was fired went by the database's clock, which is finer
   return process;
@@ -114,6 +117,7 @@ export const orphanCases: Cases = {
   "one call orphans many rows": async (given) => {
     const before = given.outbox([onOrder("gone"), receiver(StockReserved, "gone too", () => {})]);
     await given.fire(before, ...Array(30).fill(order()), ...Array(30).fill(StockReserved({ orderId: 1 })));
+    await announced(given, "gone", "gone too");
     const outbox = given.outbox([], { events: [OrderPlaced, StockReserved], settings: { batchSize: 7 } });
     assert.deepEqual(await drainOutbox(outbox), { orphaned: 60 });
   },
