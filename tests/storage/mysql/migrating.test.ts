@@ -104,7 +104,9 @@ describe("migrating, MySQL", () => {
     await blocker.query("begin");
     await blocker.query("insert into owed_migrations values (1, 'blocker', '', 0)");
     const killed = assert.rejects(migrator.apply(), { name: "DatabaseUnreachable" });
-    const isRecording = ({ db, Info }: Record<string, unknown>) => db === database.name && /^insert/.test(String(Info));
+    // The server replies before it clears a session's statement, so the list may still show the blocker's insert.
+    const isRecording = ({ db, Info }: Record<string, unknown>) =>
+      db === database.name && /^insert .*'tables'/.test(String(Info));
     const { Id } = await waitFor(async () => (await database.query("show processlist")).find(isRecording), {
       what: "the migration's last statement",
     });
