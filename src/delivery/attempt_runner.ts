@@ -98,7 +98,7 @@ export class AttemptRunner {
     this.#outage = outage;
     this.#versionSkew = versionSkew;
     this.#transactions = { within: options.within?.storageTx, openings, timeouts: this.#timeouts, longTransactions };
-    this.batches = new OpenBatches(this.#timeouts, (attempt) => this.#onBatchClosed(attempt));
+    this.batches = new OpenBatches(this.#timeouts, (members) => this.#onBatchClosed(members));
     const onRetry = (): void => this.#renewUnrecorded();
     this.completer = new Completer(core, { ...options, outage, onRetry }, warnedOfDeferral);
   }
@@ -187,7 +187,13 @@ export class AttemptRunner {
   }
 
   /** A batch may have lingered, so its members are admitted again and counted from here. */
-  #onBatchClosed(attempt: Attempt): void {
+  async #onBatchClosed(members: ReadonlySet<Attempt>): Promise<void> {
+    const refreshing = members.size > 0 && this.#pauses.refreshForStart();
+    if (refreshing) await refreshing;
+    for (const attempt of members) this.#readmitMember(attempt);
+  }
+
+  #readmitMember(attempt: Attempt): void {
     const { delivery } = attempt;
     const hold = this.#scheduler.readmit(attempt);
     if (hold === "paused" || hold === "suspended") {

@@ -6,6 +6,8 @@ import { DurableBatchContext } from "./batch_context.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 type BatchHandler = (payloads: unknown[], ctx: BatchContext) => unknown;
+/** Called when a batch stops accepting members. Its handler waits for the result. */
+export type OnBatchClosed = (members: ReadonlySet<Attempt>) => Promise<void>;
 
 /**
  * Deliveries passed to a receiver in one call. Each has its own lease, middleware, outcome and settlement; they wait
@@ -16,7 +18,7 @@ export class Batch implements AttemptBatch {
   slot: TargetSlot | undefined;
   readonly #timeouts: AttemptTimeouts;
   readonly #lingerMs: number;
-  readonly #onClose: (members: Iterable<Attempt>) => void;
+  readonly #onClose: OnBatchClosed;
   /** In claim order. */
   readonly #members = new Set<Attempt>();
   /** Members that are ready for the handler, each with the promise of its outcome. */
@@ -24,10 +26,11 @@ export class Batch implements AttemptBatch {
   /** Resolves when the batch is closed and all members have entered. */
   readonly #gathered = Promise.withResolvers<void>();
   #lingering: ReturnType<typeof setTimeout> | undefined;
+  #closed: Promise<void> | undefined;
   #isClosed = false;
   #running: readonly Attempt[] = [];
 
-  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: (members: Iterable<Attempt>) => void) {
+  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: OnBatchClosed) {
     this.#timeouts = timeouts;
     this.#lingerMs = lingerMs;
     this.#onClose = onClose;
@@ -55,7 +58,7 @@ export class Batch implements AttemptBatch {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#lingering);
-    this.#onClose(this.#members);
+    this.#closed = this.#onClose(this.#members);
     this.#checkGathered();
   }
 
@@ -97,6 +100,7 @@ export class Batch implements AttemptBatch {
 
   async #run(): Promise<void> {
     await this.#gathered.promise;
+    await this.#closed;
     const attempts = [...this.#members].filter(({ outcome }) => outcome === undefined);
     const [first] = attempts;
     if (first === undefined) return;

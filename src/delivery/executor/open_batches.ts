@@ -1,4 +1,4 @@
-import { Batch } from "./batch.ts";
+import { Batch, type OnBatchClosed } from "./batch.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
@@ -6,11 +6,10 @@ import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 /** A pipeline's batches that still accept deliveries. */
 export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
-  readonly #onClosed: (attempt: Attempt) => void;
+  readonly #onClosed: OnBatchClosed;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
 
-  /** @param onClosed is called for each member of a batch that stops accepting others */
-  constructor(timeouts: AttemptTimeouts, onClosed: (attempt: Attempt) => void) {
+  constructor(timeouts: AttemptTimeouts, onClosed: OnBatchClosed) {
     this.#timeouts = timeouts;
     this.#onClosed = onClosed;
   }
@@ -40,7 +39,7 @@ export class OpenBatches {
     const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
       this.#open.delete(key);
-      for (const member of members) this.#onClosed(member);
+      return this.#onClosed(members);
     });
     if (open === undefined) this.#open.set(key, { batch, receiverKey: attempt.delivery.receiverKey, max });
     batch.join(attempt);

@@ -84,6 +84,7 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/attempt_runner.ts", TEST, [
     ["a lingering batch obeys a pause", 'hold === "paused" || ', "", "a pause while a batch lingers"],
+    ["a lingering batch rereads the pauses", "members.size > 0", "false", "before the next poll"],
     [
       "a lingering batch obeys a deferral",
       'hold === "suspended"',

@@ -269,6 +269,17 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
       loads: [{ count: 1, pause: { of: "receiver", at: 200, forMs: 4_000 } }],
     },
   ),
+  "a batch whose linger ends after a pause, and before the next poll": oneRelay(
+    { key: "a", batch: { max: 5, lingerMs: 2_000 }, dueMs: 700, loads: [{ count: 20, at: 3_133, everyMs: 30 }] },
+    {
+      key: "b",
+      batch: { max: 30, lingerMs: 2_000 },
+      perTarget: {},
+      rate: 2,
+      dueMs: 700,
+      loads: [{ count: 3, at: 2_597, pause: { of: "receiver", at: 4_228, forMs: 1_000 } }],
+    },
+  ),
   "a deferral while a batch lingers": oneRelay(
     { key: "a", batch: { max: 5, lingerMs: 2_000 }, loads: [{ count: 1 }] },
     { key: "b", loads: [{ count: 1, at: 200, defers: { forMs: 4_000, pauses: true } }] },
