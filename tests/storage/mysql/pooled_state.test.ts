@@ -146,6 +146,19 @@ describe("a pooled MySQL connection", () => {
     assert.deepEqual([await countIn(own, "owed_events"), await countIn(other.own, "owed_events")], [0, 1]);
   });
 
+  it("fires into the outbox that a wrapper of the promise pool selects", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const [{ own: configured, pool, outbox }, { own: selected }] = [await migrated(cleanup), await migrated(cleanup)];
+    const original = pool.getConnection.bind(pool);
+    pool.getConnection = async () => {
+      const connection = await original();
+      await connection.query(`use ${selected.name}`);
+      return connection;
+    };
+    await fireJoined(outbox, pool);
+    assert.deepEqual([await countIn(configured, "owed_events"), await countIn(selected, "owed_events")], [0, 1]);
+  });
+
   for (const [name, hook, selects] of HOOKS) {
     it(`finds an existing outbox despite a USE, on a pool with ${name}`, async () => {
       await using cleanup = new AsyncDisposableStack();

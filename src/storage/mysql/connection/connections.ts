@@ -19,6 +19,7 @@ import {
   type DriverPool,
   driverPoolOf,
   getConnection,
+  hasPromiseWrapper,
   idleCount,
   innerPoolOf,
   isAutocommitting,
@@ -76,6 +77,7 @@ export class Connections {
   pendingMigrations: () => Promise<readonly Migration[]> = () => Promise.resolve([]);
   readonly #deadlineMs: number;
   readonly #address: string | undefined;
+  readonly #source: unknown;
   readonly #factory: ((options: { connectionLimit: number }) => unknown) | undefined;
   readonly #sizes: Readonly<Record<PoolName, number>>;
   #opened: Readonly<Record<PoolName, DriverPool>> | undefined;
@@ -98,6 +100,7 @@ export class Connections {
     this.tables = tables;
     this.#deadlineMs = deadlineMs;
     this.#address = address;
+    this.#source = source;
     const relay = maxConnections >= 16 ? 4 : maxConnections >= 8 ? 2 : 1;
     this.#sizes = { work: maxConnections - relay, relay };
     if (typeof source === "function") this.#factory = source as (options: { connectionLimit: number }) => unknown;
@@ -295,8 +298,12 @@ export class Connections {
       Object.values(this.#pools).every((pool) => StartingDatabase.of(pool).isUnknown);
   }
 
-  /** Whether a joined connection was opened on another database. It then uses the outbox there, as on other backends. */
+  /**
+   * Whether a joined connection was opened on another database, or came through a wrapper that may have selected one. It
+   * then uses the outbox there, as on other backends.
+   */
   #isForeign({ config }: DriverConnection): boolean {
+    if (hasPromiseWrapper(this.#source)) return true;
     const { work } = this.#pools;
     const { database } = config.pool?.config.connectionConfig ?? config;
     return !!database && config.pool !== work && database !== this.#ownDatabase &&

@@ -61,6 +61,12 @@ export function isWrapped(pool: DriverPool): boolean {
   return !String(pool.getConnection).includes("_freeConnections");
 }
 
+/** Whether this is a promise pool whose `getConnection` has been replaced. The callback pool bypasses that wrapper. */
+export function hasPromiseWrapper(value: unknown): boolean {
+  const { pool, getConnection } = value as { readonly pool?: unknown; readonly getConnection?: unknown };
+  return pool !== undefined && typeof getConnection === "function" && !String(getConnection).includes("this.Promise");
+}
+
 /** How many connections are idle. mysql2 has no public counters. */
 export function idleCount(pool: DriverPool): number {
   return Reflect.get(pool, "_freeConnections")?.length ?? 0;
