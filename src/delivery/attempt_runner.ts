@@ -4,6 +4,7 @@ import type { VersionSkew } from "../retry/version_skew.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import { captureContext } from "../util/async_context.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
+import { completesWithin } from "../util/timeout.ts";
 import type { WriteOutage } from "../util/write_outage.ts";
 import { Attempt } from "./attempt.ts";
 import { commit } from "./completer/commit.ts";
@@ -98,7 +99,7 @@ export class AttemptRunner {
     this.#outage = outage;
     this.#versionSkew = versionSkew;
     this.#transactions = { within: options.within?.storageTx, openings, timeouts: this.#timeouts, longTransactions };
-    this.batches = new OpenBatches(this.#timeouts, (members) => this.#onBatchClosed(members));
+    this.batches = new OpenBatches(this.#timeouts, (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs));
     const onRetry = (): void => this.#renewUnrecorded();
     this.completer = new Completer(core, { ...options, outage, onRetry }, warnedOfDeferral);
   }
@@ -187,9 +188,9 @@ export class AttemptRunner {
   }
 
   /** A batch may have lingered, so its members are admitted again and counted from here. */
-  async #onBatchClosed(members: ReadonlySet<Attempt>): Promise<void> {
+  async #onBatchClosed(members: ReadonlySet<Attempt>, maxWaitMs: number): Promise<void> {
     const refreshing = members.size > 0 && this.#pauses.refreshForStart();
-    if (refreshing) await refreshing;
+    if (refreshing) await completesWithin(refreshing, maxWaitMs);
     for (const attempt of members) this.#readmitMember(attempt);
   }
 

@@ -82,9 +82,9 @@ async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<
   if (isRelayed()) return limited.length > 0;
   for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
-    const relay: { receivers?: string[]; lanes?: string[]; isPartial?: boolean } = JSON.parse(report);
+    const { receivers = [], lanes = [], receiverCount = 0 } = JSON.parse(report);
     // A long list of receivers is cut.
-    const served = relay.isPartial ? receiversOf(core, relay.lanes ?? []) : relay.receivers ?? [];
+    const served: readonly string[] = receivers.length < receiverCount ? receiversOf(core, lanes) : receivers;
     for (const key of served) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
   }
   return isRelayed();

@@ -90,6 +90,7 @@ export class StallMonitor {
       publishing: scheduler.running.filter(({ receiver }) => receiver?.policy.publishes).length,
       lanes: bounded(receivers.map((key) => registry.receivers.get(key)!.policy.lane)),
       receivers: bounded(receivers),
+      receiverCount: receivers.length,
       running: bounded(scheduler.running.map(({ delivery }) => delivery.receiverKey)),
       isMonitoring,
       waits: bounded(isMonitoring ? this.#waits : []),

@@ -2,6 +2,8 @@ import { play } from "./progress/check.ts";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { EXAMPLES } from "./progress/examples.ts";
+import { memoryStorage } from "./progress/memory_storage.ts";
+import { run } from "./progress/run.ts";
 import { generate, type ReceiverSpec } from "./progress/scenario.ts";
 import { describeProgress, sharedDatabase } from "./progress/suite.ts";
 import { timeline } from "./progress/timeline.ts";
@@ -75,6 +77,20 @@ describe("a relay wastes few statements and claims", () => {
   it("takes small claims of the rows that lapsed in a crash", async () => {
     const { claimedRows } = await costOf(10, { key: "a", loads: [{ count: 300, crashes: 2 }] });
     assert.ok(claimedRows < 1_000, `${claimedRows} rows`);
+  });
+
+  it("rests between scans of a target's blocked keys", async () => {
+    const storage = memoryStorage();
+    let scans = 0;
+    // Stands in for more blocked keys than the run can scan.
+    storage.targets!.claim = ({ quotas: [quota] }) =>
+      Promise.resolve({ rows: [], next: new Map([[quota!.target, `key ${++scans}`]]) });
+    const receivers = [
+      { key: "a", ordered: true, perTarget: {}, loads: [{ count: 1 }] },
+      { key: "b", loads: [{ count: 200, everyMs: 20 }] },
+    ];
+    await run(storage, { relays: [{ slots: 10 }], receivers, endMs: 5_000 });
+    assert.ok(scans > 16 && scans < 800, `${scans} scans`);
   });
 
   it("sends no empty claim between the deliveries of a key that is not handed over", async () => {

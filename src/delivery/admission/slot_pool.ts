@@ -43,7 +43,7 @@ export class SlotPool {
     return Math.min(Math.max(available, isIdle ? 1 : 0), share.cap - share.running);
   }
 
-  /** Whether a busy owner may take a reserved slot for an idle target. It never gets more than it could have alone. */
+  /** Whether a busy owner may take a reserved slot for an idle target. One stays free for idle owners. */
   mayBorrow({ running, cap }: Share): boolean {
     const reserve = this.#reserveFor(this.#idle);
     return this.#free > Math.min(1, reserve) && running < Math.min(cap, this.size - reserve);

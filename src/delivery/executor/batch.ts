@@ -7,7 +7,7 @@ import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 type BatchHandler = (payloads: unknown[], ctx: BatchContext) => unknown;
 /** Called when a batch stops accepting members. Its handler waits for the result. */
-export type OnBatchClosed = (members: ReadonlySet<Attempt>) => Promise<void>;
+type OnClose = (members: ReadonlySet<Attempt>) => Promise<void>;
 
 /**
  * Deliveries passed to a receiver in one call. Each has its own lease, middleware, outcome and settlement; they wait
@@ -18,7 +18,7 @@ export class Batch implements AttemptBatch {
   slot: TargetSlot | undefined;
   readonly #timeouts: AttemptTimeouts;
   readonly #lingerMs: number;
-  readonly #onClose: OnBatchClosed;
+  readonly #onClose: OnClose;
   /** In claim order. */
   readonly #members = new Set<Attempt>();
   /** Members that are ready for the handler, each with the promise of its outcome. */
@@ -30,7 +30,7 @@ export class Batch implements AttemptBatch {
   #isClosed = false;
   #running: readonly Attempt[] = [];
 
-  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: OnBatchClosed) {
+  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: OnClose) {
     this.#timeouts = timeouts;
     this.#lingerMs = lingerMs;
     this.#onClose = onClose;

@@ -1,15 +1,19 @@
-import { Batch, type OnBatchClosed } from "./batch.ts";
+import { Batch } from "./batch.ts";
+import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
+/** Admits the members of a batch that stops accepting others. It may delay the handler by up to `maxWaitMs`. */
+type OnClosed = (members: ReadonlySet<Attempt>, maxWaitMs: number) => Promise<void>;
+
 /** A pipeline's batches that still accept deliveries. */
 export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
-  readonly #onClosed: OnBatchClosed;
+  readonly #onClosed: OnClosed;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
 
-  constructor(timeouts: AttemptTimeouts, onClosed: OnBatchClosed) {
+  constructor(timeouts: AttemptTimeouts, onClosed: OnClosed) {
     this.#timeouts = timeouts;
     this.#onClosed = onClosed;
   }
@@ -39,7 +43,7 @@ export class OpenBatches {
     const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
       this.#open.delete(key);
-      return this.#onClosed(members);
+      return this.#onClosed(members, Math.min(SLOT_WAIT_TIMEOUT_MS, periodMs / 8));
     });
     if (open === undefined) this.#open.set(key, { batch, receiverKey: attempt.delivery.receiverKey, max });
     batch.join(attempt);

@@ -54,6 +54,8 @@ export interface RelayReport extends WorkerReport {
   readonly kind: "relay";
   readonly lanes: readonly string[];
   readonly receivers: readonly string[];
+  /** How many receivers it serves, which is more than are listed if the list was cut. Absent up to 0.3.0. */
+  readonly receiverCount?: number;
   /** How many messages are being sent. Absent up to 0.3.0. */
   readonly publishing?: number;
   /** The receivers whose handlers are running. */

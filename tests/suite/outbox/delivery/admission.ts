@@ -26,8 +26,8 @@ function hook(options: ReceiverOptions = {}) {
 }
 
 /** Stores the heartbeat of a relay that delivers nothing. */
-function announceRelay(given: Given, receiverKey: string, now: bigint | undefined, isPartial = false): Promise<void> {
-  const report = { kind: "relay", lanes: ["default"], receivers: [receiverKey], isPartial };
+function announceRelay(given: Given, receiverKey: string, now: bigint | undefined, receiverCount = 1): Promise<void> {
+  const report = { kind: "relay", lanes: ["default"], receivers: [receiverKey], receiverCount, isPartial: true };
   return given.storage.heartbeats!.write(receiverKey, JSON.stringify(report), 60_000, now);
 }
 
@@ -177,7 +177,7 @@ export const admissionCases: Cases = {
     await given.fire(outbox, ...sent("running", 5));
     clock.advance({ minutes: 1 });
     await given.fire(outbox, ...sent("lost", 5));
-    await announceRelay(given, "other", clock.now(), true);
+    await announceRelay(given, "other", clock.now(), 2);
     await given.fire(outbox, ...sent("cutList", 5));
     assert.deepEqual(calls, { none: 5, otherApp: 5, running: 4, lost: 5, cutList: 4 });
   },

@@ -39,6 +39,23 @@ export const lingeringCases: Cases = {
     assert.deepEqual(await relay.stop(), { succeeded: 1 });
   },
 
+  "a batch that has lingered starts although the pauses cannot be reread": async (given) => {
+    const { batches, recording } = recorder({ batch: { linger: { milliseconds: 50 } } });
+    const pauses = given.storage.pauses!;
+    const gate = Promise.withResolvers<void>();
+    let delay: Promise<void> | undefined;
+    const read: typeof pauses.read = async (...args) => (await delay, pauses.read(...args));
+    const outbox = given.outbox([recording], {
+      storage: given.changed({ pauses: { ...pauses, read } }),
+      settings: { poll: { milliseconds: 10 } },
+      aroundDelivery: (_, next) => (delay = gate.promise, next()),
+    });
+    const relay = await given.relay(outbox);
+    await given.fire(outbox, order());
+    await waitFor(() => batches.length === 1, { what: "the batch" }).finally(gate.resolve);
+    assert.deepEqual(await relay.stop(), { succeeded: 1 });
+  },
+
   "a waiting batch starts when the relay stops": async (given) => {
     const { batches, recording } = recorder({ batch: { linger: { minutes: 5 } } });
     let begun = 0;
