@@ -1,24 +1,33 @@
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer, type Server } from "node:net";
+
+const FIRST_PORT = 20_000;
+/** Listening this far above a port reserves it. */
+const PORT_COUNT = 6_000;
 
 /**
  * A port on 127.0.0.1 that nothing listens on. It is taken from below the range that the system hands out for outgoing
  * connections: a client that reconnects to a stopped server in that range can connect to itself, or have its port taken.
+ *
+ * No other call returns it while this process lives, so it stays free until a server starts, and while that is stopped.
  */
 export async function freePort(): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
-    const port = randomInt(20_000, 32_000); // tests replace Math.random
-    const server = createServer();
-    try {
-      server.listen(port, "127.0.0.1");
-      await once(server, "listening");
-      return port;
-    } catch {
-      continue;
-    } finally {
-      await new Promise((resolve) => server.close(resolve));
-    }
+    const port = FIRST_PORT + randomInt(PORT_COUNT); // tests replace Math.random
+    const reservation = await listenOn(port + PORT_COUNT);
+    if (reservation === undefined) continue;
+    reservation.unref();
+    const probe = await listenOn(port);
+    if (probe === undefined) continue;
+    await new Promise((resolve) => probe.close(resolve));
+    return port;
   }
-  throw new Error("Cannot find a free port between 20000 and 32000 on 127.0.0.1");
+  throw new Error(`Cannot find a free port between ${FIRST_PORT} and ${FIRST_PORT + PORT_COUNT} on 127.0.0.1`);
+}
+
+/** Returns undefined if the port is taken. */
+function listenOn(port: number): Promise<Server | undefined> {
+  const server = createServer().listen(port, "127.0.0.1");
+  return once(server, "listening").then(() => server, () => undefined);
 }
