@@ -282,7 +282,10 @@ describe("a pooled MySQL connection", () => {
       const { own, pool, outbox } = await migrated(cleanup);
       await own.query("create table drafts (n int)");
       const leave = async () => {
-        for (const statement of statements) await pool.query(statement);
+        // In one checkout, or a background statement could replace the connection between two of them.
+        const connection = await pool.getConnection();
+        for (const statement of statements) await connection.query(statement);
+        connection.release();
       };
       await leave();
       await outbox.transaction((tx) => fire(tx, Billed({ n: 1 })));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, before, beforeEach, describe, it } from "node:test";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { createPool, type PoolConnection } from "mysql2/promise";
 import { checkOutbox, createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
 import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
@@ -18,6 +18,8 @@ const ignore = () => {};
 const isRowWait = (statement: string) => statement.includes("max_execution_time");
 
 let db: MysqlDatabase;
+/** The rivals of deadlocks, which roll back in the background and would fail if the pool closed first. */
+const rivals: Promise<unknown>[] = [];
 
 const outboxOf = (receivers = [idle]) => createOutbox({ storage: mysqlStorage(db.pool), receivers });
 const change = (connection: PoolConnection, id = 1) => connection.query("insert into orders values (?)", [id]);
@@ -53,19 +55,17 @@ async function prepareDeadlock(victim: { query(text: string): Promise<unknown> }
   await rival.beginTransaction();
   await rival.query("insert into ballast values ?", [Array.from({ length: 300 }, (_, n) => [n])]);
   await rival.query("update accounts set n = n + 1 where id = 2");
-  rival.query("update accounts set n = n + 1 where id = 1").then(() => rival.rollback()).finally(() => rival.release());
+  const blocked = rival.query("update accounts set n = n + 1 where id = 1");
+  rivals.push(blocked.then(() => rival.rollback()).finally(() => rival.release()));
   return () => victim.query("update accounts set n = n + 1 where id = 2");
 }
 
-const waitForLockWaits = (count: number) =>
-  waitFor(async () => {
-    const waits = await db.query(`select 1 from information_schema.innodb_trx t
-      join information_schema.processlist p on p.id = t.trx_mysql_thread_id
-      where t.trx_state = 'LOCK WAIT' and p.db = database()`);
-    // The server refreshes this table only after 0.1 seconds without a read.
-    if (waits.length !== count) await db.query("do sleep(0.11)");
-    return waits.length === count;
-  }, { what: `${count} transactions to wait for a lock` });
+/** Avoids `innodb_trx`, a cache that the whole server shares and that can still show an earlier test's waits. */
+async function waitForLockWaits(count: number): Promise<void> {
+  const waiting = `select distinct engine_transaction_id from performance_schema.data_locks
+    where object_schema = database() and lock_status = 'WAITING'`;
+  await waitFor(async () => (await db.query(waiting)).length === count, { what: `${count} lock waiters` });
+}
 
 describe("transactions on MySQL", () => {
   before(async () => {
@@ -77,6 +77,7 @@ describe("transactions on MySQL", () => {
     await db.query("create procedure commits() commit");
   });
   after(() => db[Symbol.asyncDispose]());
+  afterEach(() => Promise.all(rivals.splice(0)));
   beforeEach(async () => {
     for (const table of ["orders", "owed_events", "owed_deliveries", "owed_dedupe_keys", "owed_locks"]) {
       await db.query(`delete from ${table}`);
@@ -421,7 +422,8 @@ describe("transactions on MySQL", () => {
         assert.equal(await tx.isStillOpen!(), true);
         const tables = mysqlTables("owed_");
         await new LockSweeper(new Connections(db.pool, tables, 4, undefined).session("sweep", "work"), tables).sweep();
-        assert.deepEqual(await db.query("select * from owed_locks"), []);
+        // The first join began a sweep in the background. If that has locked the marker, this one skipped it.
+        await waitFor(async () => (await db.query("select 1 from owed_locks")).length === 0, { what: "no markers" });
         assert.equal(await tx.isStillOpen!(), true);
       });
     });
