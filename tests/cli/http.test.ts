@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { type StartedProcess, startProcess } from "../support/processes.ts";
 import { freePort } from "../support/free_port.ts";
 import { waitFor } from "../support/wait_for.ts";
-import { type Deployment, exitOf, kinds, openDeployment } from "../e2e/deployment.ts";
+import { type Deployment, exitOf, kinds, metricsAfter, openDeployment } from "../e2e/deployment.ts";
 import { app, relay } from "./command.ts";
 
 const token = "correct-horse-battery";
@@ -48,7 +48,7 @@ for (const kind of kinds) {
       assert.deepEqual(await statuses(url, "/livez", "/readyz", "/healthz", "/nothing"), [200, 200, 200, 404]);
       await here.work(5);
       await here.all("reserve", "succeeded");
-      const text = await (await fetch(`${url}/metrics`)).text();
+      const text = await metricsAfter(url, "reserve", 5);
       assert.match(text, /owed_deliveries_total\{receiver="reserve",outcome="succeeded"\} 5\n/);
       assert.match(text, /owed_up 1\n/);
       assert.match(text, new RegExp(`owed_build_info\\{.*storage="${kind}.*\\} 1\n`, "i"));

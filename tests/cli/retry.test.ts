@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { deliverPending, fireAll } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
+import { drawn } from "../suite/outbox/clocked.ts";
 import bind, { Placed } from "./apps/customers.ts";
 import { app, commandHost } from "./command.ts";
 import { places } from "./shop.ts";
@@ -21,7 +22,8 @@ for (const [name, open] of Object.entries(places)) {
         return JSON.parse(stdout);
       };
       const [eventId] = await outbox.transaction((tx) => fireAll(tx, [Placed({ n: 1 }), Placed({ n: 2 })]));
-      await deliverPending(outbox);
+      // Jitter could otherwise make a retry due before the commands run.
+      await drawn(0.999, () => deliverPending(outbox));
       const rows = await storage.findDeliveries({ eventId: eventId! });
       const ids = rows.map(({ id }) => `--delivery-id ${id}`).join(" ");
 

@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { deliverPending, fire, fireAll } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { temporaryFile } from "../support/databases.ts";
-import { startProcess } from "../support/processes.ts";
+import { PROCESS_TIMEOUT_MS, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import bind, { Noted } from "./apps/function.ts";
 import { app } from "./command.ts";
 
-/** Enough batches to interrupt between the first and last, even on a busy machine. */
+/** Enough batches for a signal that follows the first to arrive before the last. */
 const MANY = 8000;
 
 it("a bulk change stops cleanly on the first signal and reports progress", async () => {
@@ -25,23 +26,25 @@ it("a bulk change stops cleanly on the first signal and reports progress", async
       const [delivery] = await storage.findDeliveries({ receiverKey: "note", eventId: ids[0] as string });
       return delivery?.status === first;
     };
+    await using resume = temporaryFile("resume");
     await using command = startProcess(new URL("../../relay.ts", import.meta.url), {
       args: [...args, "--json"],
-      env: { DATABASE_URL: file.url, OWED_LOG: "off" },
+      env: { DATABASE_URL: file.url, OWED_LOG: "off", RESUME_FILE: resume.path },
     });
     void command.write(input);
     command.endInput();
-    await waitFor(isBegun, { what: `the first batch of ${args[0]}` });
+    await waitFor(isBegun, { what: `the first batch of ${args[0]}`, timeoutMs: PROCESS_TIMEOUT_MS });
     command.kill("SIGTERM");
+    writeFileSync(resume.path, "");
     assert.deepEqual(await command.exited, { code: 0, signal: null });
     return JSON.parse(command.stdout.join("\n"));
   };
 
-  const cancelling = ["cancel", app("function"), "--receiver", "note", "--reason", "a test", "--yes"];
+  const cancelling = ["cancel", app("pausing"), "--receiver", "note", "--reason", "a test", "--yes"];
   const { cancelled } = await stopped(cancelling, "", "cancelled");
   assert.equal(cancelled, await cancelledNow());
   assert.ok(cancelled < MANY, "It went on to its end");
-  const replaying = ["replay", app("function"), "-", "--receiver", "note", "--yes"];
+  const replaying = ["replay", app("pausing"), "-", "--receiver", "note", "--yes"];
   const { reopened } = await stopped(replaying, ids.join("\n"), "pending");
   assert.equal(reopened, cancelled - await cancelledNow());
 });
@@ -75,7 +78,10 @@ it("a rate-limited requeue stops cleanly on the first signal and reports progres
     args: ["requeue", app("function"), "--rate", "1", "--receiver", "fail", "--json"],
     env: { DATABASE_URL: file.url, OWED_LOG: "off" },
   });
-  await waitFor(async () => (await statuses()).includes("pending"), { what: "the first batch" });
+  await waitFor(async () => (await statuses()).includes("pending"), {
+    what: "the first batch",
+    timeoutMs: PROCESS_TIMEOUT_MS,
+  });
   command.kill("SIGTERM");
   assert.deepEqual(await command.exited, { code: 0, signal: null });
   const pending = (await statuses()).filter((status) => status === "pending").length;

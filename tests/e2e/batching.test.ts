@@ -46,6 +46,8 @@ for (const kind of kinds) {
         const settled = async () => (await storage.health()).owed === 0;
         await waitFor(settled, { what: "nothing to be owed", timeoutMs: 90_000, everyMs: 100 });
         frozen.kill("SIGCONT");
+        // One relay may do all the work while the other starts, and cannot handle a signal yet.
+        for (const one of [frozen, last]) await one.line("the relay is ready");
         for (const one of [frozen, last]) one.kill("SIGTERM");
         for (const one of [frozen, last]) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
         const counted = await query("select n from items order by n");

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import process from "node:process";
 import { runtimePath, startExecutable } from "../support/processes.ts";
-import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
+import { exitOf, kinds, metricsAfter, openDeployment, runs } from "./deployment.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const entry = "tests/e2e/compiled_relay.ts";
@@ -54,12 +54,12 @@ describe("a compiled relay", () => {
         const line = await relay.line("probes and metrics at");
         await here.all("reserve", "succeeded");
         await here.all("mail", "succeeded");
-        assert.equal(runs(relay).length, 6);
         const url = /http:\/\/[^"\\]+/.exec(line)![0];
-        const metrics = await (await fetch(`${url}/metrics`)).text();
+        const metrics = await metricsAfter(url, "reserve", 3);
         assert.match(metrics, /owed_deliveries_total\{receiver="reserve",outcome="succeeded"\} 3\n/);
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
+        assert.equal(runs(relay).length, 6);
 
         await using status = startExecutable(file(), {
           cwd: folder,

@@ -72,6 +72,8 @@ for (const kind of kinds) {
       await using drain = startRelay("old");
       await waitFor(paid(() => true), { what: "the old release to do the rest", timeoutMs: 30_000 });
       for (const relay of [drain, newRelay]) {
+        // The test delivers too, so the new relay may still be starting, and unable to handle a signal.
+        await relay.line("the relay is ready");
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
       }

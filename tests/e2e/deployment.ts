@@ -17,13 +17,18 @@ export const kinds: readonly Kind[] = ["Postgres", "libSQL"];
 /** A private, migrated database with the test application's outbox. */
 export interface Deployment extends AsyncDisposable {
   readonly url: string;
+  /** The same database, for sessions that are not named as a relay's. */
+  readonly ownUrl: string;
   readonly outbox: Outbox;
   /** Starts a relay process for the test application. */
   relay(options?: Pick<StartOptions, "runtime" | "args" | "env">): StartedProcess;
   /** Fires work for `reserve` and `mail`. */
   work(count: number): Promise<void>;
   poison(): Promise<void>;
-  /** Expires every lease, as the time after a crash would. */
+  /**
+   * Expires every lease, as the time after a crash would. It first waits for the sessions of relays to end, so one that
+   * still runs must use `ownUrl`.
+   */
   lapse(): Promise<void>;
   query(sql: string): Promise<Record<string, unknown>[]>;
   /** The deliveries of a receiver. */
@@ -46,6 +51,7 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
   const rows = (receiverKey: string) => storage.findDeliveries({ receiverKey });
   return {
     url: database,
+    ownUrl: own,
     outbox,
     query,
     rows,
@@ -59,6 +65,12 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
       outbox.transaction((tx) => fireAll(tx, Array.from({ length: count }, (_, n) => Work({ n })))).then(() => {}),
     poison: () => outbox.transaction((tx) => fireAll(tx, [Poison({ n: 0 })])).then(() => {}),
     lapse: async () => {
+      if (kind === "Postgres") {
+        // The server still runs a claim that a relay sent just before it died, and its lease would be missed.
+        const sessions = "select from pg_stat_activity where datname = current_database() " +
+          "and application_name = 'owed relay'";
+        await waitFor(async () => (await query(sessions)).length === 0, { what: "the dead relay's sessions to end" });
+      }
       const [table, past] = kind === "Postgres"
         ? ["owed.deliveries", "now() - interval '1 hour'"]
         : ["owed_deliveries", 1];
@@ -84,6 +96,15 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
 /** The attempts that the relays printed, each as `receiver delivery attempt`. */
 export function runs(...relays: readonly StartedProcess[]): string[] {
   return relays.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith("ran ")).map((line) => line.slice(4)));
+}
+
+/** A relay's metrics, once they count this many successes. It counts each only after the database shows it. */
+export function metricsAfter(url: string, receiverKey: string, successes: number): Promise<string> {
+  const counter = new RegExp(`owed_deliveries_total\\{receiver="${receiverKey}",outcome="succeeded"\\} (\\d+)`);
+  return waitFor(async () => {
+    const text = await (await fetch(`${url}/metrics`)).text();
+    return Number(counter.exec(text)?.[1]) >= successes ? text : undefined;
+  }, { what: `the metrics to count ${successes} successes of ${receiverKey}` });
 }
 
 /** Waits for a relay to exit. On timeout, throws with its stderr. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { startProcess } from "../support/processes.ts";
+import { PROCESS_TIMEOUT_MS, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
@@ -13,21 +13,21 @@ for (const kind of kinds) {
       const options = { args: ["--batch-size", "10"], env };
       await using stopped = here.relay(options);
       await using killed = here.relay(options);
-      await using heir = here.relay(options);
+      await using heir = here.relay({ ...options, env: { ...env, DATABASE_URL: here.ownUrl } });
       const relays = [stopped, killed, heir];
-      await Promise.all(relays.map((relay) => relay.line("the relay is ready", { timeoutMs: 30_000 })));
+      await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
       const script = new URL("./firer.ts", import.meta.url);
       const firer = (from: number, to: number) =>
         startProcess(script, { args: [`${from}`, `${to}`], env: { DATABASE_URL: here.url } });
       await using one = firer(0, 150);
       await using two = firer(150, 300);
-      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work" });
+      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
       stopped.kill("SIGTERM");
       assert.deepEqual(await exitOf(stopped), { code: 0, signal: null });
-      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work" });
+      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
       killed.kill("SIGKILL");
       for (const process of [one, two]) {
-        await process.line("fired 150", { timeoutMs: 30_000 });
+        await process.line("fired 150");
         assert.deepEqual(await exitOf(process), { code: 0, signal: null }, "it ends by itself");
       }
       await killed.exited;
