@@ -6,6 +6,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { StoppedClock } from "../../support/manual_time.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -158,6 +159,8 @@ for (const { version, url } of postgresUrls()) {
       });
 
       it(`moves waiting transactions to a new pool after every loss, ${driver}`, async () => {
+        // The last loss must come within a second of the one before.
+        using _clock = new StoppedClock();
         let pools = 0;
         const make = (options: { options?: string }) => (pools++, factory({ ...options, max: 2 }));
         const connections = new Connections<unknown>(make as never, null, null);

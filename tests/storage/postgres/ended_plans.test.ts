@@ -42,6 +42,8 @@ for (const { version, url } of postgresUrls()) {
       for (const table of ["events", "deliveries"]) {
         await sql.unsafe(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
       }
+      // Another test's open transaction would make VACUUM keep the migration's deleted padding rows.
+      await sql.unsafe(`truncate ${schema}.deliveries`);
       // 30,000 dead rows of three receivers, as many of another end, and 20,000 that are owed.
       await sql.unsafe(`
         insert into ${schema}.events (id, name, version, payload, recorded_at, occurred_at)

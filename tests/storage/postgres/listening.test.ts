@@ -90,7 +90,10 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
           const pids = await ear.backends();
           return pids.length === 1 ? pids : null;
         }, { what: "one listener" });
+        const before = ear.heard;
         await ear.place.sql`select pg_terminate_backend(${pid!})`;
+        // The server shows LISTEN before it has replied, and a termination at that point logs a failure.
+        await waitFor(() => ear.heard > before, { what: `the wake at its return after time ${times + 1}` });
         await waitFor(async () => {
           const pids = await ear.backends();
           return pids.length === 1 && pids[0] !== pid;

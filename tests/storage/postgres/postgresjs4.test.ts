@@ -119,10 +119,12 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
   }
 
   it("its connection timeout counts as an outage", async () => {
-    const sql = postgres(url, { max: 1, queue_timeout: 0.3 });
+    const sql = postgres(url, { max: 1 });
     const storage = postgresStorage(sql);
     await sql.begin(async (busy) => {
       await busy`select 1`;
+      // Set only now, because it also limits the wait for the first connection.
+      Object.assign(sql.options, { queue_timeout: 0.3 });
       await assert.rejects(storage.health(), DatabaseUnreachable);
       await assert.rejects(storage.transaction(() => Promise.resolve()), DatabaseUnreachable);
     });
@@ -131,9 +133,11 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
 
   it("its statement timeout on an unresponsive server counts as an outage", async () => {
     await using proxy = await tcpProxy(url);
-    const sql = postgres(proxy.url, { max: 1, query_timeout: 0.5, cancel_timeout: 0.5 });
+    const sql = postgres(proxy.url, { max: 1, cancel_timeout: 0.5 });
     const storage = postgresStorage(sql);
     await sql`select 1`;
+    // Set only now, because it also limits the time to connect.
+    Object.assign(sql.options, { query_timeout: 0.5 });
     proxy.silence();
     await assert.rejects(storage.health(), DatabaseUnreachable);
     await sql.end({ timeout: 0 });

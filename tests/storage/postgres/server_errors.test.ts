@@ -46,6 +46,8 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg");
       const pool = new Pool({ connectionString: url });
       await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
+      // Connects first, which can take longer than the deadline on a busy machine.
+      await pool.query("select 1");
       const { inbox } = new PostgresStorage(new Connections(pool as never, null, null, 1000), given.place.schema);
       const copy = { ...message(), consumer: "billing", messageId: "1", version: 1, key: null };
       let parked: Promise<unknown> | undefined;

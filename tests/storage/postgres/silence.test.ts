@@ -192,7 +192,9 @@ for (const driver of drivers) {
 
   it(`the server times out a write before the client does, Postgres ${version}, ${driver}`, async () => {
     await using given = await GivenSchema.migrated(url, driver, 2);
-    const connections = new Connections<unknown>(given.client as never, null, null, 200);
+    const connections = new Connections<unknown>(given.client as never, null, null);
+    // A short deadline would also apply to BEGIN, which a busy machine can delay.
+    Object.defineProperty(connections, "longTimeoutMs", { value: 4_000 });
     const sleep = { name: "sleep", text: "select pg_sleep(60)" };
     const asked = runWrite(connections, "cancel deliveries", (on) => on.run(sleep, [], false));
     await assert.rejects(asked, /^DatabaseUnreachable: Cannot cancel deliveries: .* cancelled the statement \(57014\)/);

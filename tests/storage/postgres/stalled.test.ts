@@ -17,16 +17,18 @@ async function givenTwo(url: string, stack: AsyncDisposableStack) {
   const proxy = stack.use(await tcpProxy(given.place.url));
   const sql = stack.adopt(postgres(proxy.url, { max: 2, onnotice: () => {} }), (sql) => sql.end({ timeout: 0 }));
   const frozen = postgresStorage(sql, { schema: given.place.schema });
-  /** Stalls after Describe, leaving the server waiting for parameters. */
+  /** Stalls after Describe, leaving the server waiting for parameters. Returns the session's process id. */
   const stall = async (tx: TransactionSql) => {
-    await tx`select 1`;
+    const [session] = await tx`select pg_backend_pid() as pid`;
+    const pid: number = session!.pid;
     proxy.mute();
     tx`select ${"stalled"}::text`.catch(() => {});
     const waits =
-      "select from pg_stat_activity where state = 'active' and wait_event = 'ClientRead' and query ~ '^select .1::text' and " +
+      `select from pg_stat_activity where pid = ${pid} and state = 'active' and wait_event = 'ClientRead' and ` +
       // Statements that have just started are ignored.
       "query_start < clock_timestamp() - interval '1 second'";
     await waitFor(async () => (await given.query(waits)).length > 0, { what: "the server to wait for the rest" });
+    return pid;
   };
   return { given, sql, frozen, stall };
 }
@@ -57,13 +59,13 @@ for (const { version, url } of postgresUrls()) {
       await given.fire();
       const [held] = await given.claim(1, 1);
       const acknowledgement = await frozen.acknowledge(held!.fence, { timeoutMs: 60_000 });
-      await stall(acknowledgement!.tx.client as TransactionSql);
+      const pid = await stall(acknowledgement!.tx.client as TransactionSql);
       const Fired = event("stock.short");
       const coreWith = (timeout: Duration | null) => {
         const receivers = [receiver(Fired, "stock.reserve", () => {}, { timeout, lease: { seconds: 1 } })];
         return coreOf(createOutbox({ storage: given.storage, receivers }), "look");
       };
-      const sessions = () => given.query("select from pg_stat_activity where query ~ '^select .1::text'");
+      const sessions = () => given.query(`select from pg_stat_activity where pid = ${pid}`);
       await endStalled(coreWith(null));
       assert.equal((await sessions()).length, 1);
       const core = coreWith({ milliseconds: 100 });

@@ -11,6 +11,7 @@ import { coreOf } from "../../../src/core.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { realSleep } from "../../../src/util/clock.ts";
+import type { Instant } from "../../../src/util/instant.ts";
 import { turn } from "../../support/fake_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "./given.ts";
@@ -19,6 +20,17 @@ import type { Given } from "./given.ts";
 export class WatchedClock extends ManualClock {
   sleeps = 0;
   #asleep = 0;
+  #readings = 0;
+
+  override now(): Instant {
+    this.#readings++;
+    return super.now();
+  }
+
+  override monotonic(): number {
+    this.#readings++;
+    return super.monotonic();
+  }
 
   override async sleep(ms: number, signal?: AbortSignal): Promise<void> {
     this.sleeps++;
@@ -49,10 +61,14 @@ export class WatchedClock extends ManualClock {
     await waitFor(() => this.#areAsleep(), { what: "the relay's loops to sleep again" });
   }
 
-  /** Checks on the next event loop turn, when an interrupted sleep's timer has been cleared. */
+  /**
+   * Checks on the next event loop turn, when an interrupted sleep's timer has been cleared. A loop that is woken during
+   * that turn still has its timer, but shows itself by reading the clock.
+   */
   async #areAsleep(): Promise<boolean> {
+    const before = this.#readings;
     await turn();
-    return this.#asleep >= 2;
+    return this.#asleep >= 2 && this.#readings === before;
   }
 }
 

@@ -15,7 +15,7 @@ import type { Storage } from "../../../src/storage/storage.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
 
 /** Bounds the wait for background writes, since a test may leave one hanging. */
@@ -151,13 +151,14 @@ export class Given {
 
   /** Another worker takes the row, as it would once the lease had lapsed. */
   async steal(receiverKey: string): Promise<void> {
-    const stolen = await this.storage.claim({
+    const request = {
       worker: "thief",
       receivers: [{ key: receiverKey, leaseMs: 3_600_000 }],
       limit: 1,
       now: BigInt(later({ minutes: 10 }).getTime()) * 1000n,
-    });
-    assert.equal(stolen.length, 1, "Expected the row to be stolen");
+    };
+    // A claim skips the row while a renewal has it locked.
+    await waitFor(async () => (await this.storage.claim(request)).length === 1, { what: "the row to be stolen" });
   }
 
   /** Does a receiver's work: writes a note. */

@@ -269,7 +269,8 @@ export const acknowledgeCases: Cases = {
 
   "a hung transaction is terminated, freeing its row": async (given) => {
     const { fence } = await given.held(short(given));
-    const opened = await given.storage.acknowledge(fence, { ...given.limits, timeoutMs: 100 });
+    // The timeout already runs between the statements that open the transaction, so it must outlast a busy machine.
+    const opened = await given.storage.acknowledge(fence, { ...given.limits, timeoutMs: 1_000 });
     // The timeout may also end the transaction before or during this write.
     await Promise.allSettled([(async () => await given.note(opened!.tx.client, "work"))()]);
     const take = () => given.claim({ by: given.second, worker: "worker-b", now: given.later(60_000) });

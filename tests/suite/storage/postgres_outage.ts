@@ -373,12 +373,20 @@ export function outageSuite(driver: Driver): void {
 
   it("after a stop the relay sends nothing any more", async () => {
     await using given = await Given.migrated(driver);
+    const { connections } = given;
+    const [hot, listen] = [connections.hot.bind(connections), connections.listen.bind(connections)];
+    let unfinished = 0;
+    const counted = <R>(work: Promise<R>) => (unfinished++, work.finally(() => unfinished--));
+    connections.hot = (...args) => counted(hot(...args));
+    connections.listen = (...args) => counted(listen(...args));
     const outbox = given.outbox([]);
     const stop = new AbortController();
     const relay = runRelay(outbox, { signal: stop.signal });
     await waitFor(() => /listen/i.test(given.proxy.sent), { what: "the relay to listen" });
     stop.abort();
     await relay;
+    // A stop waits neither for the listener's test notification nor for its connection to close.
+    await waitFor(() => unfinished === 0, { what: "the listener to end" });
     // The end of the outage is logged on the way out.
     await waitFor(async () => {
       const before = given.proxy.sent.length;

@@ -466,7 +466,7 @@ export const pauseCases: Cases = {
     await using relay = await given.relay(outbox);
     await until(given, "mail failed 0", 1);
     await until(given, "mail pending 0", 1);
-    for (const _minute of upTo(17)) await clock.asleepAfter(() => clock.advance({ minutes: 1 }));
+    for (const _minute of upTo(17)) await clock.step({ minutes: 1 });
     await until(given, "gone orphaned 0", 1);
     assert.deepEqual(await relay.stop(), { failed: 1, orphaned: 1 });
   },

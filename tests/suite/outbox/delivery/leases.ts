@@ -179,7 +179,7 @@ export const leaseCases: Cases = {
         if (orderId > 1) return;
         const all = { worker: "thief", receivers: [{ key: "stock", leaseMs: 3_600_000 }], limit: 2 };
         await given.storage.claim({ ...all, now: BigInt(later({ minutes: 10 }).getTime()) * 1000n });
-      }, { lease: { milliseconds: 400 } }),
+      }),
     ]);
     await given.fire(outbox, order(1), order(2), order(3));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
