@@ -69,7 +69,7 @@ const started = new Map<string, Servers>();
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
 // Deno has no per-test timeout, so limit each file.
-const timeoutMinutes = 10 * (named?.length ?? 1);
+const timeoutMinutes = 20 * (named?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.
 if (!process.env.TMPDIR && freeBytes("/dev/shm") > 8 * 2 ** 30) process.env.TMPDIR = "/dev/shm";

@@ -6,6 +6,9 @@ import { type Cases, Given } from "./given.ts";
 import { recordLogs } from "./logs.ts";
 import { topics } from "./topics.ts";
 
+/** Ends a case that hangs. The longest cases take over 30 seconds on a loaded machine. */
+const CASE_TIMEOUT_MS = 120_000;
+
 /**
  * Registers every outbox case against one backend. Call it inside a `describe`, so the report names the calling file.
  */
@@ -18,7 +21,7 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
     describe(topic, () => {
       for (const [title, run] of Object.entries(ofTopic)) {
         const reason = skips.get(`${topic}: ${title}`);
-        const options = reason === undefined ? { timeout: 30_000 } : { skip: reason };
+        const options = reason === undefined ? { timeout: CASE_TIMEOUT_MS } : { skip: reason };
         it(title, options, () => shared.use(run));
       }
     });
