@@ -44,10 +44,10 @@ for (const kind of kinds) {
 
       await using oldRelay = startRelay("old");
       await using oldFirer = start("old", app);
-      await oldFirer.line("fired 20", { timeoutMs: 40_000 });
+      await oldFirer.line("fired 20");
       await using newRelay = startRelay("new");
       await using newFirer = start("new", app);
-      await newFirer.line("fired 20", { timeoutMs: 40_000 });
+      await newFirer.line("fired 20");
       // The last old producer outlives the old relay.
       oldRelay.kill("SIGTERM");
       assert.deepEqual(await exitOf(oldRelay), { code: 0, signal: null });

@@ -65,6 +65,9 @@ async function fireUntilTold(release: Release): Promise<void> {
   const { storage } = await openStorage();
   await using firing = outbox(storage, release);
   const ledger = ledgerOf(storage);
+  // Leaves out the shared receiver, whose new rows the old relay postpones by 30 seconds.
+  const ownBacklog = async (): Promise<number> =>
+    (await storage.health()).receivers.find(({ receiverKey }) => receiverKey === OWED[release][0])?.owed ?? 0;
   let ended = false;
   process.stdin.on("end", () => ended = true).resume();
   for (let n = 0; !ended; n++) {
@@ -73,7 +76,8 @@ async function fireUntilTold(release: Release): Promise<void> {
       await ledger.changed(tx.client, id!, OWED[release]);
     });
     if (n === 20) console.log("fired 20");
-    await waitFor(async () => ended || (await storage.health()).owed < 60, { what: "little to be owed" });
+    // The test decides how long this release's relay is away.
+    await waitFor(async () => ended || await ownBacklog() < 20, { what: "little to be owed", timeoutMs: Infinity });
   }
 }
 

@@ -4,9 +4,13 @@ import process from "node:process";
 import type { Outbox, Storage } from "../../../mod.ts";
 import bind from "./function.ts";
 
+const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
 /** Blocks the thread, so that the command must still yield by itself to notice a signal. */
 function pause<R>(result: R): R {
-  while (!existsSync(process.env.RESUME_FILE!)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+  while (!existsSync(process.env.RESUME_FILE!)) block(5);
+  // Deno receives signals on another thread, which a busy machine can hold up for several quick batches.
+  block(500);
   return result;
 }
 
