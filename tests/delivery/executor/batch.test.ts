@@ -33,7 +33,7 @@ function given(
     batching,
   );
   core.registry.replace("stock.reserve", handler as never);
-  const batches = new OpenBatches(new AttemptTimeouts(), () => {});
+  const batches = new OpenBatches(new AttemptTimeouts(), () => Promise.resolve());
   const start = (id: number): Attempt => {
     const { attempt } = attemptOf(core, id);
     batches.join(attempt);
