@@ -31,8 +31,8 @@ function pruning(given: Given, prune: (...args: Parameters<StorageOperations["pr
   const operations = new Proxy(given.storage.operations, {
     get: (target, verb) => {
       if (verb === "prune") return prune;
-      // Without removed events and targets to clean up, a sweep ends with its last batch.
-      if (verb === "erasure") return undefined;
+      // A sweep then skips removed events and, with the proxy below, targets. It ends with its last batch.
+      if (verb === "erasure") return { mayHideEvents: () => Promise.resolve(true) };
       const value: unknown = Reflect.get(target, verb, target);
       return typeof value === "function" ? value.bind(target) : value;
     },
