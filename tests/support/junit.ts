@@ -4,6 +4,8 @@ export interface TestCase {
   file: string;
   name: string;
   state: "passed" | "failed" | "skipped";
+  /** The start of a failed test's error, on one line. */
+  error: string;
 }
 
 /** The leaf tests of a report by Deno, Bun or Node: a group counts only when it failed by itself, in a hook. */
@@ -31,6 +33,10 @@ function readCase(attributes: string, body: string): TestCase & { ownFailure: bo
     file: isBun ? attribute("file") : groups.startsWith("ext:") ? "" : groups.replace(/^\.\//, ""),
     name: isBun && groups ? [...groups.split(" > ").reverse(), attribute("name")].join(" > ") : attribute("name"),
     state: failed ? "failed" : /<skipped\b/.test(body) ? "skipped" : "passed",
+    error: unescape(/<(?:failure|error)\b[^>]*?\bmessage="([^"]*)"/.exec(body)?.[1] ?? "").replace(/\s+/g, " ").slice(
+      0,
+      300,
+    ),
     ownFailure: failed && !byItsSteps,
   };
 }

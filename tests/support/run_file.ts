@@ -25,7 +25,7 @@ export interface TestJob {
 export interface FileResult {
   readonly passed: number;
   readonly skipped: number;
-  /** The failed tests' names, or why the file as a whole failed. */
+  /** The failed tests' names and errors, or why the file as a whole failed. */
   readonly failures: readonly string[];
   readonly output: string;
   readonly seconds: number;
@@ -62,7 +62,7 @@ export async function runFile(
 
   const cases = existsSync(report.path) ? readJunit(readFileSync(report.path, "utf8")) : [];
   const inState = (state: string) => cases.filter((test) => test.state === state);
-  failures.push(...inState("failed").map(({ name }) => name));
+  failures.push(...inState("failed").map(({ name, error }) => `${name}: ${error}`));
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
   if (failures.length === 0 && cases.length === 0) failures.push("ran no test");
   return {
