@@ -10,12 +10,12 @@ import { hasMicromamba } from "../../support/conda.ts";
 import { confluentClientPath } from "../../support/confluent.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { brokerSuite, isOutage, message, send, untilSent, worker } from "../suite.ts";
-import { startMockCluster } from "./mock_cluster.ts";
+import { SESSION_TIMEOUT_MS, startMockCluster } from "./mock_cluster.ts";
 
 const skip = !hasMicromamba() && "building Confluent's client needs micromamba";
 const { KafkaJS } = skip ? { KafkaJS: undefined } : createRequire(import.meta.url)(confluentClientPath());
 const shared = new URL(brokerUrl("KAFKA_URL")).host;
-const timings = { sessionTimeout: 3000, heartbeatInterval: 500, maxWaitTimeInMs: 100 };
+const timings = { sessionTimeout: SESSION_TIMEOUT_MS, heartbeatInterval: 500, maxWaitTimeInMs: 100 };
 
 const confluent = (address = shared) =>
   new KafkaJS.Kafka({ kafkaJS: { brokers: [address], logLevel: KafkaJS.logLevel.NOTHING } });

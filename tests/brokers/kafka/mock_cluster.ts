@@ -6,6 +6,12 @@ import { fileURLToPath } from "node:url";
 import { librdkafkaPrefix } from "../../support/confluent.ts";
 import { runtimePath } from "../../support/processes.ts";
 
+/**
+ * The mock delays the first join of an empty group by three seconds. Unlike Kafka, it lets the member's session expire
+ * meanwhile and then never answers, so sessions must last longer.
+ */
+export const SESSION_TIMEOUT_MS = 4000;
+
 /** A private mock cluster that a test can make fail. */
 export interface MockCluster extends AsyncDisposable {
   readonly address: string;

@@ -15,6 +15,7 @@ import { kafkaBroker, type KafkaProducer, kafkaSubscription } from "../../../src
 import { brokerUrl } from "../../support/brokers.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, message, send, worker } from "../suite.ts";
+import { SESSION_TIMEOUT_MS } from "./mock_cluster.ts";
 
 // The mock broker of librdkafka, since no server can be had here: it has partitions, groups and offsets, and no limits,
 // no passwords and nothing on disk.
@@ -65,7 +66,7 @@ class Fixture implements BrokerFixture {
     const open = (groupId: string) => {
       const consumer = this.kafka.consumer({
         groupId,
-        sessionTimeout: 3000,
+        sessionTimeout: SESSION_TIMEOUT_MS,
         heartbeatInterval: 500,
         maxWaitTimeInMs: 100,
         ...this.#options.consumer,
