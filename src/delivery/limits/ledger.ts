@@ -91,6 +91,8 @@ export class Ledger {
   correct(row: ClaimedDelivery, hasStarted: boolean): void {
     const charged = this.#charges.get(row);
     if (charged === undefined) return;
+    // A second refund would remove the start of another row.
+    if (!hasStarted) this.#charges.delete(row);
     // A caller's transaction is about to run the handler's statements.
     if (hasStarted && (this.#within || this.#core.clock.monotonic() - charged.monotonicAt < LATE_START_MS)) return;
     if (this.#corrections.set(charged, hasStarted).size > 1) return;
