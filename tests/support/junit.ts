@@ -1,3 +1,5 @@
+const MAX_ERROR_LENGTH = 300;
+
 /** One test as a JUnit report has it. */
 export interface TestCase {
   /** Empty for tests inside a `describe` under Deno, which attributes them to its own source. */
@@ -27,16 +29,14 @@ function readCase(attributes: string, body: string): TestCase & { ownFailure: bo
   const attribute = (name: string) => unescape(new RegExp(`\\b${name}="([^"]*)"`).exec(attributes)?.[1] ?? "");
   const failed = /<(failure|error)\b/.test(body);
   const byItsSteps = /<failure message="\d+ test steps? failed/.test(body);
+  const message = unescape(/<(?:failure|error)\b[^>]*?\bmessage="([^"]*)"/.exec(body)?.[1] ?? "");
   const groups = attribute("classname");
   const isBun = /\bfile="/.test(attributes); // Bun: groups from the inside out, and apart from the name
   return {
     file: isBun ? attribute("file") : groups.startsWith("ext:") ? "" : groups.replace(/^\.\//, ""),
     name: isBun && groups ? [...groups.split(" > ").reverse(), attribute("name")].join(" > ") : attribute("name"),
     state: failed ? "failed" : /<skipped\b/.test(body) ? "skipped" : "passed",
-    error: unescape(/<(?:failure|error)\b[^>]*?\bmessage="([^"]*)"/.exec(body)?.[1] ?? "").replace(/\s+/g, " ").slice(
-      0,
-      300,
-    ),
+    error: message.replace(/\s+/g, " ").slice(0, MAX_ERROR_LENGTH),
     ownFailure: failed && !byItsSteps,
   };
 }

@@ -38,7 +38,7 @@ export class OpenBatches {
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
-    // A member must reach the handler while its rate limit counts it, so both waits are fractions of the period.
+    // The linger and the wait for pauses are fractions of the period, so a member starts while its limit counts it.
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
     const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
