@@ -8,11 +8,13 @@ import {
   event,
   handle,
   type IncomingMessage,
+  NoLongerNeeded,
   type Outbox,
   publish,
   receiver,
   type Storage,
 } from "@owed/outbox";
+import { sqlIntake } from "@owed/outbox/sql-intake";
 import { z } from "zod";
 
 const schema = z.object({ id: z.number(), note: z.string() });
@@ -68,6 +70,37 @@ export function tenants(storage: Storage, welcome: () => void = () => {}): Outbo
     receiver(UserRegistered, "controlled.welcome", welcome),
   ];
   return createOutbox({ storage, receivers, app: "tenants", settings: { prune: false } });
+}
+
+export const OfferMade = event("offer.made", { schema, key: ({ id }) => `offer-${id}` });
+export const ReminderSent = event("reminder.sent", { schema });
+
+function withdraw(): never {
+  throw new NoLongerNeeded(NOTE);
+}
+
+/** A fourth application, with the self-cancelled deliveries and caused events of 0.4.0. */
+export function offers(storage: Storage, remind: () => unknown = withdraw, options: { name?: string } = {}): Outbox {
+  const receivers = [
+    receiver(OfferMade, "controlled.remind", async () => void await remind()),
+    receiver(ReminderSent, "controlled.audit", () => {}),
+  ];
+  return createOutbox({ storage, receivers, app: "offers", settings: { prune: false }, ...options });
+}
+
+/** The fourth application on two databases, as the named outboxes of 0.4.0. */
+export function regions(eu: Storage, us: Storage): Record<"eu" | "us", Outbox> {
+  return { eu: offers(eu, withdraw, { name: "eu" }), us: offers(us, withdraw, { name: "us" }) };
+}
+
+/** A fifth application, which receives the events that 0.4.0 lets SQL fire on Postgres. */
+export function warehouse(
+  storage: Storage,
+  work: (order: Order, ctx: DeliveryContext) => void = () => {},
+  eventName = "stock.changed",
+): Outbox {
+  const receivers = [sqlIntake(), receiver(event(eventName, { schema }), "controlled.stock", work, { ordered: true })];
+  return createOutbox({ storage, receivers, app: "warehouse", settings: { prune: false } });
 }
 
 /** A consumer that ranks messages by order id. */

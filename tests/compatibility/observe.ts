@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { catalogue, deadDeliveries, listEvents, receiveMessage, runRelay } from "@owed/outbox";
+import { catalogue, deadDeliveries, fire, listEvents, receiveMessage, runRelay } from "@owed/outbox";
 import { createDashboard } from "@owed/outbox/dashboard";
-import { createHealthApp } from "@owed/outbox/http";
+import { createHealthApp, type HealthApp } from "@owed/outbox/http";
 import { temporaryFile } from "../support/databases.ts";
 import { startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import * as app from "./app.ts";
-import { openStorage, releasedDatabase } from "./databases.ts";
+import { execute, openStorage, releasedDatabase } from "./databases.ts";
 import { isSince, type Release } from "./releases.ts";
 
 /** Status codes, JSON keys and metric series, by command line or request. No wording is included. */
@@ -111,6 +111,22 @@ const ADDED_IN_0_3 = [
   "erase APP --actor user:7 --dry-run --json",
   "erase APP --key user-2 --yes --json",
 ];
+/** Those that 0.4.0 added. They run first, and change only the events of another application. */
+const ADDED_IN_0_4 = [
+  "deliveries --status cancelled --receiver controlled.remind --json",
+  "erase APP --key offer-2 --dry-run --json",
+  "erase APP --key offer-2 --include-caused --yes --json",
+];
+/** Those for named outboxes, since 0.4.0. */
+const SEVERAL_COMMANDS = [
+  "migrate SEVERAL_APP",
+  "status SEVERAL_APP --json",
+  "status SEVERAL_APP --outbox eu --json",
+  "check SEVERAL_APP --outbox eu --outbox us --json",
+  "dead SEVERAL_APP --outbox eu --receiver dead --json",
+  "dead SEVERAL_APP --json",
+  "run SEVERAL_APP --once --json",
+];
 const DASHBOARD_COMMANDS = ["--dashboard", "--read-only-dashboard"].map((flag) =>
   `run APP --passes 1 --port 0 ${flag} --json`
 );
@@ -140,6 +156,7 @@ const TOKEN = "compatibility-test-token-0123456789";
 export async function observeCli(release: Release): Promise<Observations> {
   const commands = isSince(release, "0.2.0") ? [...ADDED_IN_0_2, ...COMMANDS, ...DASHBOARD_COMMANDS] : [...COMMANDS];
   if (isSince(release, "0.3.0")) commands.unshift(...ADDED_IN_0_3);
+  if (isSince(release, "0.4.0")) commands.unshift(...ADDED_IN_0_4);
   await using database = await releasedDatabase(release, "libsql");
   await using outbox = app.outbox(openStorage("libsql", database.url));
   await outbox.storage.migrate();
@@ -154,6 +171,7 @@ export async function observeCli(release: Release): Promise<Observations> {
     APP: fileURLToPath(new URL("app.ts", import.meta.url)),
     POSTGRES_APP: fileURLToPath(new URL("postgres_app.ts", import.meta.url)),
     UNMIGRATED_APP: fileURLToPath(new URL("unmigrated_app.ts", import.meta.url)),
+    SEVERAL_APP: fileURLToPath(new URL("several_app.ts", import.meta.url)),
     FILE: file.path,
     ENV_FILE: envFile.path,
     ERASED: rowOf("controlled.welcome")?.eventId,
@@ -163,18 +181,33 @@ export async function observeCli(release: Release): Promise<Observations> {
     PENDING: rowOf("pending").id,
     FINGERPRINT: (await deadDeliveries(outbox, { receivers: ["dead"] }))[0]!.fingerprint,
   };
+  const observed: Observations = {
+    fingerprint: [placeholders.FINGERPRINT!],
+    ...await runCommands(commands, placeholders, database.url),
+  };
+  if (isSince(release, "0.4.0")) {
+    // `check` warns about receivers that no relay has served lately, and the stored database only gets older.
+    await execute("libsql", database.url, `update owed_receivers set last_seen = ${Date.now() * 1000}`);
+    // A command closes the outboxes that the module exports, so each needs its own process.
+    for (const line of SEVERAL_COMMANDS) Object.assign(observed, await runCommands([line], placeholders, database.url));
+  }
+  return observed;
+}
+
+async function runCommands(
+  commands: readonly string[],
+  placeholders: Record<string, string>,
+  databaseUrl: string,
+): Promise<Observations> {
   const lines = commands.map((line) => line.split(" ").map((word) => placeholders[word] ?? word));
   await using child = startProcess(new URL("run_commands.ts", import.meta.url), {
     args: [JSON.stringify(lines)],
-    env: { DATABASE_URL: database.url, OWED_LOG: "off", OWED_DASHBOARD_TOKEN: TOKEN },
+    env: { DATABASE_URL: databaseUrl, OWED_LOG: "off", OWED_DASHBOARD_TOKEN: TOKEN },
   });
   await child.exited;
   const results = [...child.stdout.join("\n").matchAll(/(.*?)^#(exit \d+)$/gms)];
   assert.equal(results.length, commands.length, child.stderr.join("\n"));
-  return {
-    fingerprint: [placeholders.FINGERPRINT!],
-    ...Object.fromEntries(results.map(([, output, exit], index) => [commands[index], [exit, ...jsonKeys(output!)]])),
-  };
+  return Object.fromEntries(results.map(([, output, exit], index) => [commands[index], [exit, ...jsonKeys(output!)]]));
 }
 
 export async function observeHttp(release: Release): Promise<Observations> {
@@ -184,19 +217,10 @@ export async function observeHttp(release: Release): Promise<Observations> {
   const http = createHealthApp(outbox, { token: TOKEN, timeout: { minutes: 1 } });
   const observed: Observations = {};
   async function request(method: string, path: string, authorized = false): Promise<void> {
-    const response = await http.request(path, {
-      method,
-      headers: authorized ? { authorization: `Bearer ${TOKEN}` } : {},
-    });
-    const facts = (path === "/metrics" ? metricSeries : jsonKeys)(await response.text());
-    observed[`${method} ${path}${authorized ? " with token" : ""}`] = [`status ${response.status}`, ...facts];
+    observed[`${method} ${path}${authorized ? " with token" : ""}`] = await answerOf(http, method, path, authorized);
   }
   const dashboard = createDashboard(outbox, { authorize: () => ({ actor: "ops" }) });
-  for (const page of DASHBOARD_PAGES) {
-    observed[`dashboard ${page}`] = [
-      `status ${(await dashboard(new Request(`http://localhost/?page=${page}`))).status}`,
-    ];
-  }
+  for (const page of DASHBOARD_PAGES) observed[`dashboard ${page}`] = await pageOf(dashboard, page);
   await request("POST", "/deliver");
   await request("GET", "/deliver", true);
   await request("POST", "/deliver?deadline=never", true);
@@ -217,7 +241,39 @@ export async function observeHttp(release: Release): Promise<Observations> {
     stop.abort();
     await running;
   }
+  return isSince(release, "0.4.0") ? { ...observed, ...await observeSeveral(database.url) } : observed;
+}
+
+/** The HTTP app and dashboard of named outboxes, whose receiver throws `NoLongerNeeded`. */
+async function observeSeveral(databaseUrl: string): Promise<Observations> {
+  const outboxes = app.regions(openStorage("libsql", databaseUrl), openStorage("libsql", `${databaseUrl}-us`));
+  await using eu = outboxes.eu;
+  await using us = outboxes.us;
+  await us.storage.migrate();
+  const observed: Observations = {};
+  const dashboard = createDashboard(outboxes, { authorize: () => ({ actor: "ops" }) });
+  for (const page of ["overview", "overview&outbox=us", "erase&outbox=eu&key=offer-2&caused=1"]) {
+    observed[`several: dashboard ${page}`] = await pageOf(dashboard, page);
+  }
+  const http = createHealthApp(outboxes, { token: TOKEN, timeout: { minutes: 1 } });
+  for (const path of ["/deliver?outbox=eu&deadline=5m", "/deliver?deadline=5m"]) {
+    await eu.transaction((tx) => fire(tx, app.OfferMade({ id: 3, note: "" })));
+    observed[`several: POST ${path}`] = await answerOf(http, "POST", path, true);
+  }
+  for (const path of ["/livez", "/readyz", "/readyz?outbox=eu", "/readyz?outbox=asia", "/metrics"]) {
+    observed[`several: GET ${path}`] = await answerOf(http, "GET", path, false);
+  }
   return observed;
+}
+
+async function answerOf(http: HealthApp, method: string, path: string, authorized: boolean): Promise<string[]> {
+  const headers = authorized ? { authorization: `Bearer ${TOKEN}` } : {};
+  const response = await http.request(path, { method, headers });
+  return [`status ${response.status}`, ...(path === "/metrics" ? metricSeries : jsonKeys)(await response.text())];
+}
+
+async function pageOf(dashboard: ReturnType<typeof createDashboard>, page: string): Promise<string[]> {
+  return [`status ${(await dashboard(new Request(`http://localhost/?page=${page}`))).status}`];
 }
 
 /** Each key's path, with its type unless the value is null. Empty for output that is not JSON. */

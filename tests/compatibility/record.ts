@@ -13,6 +13,7 @@ import {
   fire,
   pause,
   PermanentFailure,
+  pruneEvents,
   receiveMessage,
   runConsumer,
   runRelay,
@@ -24,7 +25,7 @@ import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../support/mysql.ts";
 import { waitFor } from "../support/wait_for.ts";
 import * as app from "./app.ts";
-import { openStorage } from "./databases.ts";
+import { execute, openStorage } from "./databases.ts";
 import { entryPoints } from "./entry_points.ts";
 import { observeCli, observeHttp } from "./observe.ts";
 import { recordingUrl, releases } from "./releases.ts";
@@ -82,6 +83,9 @@ async function populate(storage: Storage): Promise<void> {
   await pause(controlled, { lane: "bulk" }, { until: new Date("2100-01-02T00:00:00Z") });
   await deliverPending(controlled, { now: app.SCHEDULED_FOR, workerId: "old-relay" });
 
+  // Before the erasure below, which pruning must not finish.
+  await populateOffers(storage);
+
   await using tenants = app.tenants(storage, () => failAs("dead"));
   for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
   await pause(tenants, { receiver: "controlled.hooks", target: app.PAUSED_TARGET }, { reason: app.NOTE });
@@ -110,6 +114,37 @@ async function populate(storage: Storage): Promise<void> {
   for (const { worker, report } of heartbeats) {
     const seenAt = JSON.parse(report).kind === "relay" ? app.SCHEDULED_FOR : new Date(Date.now() - 60_000);
     await storage.heartbeats!.write(worker, report, 100 * 365 * 86_400_000, instantOf(seenAt, "the time"));
+  }
+}
+
+/** Leaves its outboxes open, because closing one closes the shared storage. */
+async function populateOffers(storage: Storage): Promise<void> {
+  const withdrawing = app.offers(storage);
+  await withdrawing.transaction((tx) => fire(tx, app.OfferMade({ id: 1, note: "" })));
+  assert.deepEqual(await deliverPending(withdrawing, { workerId: "old-relay" }), { cancelled: 1 });
+
+  // The running handler holds up the erasure. Pruning finishes it, and leaves digests because a caused event remains.
+  const offers = app.offers(storage, async () => {
+    await offers.transaction((tx) => fire(tx, app.ReminderSent({ id: 2, note: app.NOTE })));
+    assert.equal((await erase(offers, { key: "offer-2" })).running, 1);
+  });
+  await attributed(
+    { actor: "seller:2" },
+    () => offers.transaction((tx) => fire(tx, app.OfferMade({ id: 2, note: app.NOTE }))),
+  );
+  assert.deepEqual(await deliverPending(offers, { workerId: "old-relay", limit: 1 }), { succeeded: 1 });
+  await pruneEvents(offers, { olderThan: { days: 20_000 } });
+}
+
+/** Leaves one event that the intake refused, and two of one key that await it. */
+async function fireFromSql(url: string): Promise<void> {
+  const payload = (id: number) => `$json$${JSON.stringify({ id, note: app.NOTE })}$json$`;
+  await using warehouse = app.warehouse(openStorage("postgres", url));
+  await execute("postgres", url, `select owed.fire('stock.counted', ${payload(0)})`);
+  assert.deepEqual(await deliverPending(warehouse, { workerId: "old-relay" }), { dead: 1 });
+  for (const id of [1, 2]) {
+    const options = `key => 'sku-7', dedupe_key => 'stock-${id}', actor => 'user:8'`;
+    await execute("postgres", url, `select owed.fire('stock.changed', ${payload(id)}, ${options})`);
   }
 }
 
@@ -160,6 +195,7 @@ write("libsql.sql", execFileSync("sqlite3", [file.path, ".dump"], { encoding: "u
 
 await using database = await freshDatabase();
 await populate(openStorage("postgres", database.url));
+await fireFromSql(database.url);
 const dump = execFileSync("pg_dump", ["--inserts", "--no-owner", "--no-acl", database.url], { encoding: "utf8" });
 write("postgres.sql", dump.replaceAll(/^(--.*|\\(un)?restrict .*)?\n/gm, ""));
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-export const releases = ["0.1.0", "0.2.0", "0.3.0"] as const;
+export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
 export type Release = typeof releases[number];
 
 /** Whether `release` is `first` or a later one. */

@@ -22,7 +22,7 @@ import {
   showMessage,
 } from "@owed/outbox";
 import * as app from "./app.ts";
-import { type Backend, openStorage, releasedDatabase } from "./databases.ts";
+import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
 import { isSince, type Release } from "./releases.ts";
 
 const twice = (...rows: string[]) => [...rows, ...rows].sort();
@@ -43,7 +43,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
         delivered.push(`${ctx.receiverKey} ${order.id} ${ctx.target}`.trim());
       });
       const rows = async () =>
-        (await storage.findDeliveries({})).filter((row) => !row.receiverKey.startsWith("controlled."));
+        (await storage.findDeliveries({})).filter((row) => !/^(controlled|owed)\./.test(row.receiverKey));
       const states = async () =>
         (await rows()).map((row) => `${row.receiverKey}: ${row.status}, ${row.attempts}`).sort();
       await storage.migrate();
@@ -218,6 +218,71 @@ export function describeStoredData(release: Release, backend: Backend): void {
       await outbox.transaction((tx) => fire(tx, app.UserRegistered({ id: 1, note: "" }), { dedupeKey: "user-1" }));
       await deliverPending(outbox);
       assert.equal(calls, 1);
+    });
+
+    if (!isSince(release, "0.4.0")) return;
+
+    it("keeps a delivery that its receiver cancelled, with the reason, and can replay it", async () => {
+      await using database = await releasedDatabase(release, backend);
+      let calls = 0;
+      await using outbox = app.offers(openStorage(backend, database.url), () => calls++);
+      await outbox.storage.migrate();
+      await deliverPending(outbox);
+      const [row] = await outbox.storage.findDeliveries({ receiverKey: "controlled.remind" });
+      assert.deepEqual([row!.status, calls], ["cancelled", 0]);
+      assert.ok(row!.lastError?.includes(app.NOTE), `${row!.lastError}`);
+      await replayEvents(outbox, [row!.eventId]);
+      assert.deepEqual([await deliverPending(outbox), calls], [{ succeeded: 1 }, 1]);
+    });
+
+    it("finds and erases the caused events of an erasure by the digest of its key", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.offers(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      const { eventId } = (await outbox.storage.findDeliveries({ receiverKey: "controlled.audit" }))[0]!;
+      assert.deepEqual((await erase(outbox, { key: "offer-2", dryRun: true })).causedEventIds, [eventId]);
+      assert.equal((await showEvent(outbox, eventId))!.isErased, undefined);
+      await erase(outbox, { key: "offer-2", includeCaused: true });
+      assert.equal((await showEvent(outbox, eventId))!.isErased, true);
+    });
+
+    if (backend !== "postgres") return;
+
+    it("delivers the events that SQL fired, in order, and keeps their dedupe keys", async () => {
+      await using database = await releasedDatabase(release, backend);
+      const delivered: unknown[] = [];
+      await using outbox = app.warehouse(
+        openStorage(backend, database.url),
+        (stock, ctx) => void delivered.push([stock, ctx.key, ctx.actor]),
+      );
+      await outbox.storage.migrate();
+      const fireSql = (id: number, onDuplicate = "") =>
+        execute(
+          backend,
+          database.url,
+          `select owed.fire(name => 'stock.changed', payload => '${JSON.stringify({ id, note: "" })}', key => 'sku-7',
+            version => 1, dedupe_key => 'stock-${id}', actor => 'user:9' ${onDuplicate})`,
+        );
+      await assert.rejects(fireSql(1), { code: "23505" });
+      await fireSql(2, ", on_duplicate => 'ignore'");
+      await fireSql(3);
+      await deliverPending(outbox);
+      assert.deepEqual(delivered, [
+        [{ id: 1, note: app.NOTE }, "sku-7", "user:8"],
+        [{ id: 2, note: app.NOTE }, "sku-7", "user:8"],
+        [{ id: 3, note: "" }, "sku-7", "user:9"],
+      ]);
+    });
+
+    it("delivers an event that the intake refused, once it is declared and requeued", async () => {
+      await using database = await releasedDatabase(release, backend);
+      const delivered: unknown[] = [];
+      const storage = openStorage(backend, database.url);
+      await using outbox = app.warehouse(storage, (stock) => void delivered.push(stock), "stock.counted");
+      await storage.migrate();
+      await requeueDead(outbox, { receivers: ["owed.fire"] });
+      await deliverPending(outbox);
+      assert.deepEqual(delivered, [{ id: 0, note: app.NOTE }]);
     });
   });
 }
