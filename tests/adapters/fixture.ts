@@ -46,13 +46,12 @@ export interface Fixture<Trx = unknown, Client = unknown> {
 
 export const ormsFolder: string = fileURLToPath(new URL("./orms/", import.meta.url));
 
-/** Installs the ORMs, and writes the code of the README and the guide to `orms/generated`. */
+/** Installs the ORMs, and writes the code of the guide to `orms/generated`. */
 export function installOrms(): void {
   installTools("../tests/adapters/orms");
   mkdirSync(`${ormsFolder}generated`, { recursive: true });
-  const pages = ["README.md", "docs/guides/orms.md"]
-    .map((path) => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8"));
-  for (const [name, code] of guidePrograms(pages.join("\n"))) writeFileSync(`${ormsFolder}generated/${name}`, code);
+  const guide = readFileSync(new URL("../../docs/guides/orms.md", import.meta.url), "utf8");
+  for (const [name, code] of guidePrograms(guide)) writeFileSync(`${ormsFolder}generated/${name}`, code);
 }
 
 /** Installs the ORMs, and generates Prisma's client. Needs Bun. */

@@ -55,21 +55,6 @@ export function ormGuide(): void {
       });
     }
 
-    it("delivers the event of the README's first example", SLOW, async () => {
-      await using database = await freshDatabase();
-      const sql = postgres(database.url, { max: 2 });
-      await using _ = { [Symbol.asyncDispose]: () => sql.end() };
-      await sql`create table orders (id int primary key)`;
-      await postgresStorage(sql).migrate();
-      const example = startProcess("run_guide.ts", {
-        cwd: ormsFolder,
-        args: ["orders"],
-        env: { DATABASE_URL: database.url },
-      });
-      await assertSucceeds(example);
-      assert.deepEqual(example.stdout, ["receipt for order 1"]);
-    });
-
     it("migrates with drizzle-kit, survives its push, and serves the example", SLOW, async () => {
       await using database = await freshDatabase();
       const [cwd, url] = [copyExample(), database.url];

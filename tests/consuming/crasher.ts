@@ -1,7 +1,7 @@
 import { env } from "node:process";
 import { consumer, event, handle, type IncomingMessage, receiveMessage, retryParked, type Storage } from "../../mod.ts";
-import { openStorage } from "../../src/cli/open_storage.ts";
 import { execute } from "../e2e/app.ts";
+import { applicationStorage } from "../support/application_storage.ts";
 
 /** The processing steps at which the consumer can hang, in order. */
 export type Step = "claimed" | "worked" | "failed" | "kept" | "recorded";
@@ -74,7 +74,7 @@ export async function consume(storage: Storage, { site, fails, does, holds }: Or
 }
 
 if (env.CRASHER) {
-  const { storage } = await openStorage();
+  const storage = await applicationStorage();
   console.log((await consume(storage, JSON.parse(env.CRASHER))).join(" "));
   await storage.close();
 }

@@ -72,7 +72,7 @@ describe("an outbox's name", () => {
     await place(eu);
     await deliverPending(eu);
     assert.deepEqual(seen, { durable: "eu", inline: "eu", batch: "eu" });
-    assert.match(JSON.stringify(await checkOutbox(eu)), /`relay requeue --outbox eu`/);
+    assert.match(JSON.stringify(await checkOutbox(eu)), /`owed requeue \S+ --receiver \S+ --outbox eu`/);
   });
 
   it("is in its log records, and not in those of an outbox that its receiver uses", async () => {

@@ -1,7 +1,7 @@
 import type { OpenDatabase } from "../suite/storage/harness.ts";
 import { openLibsqlFile, openLibsqlMemory } from "../suite/outbox/open_libsql.ts";
 import { openMysql } from "../suite/storage/open_mysql.ts";
-import { openPostgres, postgresJs } from "../suite/storage/open_postgres.ts";
+import { openPostgres, urlWithDriver } from "../suite/storage/open_postgres.ts";
 import { postgresUrls } from "../support/databases.ts";
 
 export type BackendName = "Postgres" | "libSQL" | "MySQL";
@@ -24,7 +24,7 @@ async function migrated(opening: Promise<OpenDatabase>): Promise<OpenDatabase> {
 
 /** The backends that need only npm. The storage suites cover differences between Postgres versions. */
 export function backends(): readonly Backend[] {
-  const openOnPostgres = () => migrated(openPostgres(postgresUrls().at(-1)!.url, postgresJs));
+  const openOnPostgres = () => migrated(openPostgres(postgresUrls().at(-1)!.url, urlWithDriver));
   return [
     { name: "Postgres", open: openOnPostgres, openForOne: openOnPostgres },
     { name: "libSQL", open: () => migrated(openLibsqlFile()), openForOne: () => migrated(openLibsqlMemory()) },

@@ -5,15 +5,12 @@
  */
 import process from "node:process";
 import { fire } from "../../mod.ts";
-import { surviveDriverCrashes } from "../../src/cli/crashes.ts";
-import { openStorage } from "../../src/cli/open_storage.ts";
+import { applicationStorage } from "../support/application_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
 
 const MOST_OWED = 60;
-// postgres.js throws from an internal timer when a connection is lost mid-statement.
-using _crashes = surviveDriverCrashes();
-const { storage } = await openStorage();
+const storage = await applicationStorage();
 const outbox = bind(storage);
 const ledger = ledgerOf(storage);
 const owed = owedOn(storage);

@@ -40,7 +40,7 @@ describe("the mutants", () => {
       const candidates = candidateTitles(test);
       for (const { name, titles } of mutants) {
         // Storage patterns select a whole group, after a backend name that is built at run time.
-        const pattern = new RegExp(titles.replace(/^(?:with pg|in a file|by factory) (.*) $/, "^$1$$"));
+        const pattern = new RegExp(titles.replace(/^(?:with pg|in a file|by URL) (.*) $/, "^$1$$"));
         assert.ok(candidates.some((title) => pattern.test(title)), `${name}: no title in ${test} matches "${titles}"`);
       }
     }

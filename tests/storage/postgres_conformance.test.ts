@@ -4,6 +4,6 @@ import { storageSuite } from "../suite/storage/suite.ts";
 import { postgresUrls } from "../support/databases.ts";
 
 for (const server of postgresUrls()) {
-  const harness = onPostgres(server, "postgres.js, prepared, by factory");
+  const harness = onPostgres(server, "postgres.js 4, prepared, by URL");
   describe(harness.name, () => storageSuite(harness));
 }

@@ -4,7 +4,7 @@ import { storageSuite } from "../suite/storage/suite.ts";
 import { postgresUrlsOfOtherDrivers } from "../support/databases.ts";
 
 for (const server of postgresUrlsOfOtherDrivers()) {
-  for (const driver of ["postgres.js, unprepared", "pg"] as const) {
+  for (const driver of ["postgres.js 4, unprepared", "pg"] as const) {
     const harness = onPostgres(server, driver);
     describe(harness.name, () => storageSuite(harness));
   }

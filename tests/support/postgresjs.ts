@@ -3,7 +3,7 @@ import postgres4 from "postgres4";
 
 /** The supported postgres.js versions by label. Tests call both through the same API. */
 export const postgresJsVersions = {
-  "postgres.js": postgres,
+  "postgres.js 3": postgres,
   "postgres.js 4": postgres4 as unknown as typeof postgres,
 };
 export type PostgresJsVersion = keyof typeof postgresJsVersions;
@@ -12,5 +12,5 @@ export const postgresJsDrivers = Object.keys(postgresJsVersions) as PostgresJsVe
 
 /** Maps each version through `make`, keeping the labels. */
 export function ofEachPostgresJs<T>(make: (connect: typeof postgres) => T): Record<PostgresJsVersion, T> {
-  return { "postgres.js": make(postgres), "postgres.js 4": make(postgresJsVersions["postgres.js 4"]) };
+  return { "postgres.js 3": make(postgres), "postgres.js 4": make(postgresJsVersions["postgres.js 4"]) };
 }

@@ -61,7 +61,6 @@ export const FILES: Readonly<Record<Exclude<Suite, "mysql">, readonly string[]>>
     "compatibility/cli_http",
     "consuming/crashing",
     "docs/cli_output",
-    "docs/examples",
     "e2e/",
     "examples/",
   ],
@@ -114,7 +113,7 @@ export const ONLY_UNDER: Readonly<Record<"deno" | "bun", readonly string[]>> = {
     "proof/progress",
     "storage/libsql_conformance",
     "storage/postgres/",
-    "storage/postgresjs4",
+    "storage/postgresjs3",
   ],
 };
 
@@ -126,7 +125,6 @@ export const SLOWEST: readonly string[] = [
   "adapters/orms",
   "brokers/faults/",
   "dashboard/browser",
-  "docs/examples",
   "e2e/ordered",
   "outbox/",
   "publishing/faults",

@@ -1,7 +1,7 @@
 /** Captures the SQL that storage calls hand to a driver, so that tests can explain exactly that. */
 import assert from "node:assert/strict";
 import type { Client, InArgs } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../src/storage/storage.ts";

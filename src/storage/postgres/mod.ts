@@ -3,9 +3,10 @@
  *
  * @example With a URL
  * ```ts no-run
+ * import postgres from "postgres";
  * import { postgresStorage } from "@owed/outbox/postgres";
  *
- * const storage = postgresStorage("postgres://localhost/shop");
+ * const storage = postgresStorage("postgres://localhost/shop", { driver: postgres });
  * ```
  *
  * @module
@@ -21,7 +22,7 @@ import type { PgliteClient } from "./drivers/pglite.ts";
 import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs.ts";
 import { secureSource } from "./connection/secure_source.ts";
 import { isConnectionString } from "./connection/connection_string.ts";
-import { UrlSource } from "./connection/url_source.ts";
+import { type Driver, UrlSource } from "./connection/url_source.ts";
 import { Connections } from "./connection/connections.ts";
 import { MIN_CONNECTIONS } from "./connection/pool_sizes.ts";
 import { DEADLINE_MS } from "../shared/deadline.ts";
@@ -39,8 +40,14 @@ export type {
   PostgresJsTransaction,
 };
 
-/** Options of {@linkcode postgresStorage}. */
-export interface PostgresStorageOptions {
+/** Options of {@linkcode postgresStorage}. `DriverTx` is the transaction type of `driver`. */
+export interface PostgresStorageOptions<DriverTx = unknown> {
+  /**
+   * The postgres.js that opens a URL: the default export of `postgres`, version 3 or 4. `tx.client` is then its
+   * transaction, and accepts the application's `sql.json()` and fragments. Default: the library's own copy,
+   * which is version 3 or 4 depending on the installation.
+   */
+  readonly driver?: (url: string, options: object) => PostgresJsClient<DriverTx>;
   /** The schema that holds the tables. At most 63 bytes; always quoted. Default: `owed`. */
   readonly schema?: string;
   /**
@@ -76,8 +83,8 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  * A client is shared with the application, which must close it. With a URL or a factory, the storage creates and closes
  * its own pools: one for transactions, and small ones with fixed query plans for claims. Prefer those in a relay.
  *
- * A URL is read as the command reads `DATABASE_URL`. The storage connects on first use, with postgres.js, so `tx.client`
- * is that driver's transaction.
+ * A URL is read as the command reads `DATABASE_URL`. The storage connects on first use, with the postgres.js that you
+ * pass as `driver`, and `tx.client` is that driver's transaction.
  *
  * @param source A URL; a postgres.js `Sql`, a `pg` `Pool`, a Bun `SQL`, or a function that makes one; or a `PGlite`.
  * @throws {TypeError} if the source is undefined, or it or an option is invalid. The message never has the password.
@@ -86,10 +93,12 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  * @example A URL from the environment
  * ```ts no-run
  * import process from "node:process";
+ * import postgres from "postgres";
  * import { createOutbox } from "@owed/outbox";
  * import { postgresStorage } from "@owed/outbox/postgres";
  *
- * await using outbox = createOutbox({ storage: postgresStorage(process.env.DATABASE_URL), receivers: [] });
+ * const storage = postgresStorage(process.env.DATABASE_URL, { driver: postgres });
+ * await using outbox = createOutbox({ storage, receivers: [] });
  * await outbox.transaction((tx) => tx.client`insert into orders (id) values (${1})`);
  * ```
  *
@@ -108,21 +117,35 @@ export function postgresStorage<
   // `Url` includes the object, which no value matches, unless the source is a URL. An overload would be simpler, but would
   // stop inference wherever this function is passed as a value.
   Url extends string | undefined | { notUrl: never } = { notUrl: never },
+  DriverTx = unknown,
 >(
   source: Url | PostgresClient<Tx> | PgliteClient<Tx> | ((options: PostgresClientOptions) => PostgresClient<Tx>),
-  options: PostgresStorageOptions = {},
-): Storage<{ notUrl: never } extends Url ? Tx : [Url] extends [never] ? Tx : import("postgres").TransactionSql> {
-  rejectUnknownOptions(options, ["schema", "prepare", "address", "maxConnections"], "make a Postgres storage");
+  options: PostgresStorageOptions<DriverTx> = {},
+): Storage<
+  { notUrl: never } extends Url ? Tx
+    : [Url] extends [never] ? Tx
+    : unknown extends DriverTx ? import("postgres").TransactionSql
+    : NoInfer<DriverTx>
+> {
+  rejectUnknownOptions(
+    options,
+    ["driver", "schema", "prepare", "address", "maxConnections"],
+    "make a Postgres storage",
+  );
   const schema = checkedSchema(options.schema ?? "owed");
-  const { maxConnections, address = null } = options;
+  const { driver, maxConnections, address = null } = options;
   if (maxConnections !== undefined) requireInteger(maxConnections, MIN_CONNECTIONS, 1000, "maxConnections");
   const given = source as Source<never> | string | undefined;
-  const from = given === undefined || typeof given === "string" ? urlSource<never>(given) : secureSource(given);
+  const isUrl = given === undefined || typeof given === "string";
+  if (driver !== undefined && !isUrl) {
+    throw new TypeError("Cannot use driver with a client or a factory, which has its own: remove it, or pass a URL");
+  }
+  const from = isUrl ? urlSource(given, driver as Driver<never> | undefined) : secureSource(given);
   const prepare = options.prepare ?? (from instanceof UrlSource && from.isPooled ? false : null);
   return new PostgresStorage(new Connections(from, prepare, address, DEADLINE_MS, maxConnections), schema);
 }
 
-function urlSource<Tx>(given: string | undefined): UrlSource<Tx> {
+function urlSource<Tx>(given: string | undefined, driver: Driver<Tx> | undefined): UrlSource<Tx> {
   const url = unquoted(given ?? "");
   if (url === "") {
     throw new TypeError(
@@ -138,5 +161,5 @@ function urlSource<Tx>(given: string | undefined): UrlSource<Tx> {
     );
   }
   const warn = (warning: string): void => logger(["storage", "postgres"]).warn("{warning}", { warning });
-  return new UrlSource(url, { name: "the Postgres URL", applicationName: "owed", warn });
+  return new UrlSource(url, { name: "the Postgres URL", applicationName: "owed", warn }, driver);
 }

@@ -2,6 +2,8 @@ import { guard, type GuardState, scopeOf } from "../shared/guard.ts";
 import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
+import { refuseForeignHelpers } from "./drivers/foreign_helpers.ts";
+import { isPostgresJsTransaction } from "./drivers/postgresjs.ts";
 import type { EndWatch } from "./connection/transaction_watch.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
 import type { Statements } from "./statements/statements.ts";
@@ -29,7 +31,8 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     this.#joined = joined;
     this.#statements = statements;
     this.#state = state;
-    this.client = state === null ? joined.handle : guard(joined.handle as object, state) as Tx;
+    const checkArguments = isPostgresJsTransaction(joined.handle) ? refuseForeignHelpers : undefined;
+    this.client = state === null ? joined.handle : guard(joined.handle as object, state, checkArguments) as Tx;
   }
 
   /**

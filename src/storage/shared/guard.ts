@@ -89,16 +89,28 @@ const OBSERVERS: ReadonlySet<PropertyKey> = new Set(["then", "catch", "finally"]
 // deno-lint-ignore ban-types
 type Callable = Function;
 
+/** Throws if the driver would misread the arguments of a call that builds or runs a statement on `client`. */
+export type ArgumentCheck = (client: object, args: readonly unknown[]) => void;
+
+/** An {@linkcode ArgumentCheck} for the items that a postgres.js 4 fragment joins. */
+type ItemCheck = (items: unknown) => void;
+
 /** Returns a proxy of `client` that checks `state` on every method call and tagged template. */
-export function guard<Client extends object>(client: Client, state: GuardState): Client {
+export function guard<Client extends object>(
+  client: Client,
+  state: GuardState,
+  checkArguments?: ArgumentCheck,
+): Client {
   const methods = new Map<PropertyKey, { readonly of: Callable; readonly method: Callable }>();
+  const checkItems: ItemCheck | undefined = checkArguments && ((items) => checkArguments(client, [items]));
   const proxy: Client = new Proxy(client, {
     apply(target, self, args) {
       requireUsable(state);
+      checkArguments?.(target, args);
       // Only tagged templates run SQL; other calls build query fragments.
       if (args[0]?.raw !== undefined) inspect(args[0].join("?"), state);
       if (args.length > 1) reportFragments(args, state);
-      return watchQuery(Reflect.apply(target as unknown as Callable, self, args), state);
+      return watchQuery(Reflect.apply(target as unknown as Callable, self, args), state, false, checkItems);
     },
     get(target, property) {
       const value: unknown = Reflect.get(target, property, target);
@@ -107,18 +119,20 @@ export function guard<Client extends object>(client: Client, state: GuardState):
       if (known?.of === value) return known.method;
       const method = (...args: unknown[]): unknown => {
         requireUsable(state);
+        if (RUNNERS.has(property) || FILES.has(property)) checkArguments?.(target, args);
         if (RUNNERS.has(property)) inspect(args[0], state);
         if (BATCHES.has(property) && Array.isArray(args[0])) args[0].forEach((one) => inspect(one, state));
         // The SQL in a file cannot be inspected.
         if (SCOPES.has(property) || FILES.has(property)) state.foreignSavepoints.wereSet = true;
         if (SCOPES.has(property)) {
-          const scope: unknown = Reflect.apply(value, target, args.map((arg) => guardCallback(arg, state)));
+          const guarded = args.map((arg) => guardCallback(arg, state, checkArguments));
+          const scope: unknown = Reflect.apply(value, target, guarded);
           // With concurrent savepoints, rolling back one destroys the other, which then cannot be rolled back.
           if (isPromise(scope)) state.observer?.entered(scope);
           return state.scopes ? state.scopes.opened(scope) : scope;
         }
         const result: unknown = Reflect.apply(value, target, BATCHES.has(property) ? args.map(withoutGuards) : args);
-        return result === target ? proxy : watchQuery(result, state, FILES.has(property));
+        return result === target ? proxy : watchQuery(result, state, FILES.has(property), checkItems);
       };
       methods.set(property, { of: value, method });
       return method;
@@ -166,13 +180,13 @@ export function inspect(statement: unknown, { foreignSavepoints, observer, diale
 }
 
 /** Wraps a savepoint callback so that its nested handle is guarded too. */
-function guardCallback(argument: unknown, state: GuardState): unknown {
+function guardCallback(argument: unknown, state: GuardState, checkArguments: ArgumentCheck | undefined): unknown {
   if (typeof argument !== "function") return argument;
   const scope = scopeOf(state);
   return (handle: object, ...rest: unknown[]): unknown => {
     const work = async (): Promise<unknown> => {
       try {
-        const result = argument(guard(handle, scope), ...rest);
+        const result = argument(guard(handle, scope, checkArguments), ...rest);
         return await (Array.isArray(result) ? Promise.all(result) : result);
       } catch (error) {
         state.observer?.threw(error);
@@ -218,17 +232,22 @@ class Scope implements ScopeState {
 }
 
 /** Reports a query's rejection, and keeps a lazy query guarded until it starts. */
-function watchQuery(result: unknown, state: GuardState, isLate = false): unknown {
+function watchQuery(result: unknown, state: GuardState, isLate: boolean, checkItems: ItemCheck | undefined): unknown {
   if (!isPromise(result)) return result;
   state.observer?.sent(result);
   // The native `then` does not start a lazy query. Without a `failed` hook, the observer's handler is enough.
   if (state.observer === undefined || state.failed) {
     Promise.prototype.then.call(result, undefined, (error) => state.failed?.(error));
   }
-  return isDirectInstance(result, Promise) ? result : guardLazyQuery(result, state, isLate);
+  return isDirectInstance(result, Promise) ? result : guardLazyQuery(result, state, isLate, checkItems);
 }
 
-function guardLazyQuery<Query extends Promise<unknown>>(query: Query, state: GuardState, isLate: boolean): Query {
+function guardLazyQuery<Query extends Promise<unknown>>(
+  query: Query,
+  state: GuardState,
+  isLate: boolean,
+  checkItems: ItemCheck | undefined,
+): Query {
   const proxy: Query = new Proxy(query, {
     get(target, property) {
       const value: unknown = Reflect.get(target, property, target);
@@ -240,6 +259,7 @@ function guardLazyQuery<Query extends Promise<unknown>>(query: Query, state: Gua
           return Reflect.apply(plain, Promise.reject(new TypeError(state.refusal)), args);
         }
         requireUsable(state);
+        if (property === "join") checkItems?.(args[0]);
         if (STREAMS.has(property)) state.observer?.markUncertain();
         const result: unknown = Reflect.apply(value, target, args);
         if (isLate && isRunning(target)) state.scopes?.opened(target);

@@ -4,6 +4,7 @@ import { MigrationsDiffer } from "../../errors.ts";
 import { realSleep } from "../../util/clock.ts";
 import { logger } from "../../util/log.ts";
 import type { Migration } from "../storage.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const log = logger(["storage"]);
 
@@ -153,7 +154,9 @@ export function requireComplete(
   throw new MigrationsDiffer(
     `Cannot migrate ${existing.label}: migration ${version} "${name}" is not recorded, and the database has its ` +
       `${found} but lacks ${missing.slice(0, 3).join(", ")}${more}. After a partial restore, create what is missing ` +
-      `from "relay migrate --print" and migrate again. If the ${found} is not the outbox's, ${moveAway(existing)}`,
+      `from "${owedCommand("migrate", "--print")}" and migrate again. If the ${found} is not the outbox's, ${
+        moveAway(existing)
+      }`,
   );
 }
 
@@ -201,7 +204,7 @@ export async function retryWhileLocked<R>(
 export function lockTimedOut(label: string, timeoutMs: number, options?: ErrorOptions): Error {
   return new Error(
     `Cannot migrate ${label}: another session has held a lock for ${timeoutMs / 1000} s; ` +
-      `let it finish, or end it, and run "relay migrate" again`,
+      `let it finish, or end it, and run "${owedCommand("migrate")}" again`,
     options,
   );
 }
@@ -209,8 +212,10 @@ export function lockTimedOut(label: string, timeoutMs: number, options?: ErrorOp
 /** The error of a migration that lacks a privilege. `what` completes "this role may not ...". */
 export function privilegeMissing(label: string, account: "role" | "user", what: string, cause: unknown): Error {
   return new Error(
-    `Cannot migrate ${label}: this ${account} may not ${what}; run "relay migrate" as a ${account} that may, ` +
-      `or give the output of "relay migrate --print" to an administrator`,
+    `Cannot migrate ${label}: this ${account} may not ${what}; run "${
+      owedCommand("migrate")
+    }" as a ${account} that may, ` +
+      `or give the output of "${owedCommand("migrate", "--print")}" to an administrator`,
     { cause },
   );
 }

@@ -33,13 +33,13 @@ const byClient = (version: PostgresJsVersion): Way => (url, schema) => {
 };
 
 const ways: Record<string, Way> = {
-  "a factory of postgres.js": byFactory("postgres.js"),
+  "a factory of postgres.js 3": byFactory("postgres.js 3"),
   "a factory of postgres.js 4": byFactory("postgres.js 4"),
   "a factory of pg": (url, schema) => ({
     storage: postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
     close: () => Promise.resolve(),
   }),
-  "a client of postgres.js with prepare: false": byClient("postgres.js"),
+  "a client of postgres.js 3 with prepare: false": byClient("postgres.js 3"),
   "a client of postgres.js 4 with prepare: false": byClient("postgres.js 4"),
   "a pool of pg": (url, schema) => {
     const pool = new Pool({ connectionString: url, max: 4 });

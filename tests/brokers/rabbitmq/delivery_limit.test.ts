@@ -76,7 +76,7 @@ describe("RabbitMQ's delivery limit", () => {
         "kept",
       ]);
       assert.deepEqual(logs.lines("warning", "consuming").map((line) => line.split("run: ")[1]), [
-        `rabbitmqctl set_policy --vhost <vhost> --apply-to queues 'owed-${queue}' '^${queue.replace(".", "\\.")}$' ` +
+        `rabbitmqctl set_policy --apply-to queues 'owed-${queue}' '^${queue.replace(".", "\\.")}$' ` +
         `'{"delivery-limit":2147483647}'`,
       ]);
     });

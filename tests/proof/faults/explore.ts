@@ -1,4 +1,3 @@
-import { surviveDriverCrashes } from "../../../src/cli/crashes.ts";
 import type { BackendName } from "../backends.ts";
 import { Random } from "../random.ts";
 import { Explorer, type Injection } from "./explorer.ts";
@@ -64,8 +63,6 @@ export async function explore(
   { seed, faults = Infinity, onFault }: ExploreOptions,
 ): Promise<Explored> {
   await using stack = new AsyncDisposableStack();
-  // postgres.js throws from an internal timer when a connection is cut mid-statement.
-  using _crashes = surviveDriverCrashes();
   const explorers = await Promise.all(Array.from({ length: WORKERS }, () => Explorer.open(kind)));
   for (const explorer of explorers) stack.use(explorer);
 

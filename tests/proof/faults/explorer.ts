@@ -1,7 +1,7 @@
 import { DatabaseUnreachable } from "../../../mod.ts";
-import { openStorage } from "../../../src/cli/open_storage.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { systemClock } from "../../../src/util/clock.ts";
+import { applicationStorage } from "../../support/application_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { freshMysqlDatabase, queryOnce } from "../../support/mysql.ts";
 import { startProcess } from "../../support/processes.ts";
@@ -48,7 +48,7 @@ export class Explorer implements AsyncDisposable {
   static async open(kind: BackendName): Promise<Explorer> {
     await using stack = new AsyncDisposableStack();
     const { url } = stack.use(await NEW_DATABASE[kind]());
-    const { storage } = await openStorage(url);
+    const storage = await applicationStorage(url);
     stack.defer(() => storage.close());
     await storage.migrate();
     // MySQL's storage refuses DDL in its transactions.

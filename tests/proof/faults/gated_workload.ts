@@ -1,8 +1,8 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
-import { openStorage } from "../../../src/cli/open_storage.ts";
+import postgres from "postgres4";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
+import { applicationStorage } from "../../support/application_storage.ts";
 import { type Phase, postgresWire } from "../../support/postgres_wire.ts";
 import type { BackendName } from "../backends.ts";
 import type { Gate } from "./gate.ts";
@@ -23,7 +23,7 @@ export async function gatedWorkload(
   gate: Gate,
 ): Promise<AsyncDisposable & { readonly workload: Workload }> {
   await using stack = new AsyncDisposableStack();
-  const { storage: direct } = await openStorage(url);
+  const direct = await applicationStorage(url);
   stack.defer(() => direct.close());
   const { storage, begin } = await OPENERS[kind](url, gate, stack);
   const workload = new Workload({ storage, direct, begin });
@@ -39,7 +39,7 @@ async function onPostgres(url: string, gate: Gate, stack: AsyncDisposableStack):
   const wire = stack.use(await postgresWire(url, (sql, phase) => gate.pass(nameOnPostgres(sql), phase)));
   const sql = postgres(wire.url, { max: 1, fetch_types: false, onnotice: () => {} });
   stack.defer(() => sql.end({ timeout: 1 }));
-  const { storage } = await openStorage(wire.url);
+  const storage = await applicationStorage(wire.url);
   return {
     storage,
     begin: async (work) => await sql.begin((client) => work(client)) as Awaited<ReturnType<typeof work>>,

@@ -20,12 +20,30 @@ export const postgresMutants: readonly Mutant[] = [
       "dead delivery that blocks its key",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/storage/postgres/dropped_statements.test.ts", [
+  ...mutantsOf(
+    "src/storage/postgres/drivers/postgresjs3_queries.ts",
+    "tests/storage/postgres/dropped_statements.test.ts",
     [
-      "Postgres: no statement is resent after its transaction ends",
-      "  if (isOnce) (query",
-      "  if (isOnce && prepare === true) (query",
-      "leave no",
+      [
+        "postgres.js 3: no statement is resent after its transaction ends",
+        '  Object.defineProperty(query, "retried", REJECT_ON_RETRY);',
+        "",
+        "is not stored after",
+      ],
+      [
+        "postgres.js 3: COMMIT is not prepared",
+        "if (ENDINGS.has(start)) query.simple();",
+        "if (ENDINGS.has(start)) void query;",
+        "do not prevent a commit",
+      ],
+    ],
+  ),
+  ...mutantsOf("src/storage/postgres/drivers/postgresjs3_queries.ts", "tests/storage/postgres/unawaited.test.ts", [
+    [
+      "postgres.js 3: a COMMIT that rolled back rejects",
+      '  if (start === "commit") rejectIfRolledBack(query);',
+      "",
+      "undoes everything when it fails",
     ],
   ]),
   ...mutantsOf("src/storage/postgres/run_transaction.ts", "tests/storage/postgres/deferred.test.ts", [

@@ -288,12 +288,12 @@ export const ruleMutants: readonly Mutant[] = [
       "with pg acknowledge ",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/storage/postgresjs4_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/storage/postgres_conformance.test.ts", [
     [
       "postgres.js 4: the lock on a delivery is outside of its receiver's savepoint",
       "return await query.values().then((rows) => rows as Row[]);",
       "return await query.values() as Row[];",
-      "by factory acknowledge ",
+      "by URL acknowledge ",
     ],
   ]),
   ...mutantsOf("src/storage/sqlite/acknowledgement.ts", "tests/storage/libsql_conformance.test.ts", [

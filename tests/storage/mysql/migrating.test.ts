@@ -136,7 +136,7 @@ describe("migrating, MySQL", () => {
     await holder.query(`do get_lock(${migrationLock("owed_").text}, 0)`);
     await assert.rejects(
       migratorOn(database.pool, { lockTimeoutMs: 300 }).apply(),
-      /another session has held a lock for 0\.3 s; let it finish, or end it, and run "relay migrate" again/,
+      /another session has held a lock for 0\.3 s; let it finish, or end it, and run "owed migrate \S+" again/,
     );
     assert.match(logs.lines("warning", "storage").join(), /another session is migrating/);
     assert.equal((await migratorOn(database.pool, { prefix: "other_", lockTimeoutMs: 300 }).apply()).length, 1);
@@ -185,7 +185,7 @@ describe("migrating, MySQL", () => {
     await database.query(`grant select on ${database.name}.* to ${database.name}`);
     const migrator = migratorOn(cleanup.adopt(createPool(url.href), (pool) => pool.end()));
     assert.deepEqual(await migrator.pending(), migrator.migrations);
-    await assert.rejects(migrator.apply(), /this user may not run create table .*"relay migrate --print"/);
+    await assert.rejects(migrator.apply(), /this user may not run create table .*"owed migrate \S+ --print"/);
     await migratorOn(database.pool).apply();
     assert.deepEqual(await migrator.pending(), []);
   });

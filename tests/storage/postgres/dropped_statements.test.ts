@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { TransactionSql } from "postgres";
 import { anEvent, range, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { postgresJsDrivers } from "../../support/postgresjs.ts";
 import { drivers, GivenSchema } from "./given.ts";
 
 /** More than there are statements in a transaction: each of them fails once, and is prepared anew. */
@@ -34,6 +36,16 @@ for (const { version, url } of postgresUrls()) {
         assert.ok(names.length > 1);
       });
 
+      it("do not prevent a commit", async () => {
+        await using given = await GivenSchema.migrated(url, driver, 1);
+        await given.storage.transaction(({ client }) => given.note(client, "first"));
+        await given.storage.transaction(async ({ client }) => {
+          await given.note(client, "second");
+          await given.say(client, "deallocate all");
+        });
+        assert.deepEqual(await given.notes(), ["first", "second"]);
+      });
+
       for (const [way, limits] of Object.entries({ "locked first": {}, "written ahead": { success: succeeded } })) {
         it(`leave no success without its work, ${way}`, async () => {
           await using given = await GivenSchema.migrated(url, driver, 1);
@@ -51,6 +63,28 @@ for (const { version, url } of postgresUrls()) {
           const paid = rows.filter(({ status }) => status === "succeeded").map(({ id }) => id);
           assert.deepEqual(paid.sort(), await given.notes());
           assert.ok(paid.length > 1);
+        });
+      }
+    });
+  }
+
+  for (const driver of postgresJsDrivers) {
+    describe(`a dropped statement that is not awaited, Postgres ${version}, ${driver}`, () => {
+      for (const isInSavepoint of [false, true]) {
+        it(`is not stored after its transaction has failed${isInSavepoint ? ", in a savepoint" : ""}`, async () => {
+          await using given = await GivenSchema.migrated(url, driver, 1);
+          const insert = (sql: TransactionSql, note: string) =>
+            sql`insert into ${sql.unsafe(given.table("notes"))} values (${note})`;
+          const insertLate = (sql: TransactionSql) => void insert(sql, "late").catch(() => {});
+          await given.storage.transaction(async ({ client }) => await insert(client as TransactionSql, "first"));
+          await assert.rejects(given.storage.transaction(async ({ client }) => {
+            await given.say(client, "deallocate all");
+            const sql = client as TransactionSql;
+            await (isInSavepoint ? sql.savepoint(insertLate) : insertLate(sql));
+          }));
+          // The connection's next statement waits for any that the driver has sent again.
+          await given.begin((client) => given.say(client, "select 1")).catch(() => {});
+          assert.deepEqual(await given.notes(), ["first"]);
         });
       }
     });

@@ -121,7 +121,8 @@ describe(`failure policy, Postgres ${version}`, () => {
 
   failureSuite<PostgresSite>({
     setups: {
-      "postgres.js": (deadlineMs) => startSite(postgresJs, false, deadlineMs),
+      // Version 4 hides the connection limit until its connect_timeout, so /readyz reports "no reply" there.
+      "postgres.js 3": (deadlineMs) => startSite(postgresJs, false, deadlineMs),
       "shared pg": (deadlineMs) => startSite(pg, true, deadlineMs),
     },
     outages: {

@@ -8,7 +8,7 @@ import { type FreshSchema, freshSchema } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 
 /** The drivers by name. */
-export const drivers = ["postgres.js", "postgres.js 4", "pg"] as const;
+export const drivers = ["postgres.js 3", "postgres.js 4", "pg"] as const;
 export type DriverName = typeof drivers[number];
 
 /** A migrated schema with a table of notes, and a storage on a client of the user's own. */

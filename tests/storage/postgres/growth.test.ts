@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres4";
 import { describeGrowth } from "../../suite/storage/postgres_growth.ts";
 import { succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { GivenSchema } from "./given.ts";
 
-describeGrowth("postgres.js", postgres);
+describeGrowth("postgres.js 4", postgres);
 describeGrowth("pg", (connectionString, options) => new Pool({ connectionString, ...options }));
 
 for (const { version, url } of postgresUrls()) {
   it(`acknowledgements cache their plan only while the table is large, Postgres ${version}`, async () => {
-    await using given = await GivenSchema.migrated(url, "postgres.js", 1);
+    await using given = await GivenSchema.migrated(url, "postgres.js 4", 1);
     const acknowledgeAndCountPlans = async (fired: number) => {
       await given.fire(fired);
       for (const { fence } of await given.claim(10)) {

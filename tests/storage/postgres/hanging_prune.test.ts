@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { createOutbox, event, fire, receiver, runRelay } from "../../../mod.ts";
 import type { StorageOperations } from "../../../src/storage/operations.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
@@ -14,7 +14,7 @@ import { waitFor } from "../../support/wait_for.ts";
 const Placed = event<{ n: number }>("orders.placed");
 // Version 3 never awaits its query for types, whose failure after a cut would end the process.
 const factories = {
-  "postgres.js": (url: string) => (options: object) =>
+  "postgres.js 4": (url: string) => (options: object) =>
     postgres(url, { ...options, onnotice: () => {}, fetch_types: false }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
@@ -30,7 +30,7 @@ function withVerbs<T extends object>(target: T, verbs: Partial<T>): T {
 }
 
 describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
-  for (const driver of ["postgres.js", "pg"] as const) {
+  for (const driver of ["postgres.js 4", "pg"] as const) {
     it(`recovers from a hung prune without overlapping runs, ${driver}`, async () => {
       await using place = await freshSchema(url);
       await using proxy = await tcpProxy(url);

@@ -3,7 +3,8 @@ import { it } from "node:test";
 import { Pool, type PoolClient } from "pg";
 import postgres, { type Sql, type TransactionSql } from "postgres";
 import postgres4, { type TransactionSql as TransactionSql4 } from "postgres4";
-import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { createOutbox } from "../../../mod.ts";
+import { postgresStorage, type PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -31,6 +32,21 @@ it("infers the transaction of version 4 of postgres.js in the same way", async (
   same<Same<ClientOf<typeof made>, TransactionSql4>>();
   assert.equal(given.capabilities.maxTransactions, 2);
   await made.close();
+});
+
+it("infers a URL's transaction from its driver, and assumes version 3 without one", () => {
+  const options: PostgresStorageOptions = { schema: "outbox" };
+  const bare = postgresStorage(url);
+  const withOptions = postgresStorage(url, options);
+  const onVersion3 = postgresStorage(url, { driver: postgres });
+  const onVersion4 = postgresStorage(url as string | undefined, { driver: postgres4, schema: "outbox" });
+  const outbox = createOutbox({ storage: postgresStorage(url, { driver: postgres4 }), receivers: [] });
+  same<Same<ClientOf<typeof bare | typeof withOptions>, TransactionSql>>();
+  same<Same<ClientOf<typeof onVersion3>, TransactionSql>>();
+  same<Same<ClientOf<typeof onVersion4 | typeof outbox.storage>, TransactionSql4>>();
+  // @ts-expect-error: a bare URL does not use version 4
+  const _wrong: Storage<TransactionSql4> = postgresStorage(url);
+  assert.equal(onVersion4.address, bare.address);
 });
 
 it("infers pg's connection from its pool and from a factory", async () => {

@@ -8,7 +8,7 @@ import { GivenSchema } from "./given.ts";
 for (const { version, url } of postgresUrls()) {
   describe(`rows that receivers' transactions hold past their lease, Postgres ${version}`, () => {
     it("a claim for many receivers scans past the rows that a concurrent claim has locked", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js");
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { storage } = given;
       const keys = range(150).map((n) => `r${n}`);
       const events = range(300).map(() => anEvent());
@@ -24,7 +24,7 @@ for (const { version, url } of postgresUrls()) {
 
     for (const others of [0, 1, 20, 70]) {
       it(`do not hide later rows from a single-row claim, with ${others + 1} receivers`, async () => {
-        await using given = await GivenSchema.migrated(url, "postgres.js", 14);
+        await using given = await GivenSchema.migrated(url, "postgres.js 4", 14);
         const { storage } = given;
         const keys = ["stock.reserve", ...Array.from({ length: others }, (_, n) => `other.${n}`)];
         await given.fire(8);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { lockOf } from "../../../src/storage/postgres/identifiers.ts";
 import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
@@ -18,7 +18,7 @@ const { version, url } = postgresUrls().at(-1)!;
 const NEXT_VERSION = migrationsOf("any").length + 1;
 
 const factories = {
-  "postgres.js": (url: string) => (options: object) => postgres(url, { ...options, onnotice: () => {} }),
+  "postgres.js 4": (url: string) => (options: object) => postgres(url, { ...options, onnotice: () => {} }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
 
@@ -43,7 +43,7 @@ for (const [driver, factory] of Object.entries(factories)) {
         await locked.promise;
         await assert.rejects(migrationsIn(place.schema, 300).apply(connections), (error: Error) => {
           assert.match(error.message, /Cannot migrate schema "\w+": another session has held a lock for 0\.3 s/);
-          assert.match(error.message, /let it finish, or end it, and run "relay migrate" again/);
+          assert.match(error.message, /let it finish, or end it, and run "owed migrate \S+" again/);
           return true;
         });
         assert.match(logs.lines("warning", "storage").join("\n"), /waiting for another session that migrates schema/);
@@ -95,7 +95,7 @@ for (const [driver, factory] of Object.entries(factories)) {
         await assert.rejects(migrationsIn(place.schema).apply(connections), (error: Error) => {
           const said = `may not run create table if not exists "${place.schema}".migrations;`;
           assert.ok(error.message.includes(said), error.message);
-          assert.match(error.message, /relay migrate --print/);
+          assert.match(error.message, /owed migrate \S+ --print/);
           return true;
         });
         await assert.rejects(migrationsIn(`${place.schema}_2`).apply(connections), (error: Error) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
@@ -30,7 +30,7 @@ async function pauseAtTheTurns(given: GivenSchema): Promise<void> {
 for (const { version, url } of postgresUrls()) {
   describe(`concurrent ordered claims, Postgres ${version}`, () => {
     it("a claim that another one has overtaken takes nothing, though its row is free", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js", 6);
+      await using given = await GivenSchema.migrated(url, "postgres.js 4", 6);
       const paused = postgres(url, { max: 2, onnotice: () => {}, connection: { application_name: "paused" } });
       const slow = postgresStorage(paused, { schema: given.place.schema });
       const fire = async (tx: Parameters<Storage["append"]>[0], key: string): Promise<string> => {

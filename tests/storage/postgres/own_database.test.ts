@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { createOutbox, event, fire, joinTransaction, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { assertJoinsOwnDatabase, type Shard } from "../../suite/outbox/own_database.ts";
@@ -9,7 +9,7 @@ import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres, startStandby } from "../../support/postgres_server.ts";
 
 const SETUPS: Record<string, (url: string, cleanup: AsyncDisposableStack) => Shard> = {
-  "postgres.js, whose only connection the caller holds": (url, cleanup) => {
+  "postgres.js 4, whose only connection the caller holds": (url, cleanup) => {
     const sql = cleanup.adopt(postgres(url, { max: 1, onnotice: () => {} }), (sql) => sql.end());
     return { storage: postgresStorage(sql), begin: (work) => sql.begin(work) };
   },

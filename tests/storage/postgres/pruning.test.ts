@@ -58,7 +58,7 @@ for (const { version, url } of postgresUrls()) {
   }
 
   it(`rechecks for a blocked key before deleting an event, Postgres ${version}`, async () => {
-    await using given = await GivenSchema.migrated(url, "postgres.js");
+    await using given = await GivenSchema.migrated(url, "postgres.js 4");
     const { storage } = given;
     const id = await firedInVain(storage);
     for (const maxRows of [100, 2]) {
@@ -73,7 +73,7 @@ for (const { version, url } of postgresUrls()) {
   });
 
   it(`a fire whose dedupe key a prune frees between its statements is written, Postgres ${version}`, async () => {
-    await using given = await GivenSchema.migrated(url, "postgres.js");
+    await using given = await GivenSchema.migrated(url, "postgres.js 4");
     const { storage } = given;
     const old = anEvent({ dedupeKey: "k" });
     await storage.transaction((tx) => storage.append(tx, [old], []));
@@ -95,7 +95,7 @@ for (const { version, url } of postgresUrls()) {
   });
 
   it(`skips a locked event without waiting, Postgres ${version}`, async () => {
-    await using given = await GivenSchema.migrated(url, "postgres.js");
+    await using given = await GivenSchema.migrated(url, "postgres.js 4");
     const ids: string[] = [];
     for (const _ of range(3)) ids.push(await paid(given.storage, "ordinary", ["a", "b"]));
     await given.begin(async (client) => {
@@ -115,7 +115,7 @@ for (const { version, url } of postgresUrls()) {
   describe(`bulk pruning, Postgres ${version}`, () => {
     let given: GivenSchema;
     before(async () => {
-      given = await GivenSchema.migrated(url, "postgres.js", 6);
+      given = await GivenSchema.migrated(url, "postgres.js 4", 6);
     });
     after(() => given[Symbol.asyncDispose]());
 
@@ -192,7 +192,7 @@ for (const { version, url } of postgresUrls()) {
     const prunable = (arm: PruneArm) => statements.prunable("", 1, 1, null, null, 1, arm).text;
     let sql: Sql;
     before(async () => {
-      given = await GivenSchema.migrated(url, "postgres.js");
+      given = await GivenSchema.migrated(url, "postgres.js 4");
       statements = statementsOf(given.place.schema);
       sql = postgres(url, { max: 1, onnotice: () => {} });
       const of = (kind: string, days: number, more: string, count: number) => `

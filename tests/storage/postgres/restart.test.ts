@@ -109,7 +109,7 @@ for (const [name, driver] of Object.entries(drivers)) {
 it("ten concurrent runs apply each migration once", async () => {
   const { version } = postgresUrls()[0]!;
   await using server = await startPostgres(version);
-  const storages = Array.from({ length: 10 }, () => drivers["postgres.js"].storage(server.url));
+  const storages = Array.from({ length: 10 }, () => drivers["postgres.js 4"].storage(server.url));
   try {
     const applied = (await Promise.all(storages.map((storage) => storage.migrate()))).flat();
     assert.deepEqual(applied.map(({ version }) => version), storages[0]?.migrations.map(({ version }) => version));

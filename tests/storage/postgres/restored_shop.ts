@@ -23,7 +23,7 @@ type Connect = (url: string) => Driver;
 type Role = "owner" | "relay" | "producer";
 
 export const drivers: Readonly<Record<string, Connect>> = {
-  "postgres.js": postgresJs,
+  "postgres.js 4": postgresJs,
   pg,
   ..."Bun" in globalThis ? { "Bun.sql": bunSql } : {},
 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { expectedOf } from "../../../src/storage/postgres/inspect.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
@@ -10,7 +10,7 @@ import { GivenSchema } from "./given.ts";
 for (const { version, url } of postgresUrls()) {
   describe(`schema inspection, Postgres ${version}`, () => {
     it("the objects parsed from migrations match the migrated schema", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js");
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { sql, schema } = given.place;
       const rows = await sql.unsafe(statementsOf(schema).drawn.text, [schema]).values();
       const drawn = rows.map(([part]) => String(part)).filter((part) => !/ (migrations|notes)/.test(part));
@@ -39,7 +39,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("detects a LISTEN that receives no notifications", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js");
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { schema } = given.place;
       // Notifications do not cross databases, which simulates a pooler that drops them.
       const deaf = new URL(url);

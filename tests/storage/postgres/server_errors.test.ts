@@ -60,7 +60,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("error text is not re-encoded after an unrelated failure", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js");
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { storage } = given;
       await given.fire(3);
       const held = await given.claim();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres, { type TransactionSql } from "postgres";
+import postgres, { type TransactionSql } from "postgres4";
 import { createOutbox, type Duration, event, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { endStalled } from "../../../src/maintenance/stalled_sessions.ts";
@@ -13,7 +13,7 @@ import { GivenSchema } from "./given.ts";
 
 /** Two clients: one whose responses can be dropped, and a healthy one. */
 async function givenTwo(url: string, stack: AsyncDisposableStack) {
-  const given = stack.use(await GivenSchema.migrated(url, "postgres.js"));
+  const given = stack.use(await GivenSchema.migrated(url, "postgres.js 4"));
   const proxy = stack.use(await tcpProxy(given.place.url));
   const sql = stack.adopt(postgres(proxy.url, { max: 2, onnotice: () => {} }), (sql) => sql.end({ timeout: 0 }));
   const frozen = postgresStorage(sql, { schema: given.place.schema });

@@ -9,8 +9,8 @@ import { postgresUrls } from "../../support/databases.ts";
 
 describe("switchover", () => {
   switchoverTests({
-    "postgres.js 3, factory": (url) => postgresJs(url),
-    "postgres.js 3, shared": (url) => postgresJs(url, { isShared: true }),
+    "postgres.js 3, factory": (url) => postgresJs(url, { version: "postgres.js 3" }),
+    "postgres.js 3, shared": (url) => postgresJs(url, { version: "postgres.js 3", isShared: true }),
     "postgres.js 4, factory": (url) => postgresJs(url, { version: "postgres.js 4" }),
     "postgres.js 4, shared": (url) => postgresJs(url, { version: "postgres.js 4", isShared: true }),
     "pg, factory": (url) => ({

@@ -135,7 +135,7 @@ for (const { version, url } of postgresUrls()) {
         await waitFor(async () => (await sql.unsafe(building)).length > 0, { what: "the build to start" });
         await insert(sql, schema, 1, "'c'", "0");
         await sql.unsafe(`select pg_cancel_backend(pid) from (${building}) build`);
-        await assert.rejects(runs.pop()!, /an index build was cancelled; run "relay migrate" again/);
+        await assert.rejects(runs.pop()!, /an index build was cancelled; run "owed migrate \S+" again/);
         runs.push(storage.migrate(), storage.migrate());
       });
       assert.deepEqual((await Promise.all(runs)).flat().map(({ name }) => name), ["target_indexes"]);

@@ -124,9 +124,9 @@ for (const { version, url } of postgresUrls()) {
         assert.equal(await sentBy((sql) => sql`select ${sql`1`}`), 3);
       });
 
-      it("sends one statement to check unawaited queries, unless the driver tracks them", async () => {
+      it("sends no extra statement for an unawaited query", async () => {
         const sent = await sentBy((sql) => Promise.resolve(void sql`select 1`.catch(() => {})));
-        assert.equal(sent, driver === "postgres.js 4" ? 3 : 4);
+        assert.equal(sent, 3);
       });
 
       const commits = async (

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { TransactionSql } from "postgres";
+import { Pool } from "pg";
+import postgres3, { type TransactionSql } from "postgres";
+import postgres4 from "postgres4";
 import { createOutbox, deliverPending, event, fire, receiver, type Storage } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
@@ -30,6 +32,68 @@ it("fires and delivers on a URL, and closes its connections", async () => {
   assert.notEqual((await sessions()).length, 0);
   await outbox.close();
   await waitFor(async () => (await sessions()).length === 0, { what: "the connections to close" });
+});
+
+it("opens a URL with the given driver, and with version 3 by default", async () => {
+  await using database = await freshDatabase();
+  // Only version 4 has `batch`.
+  for (const [driver, isVersion4] of [[undefined, false], [postgres3, false], [postgres4, true]] as const) {
+    const storage = postgresStorage(database.url, driver && { driver: driver as typeof postgres4 });
+    const seen: boolean[] = [];
+    const see = receiver(Placed, "see", async (_order, ctx) => {
+      seen.push("batch" in ((await ctx.transaction()).client as object));
+    });
+    await using outbox = createOutbox({ storage, receivers: [see] });
+    await storage.migrate();
+    await outbox.transaction(async (tx) => {
+      seen.push("batch" in tx.client);
+      await fire(tx, Placed({ id: 1 }));
+    });
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+    assert.deepEqual(seen, [isVersion4, isVersion4]);
+  }
+});
+
+for (const [version, driver] of [[3, postgres3], [4, postgres4]] as const) {
+  it(`applies the URL's session settings to every connection of postgres.js ${version}`, async () => {
+    await using database = await freshDatabase();
+    const clients: ReturnType<typeof postgres4>[] = [];
+    const recording = (url: string, options: object) => {
+      clients.push((driver as typeof postgres4)(url, options));
+      return clients.at(-1)!;
+    };
+    const url = `${database.url}?application_name=shop&options=-c%20lock_timeout%3D7s`;
+    const storage = postgresStorage(url, { driver: recording as typeof postgres4 });
+    // The first client only checks the driver, and is closed already.
+    clients.length = 0;
+    await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "ignore", () => {})] });
+    await storage.migrate();
+    await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+
+    const sessions = await Promise.all(clients.map(async (sql) => {
+      const [settings] = await sql`select current_setting('application_name'), current_setting('lock_timeout'),
+        current_setting('enable_sort')`.values();
+      return settings!.join();
+    }));
+    // The relay's pools turn sorting off; the work pool does not.
+    assert.deepEqual(new Set(sessions), new Set(["shop,7s,on", "shop,7s,off"]));
+  });
+}
+
+it("refuses a driver that is not postgres.js, or that cannot apply the URL's settings", () => {
+  const url = "postgres://shop:secret@127.0.0.1:1/shop";
+  for (const driver of [Pool, postgres4(url), { default: postgres4 }, "postgres", null]) {
+    assert.throws(() => postgresStorage(url, { driver: driver as never }), {
+      name: "TypeError",
+      message: /^Cannot use this driver: expected postgres.js itself/,
+    });
+  }
+  assert.throws(() => postgresStorage(postgres4(url), { driver: postgres4 }), /remove it, or pass a URL/);
+  assert.throws(
+    () => postgresStorage(`${url}?channel_binding=require`, { driver: postgres3 }),
+    /Cannot enforce channel_binding .* install postgres.js 4/,
+  );
 });
 
 it("knows its address and size before it connects, and stays closed", async () => {

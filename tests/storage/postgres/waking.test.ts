@@ -13,7 +13,7 @@ const { url } = postgresUrls()[0]!;
 
 /** Each way to be connected, with what has to be closed. */
 const ways: Record<string, (schema: string) => { storage: Storage; end(): Promise<unknown> }> = {
-  "a client of postgres.js": (schema) => {
+  "a client of postgres.js 3": (schema) => {
     const sql = postgres(url, { max: 2, onnotice: () => {} });
     return { storage: postgresStorage(sql, { schema }), end: () => sql.end() };
   },
@@ -21,7 +21,7 @@ const ways: Record<string, (schema: string) => { storage: Storage; end(): Promis
     const pool = new Pool({ connectionString: url, max: 2 });
     return { storage: postgresStorage(pool, { schema }), end: () => pool.end() };
   },
-  "a factory of postgres.js": (schema) => ({
+  "a factory of postgres.js 3": (schema) => ({
     storage: postgresStorage((options) => postgres(url, { ...options, onnotice: () => {} }), { schema }),
     end: () => Promise.resolve(),
   }),

@@ -1,7 +1,7 @@
 import type { PostgresUrl } from "../../support/databases.ts";
 import { startPgbouncer } from "../../support/pgbouncer.ts";
 import type { Skip, StorageHarness } from "./harness.ts";
-import { openPostgres, postgresJs } from "./open_postgres.ts";
+import { openPostgres, urlWithDriver } from "./open_postgres.ts";
 
 /** The pooler reserves a session only for a transaction, so LISTEN loses its session at once. */
 const unheard = "behind a pooler in transaction mode LISTEN hears nothing: ";
@@ -78,7 +78,7 @@ export function behindPgbouncer({ version, url }: PostgresUrl, skip: readonly Sk
     async open() {
       // Refused options would be a warning in the log of whichever case is the first to claim.
       const pooler = await startPgbouncer(url, "extra_float_digits, options");
-      const database = await openPostgres(url, () => postgresJs(pooler.url, { max: 8, prepare: false }));
+      const database = await openPostgres(url, () => urlWithDriver(pooler.url, { max: 8, prepare: false }));
       return {
         ...database,
         [Symbol.asyncDispose]: async () => {

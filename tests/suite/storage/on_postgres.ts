@@ -1,14 +1,14 @@
 import type { PostgresUrl } from "../../support/databases.ts";
 import type { StorageHarness } from "./harness.ts";
-import { bunSql, type Driver, openPostgres, pg, postgresJs } from "./open_postgres.ts";
+import { bareUrl, bunSql, type Driver, openPostgres, pg, postgresJs, urlWithDriver } from "./open_postgres.ts";
 
 /** Driver configurations by label. */
 const DRIVERS = {
-  "postgres.js, prepared, by factory": (url: string) => postgresJs(url, { max: 8 }),
-  "postgres.js, unprepared": (url: string) => postgresJs(url, { max: 8, prepare: false, isShared: true }),
-  "postgres.js 4, prepared, by factory": (url: string) => postgresJs(url, { max: 8, version: "postgres.js 4" }),
-  "postgres.js 4, unprepared": (url: string) =>
-    postgresJs(url, { max: 8, prepare: false, isShared: true, version: "postgres.js 4" }),
+  "postgres.js 4, prepared, by URL": (url: string) => urlWithDriver(url, { max: 8 }),
+  "postgres.js 4, unprepared": (url: string) => postgresJs(url, { max: 8, prepare: false, isShared: true }),
+  "postgres.js 3, prepared, by bare URL": (url: string) => bareUrl(url, { max: 8 }),
+  "postgres.js 3, unprepared": (url: string) =>
+    postgresJs(url, { max: 8, prepare: false, isShared: true, version: "postgres.js 3" }),
   pg,
   "Bun.sql, prepared, by factory": bunSql,
   "Bun.sql, prepared": (url: string) => bunSql(url, { isShared: true }),
@@ -18,6 +18,6 @@ const DRIVERS = {
 /** A server, and one of the ways to connect to it. */
 export function onPostgres({ version, url }: PostgresUrl, driver: keyof typeof DRIVERS): StorageHarness {
   const open = () => openPostgres(url, DRIVERS[driver]);
-  const isSecondary = driver !== "postgres.js, prepared, by factory";
+  const isSecondary = driver !== "postgres.js 4, prepared, by URL";
   return { name: `Postgres ${version} with ${driver}`, open, writesSuccessAhead: true, isSecondary };
 }

@@ -41,7 +41,7 @@ interface PostgresJsOptions {
 /** postgres.js. The storage creates its own clients unless `isShared` is set. */
 export function postgresJs(
   url: string,
-  { isShared = false, max = 4, prepare = true, version = "postgres.js" }: PostgresJsOptions = {},
+  { isShared = false, max = 4, prepare = true, version = "postgres.js 4" }: PostgresJsOptions = {},
 ): Driver {
   const postgres = postgresJsVersions[version];
   const quiet = { onnotice: () => {} };
@@ -56,6 +56,20 @@ export function postgresJs(
     execute: async (tx, text) => await (tx as TransactionSql).unsafe(text),
     begin: async <R>(work: (client: unknown) => Promise<R>) => (await sql.begin(work)) as R,
     end: () => sql.end({ timeout: 1 }),
+  };
+}
+
+/** postgres.js 4 as the guides teach it: the storage gets a URL and the user's driver. */
+export function urlWithDriver(url: string, { max = 4, prepare = true } = {}): Driver {
+  const options = { driver: postgresJsVersions["postgres.js 4"], ...(prepare ? {} : { prepare }) };
+  return { ...postgresJs(url, { max, prepare }), storage: (schema) => postgresStorage(url, { ...options, schema }) };
+}
+
+/** A URL without a driver, which the storage opens with its own postgres.js 3. The user has that version too. */
+export function bareUrl(url: string, { max = 4 } = {}): Driver {
+  return {
+    ...postgresJs(url, { max, version: "postgres.js 3" }),
+    storage: (schema) => postgresStorage(url, { schema }),
   };
 }
 

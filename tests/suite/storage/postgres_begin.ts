@@ -15,7 +15,7 @@ const BEGIN = "begin isolation level read committed";
 const LIMITS = { timeoutMs: 60_000, success: { kind: "succeeded" } } as const;
 
 const clients = {
-  "postgres.js": (url: string) => postgresJsVersions["postgres.js"](url, { max: 1, prepare: false }),
+  "postgres.js 3": (url: string) => postgresJsVersions["postgres.js 3"](url, { max: 1, prepare: false }),
   "postgres.js 4": (url: string) => postgresJsVersions["postgres.js 4"](url, { max: 1, prepare: false }),
   pg: (url: string) => new Pool({ connectionString: url, max: 1 }),
 };

@@ -288,7 +288,7 @@ export function outageSuite(driver: Driver): void {
       ({ category, rawMessage }) => `${category.join(".")} ${rawMessage}`,
     );
     // A receiver that timed out has failed, and each recorded failure logs its own line.
-    const failed = [...byCause.keys()].filter((cause) => cause.includes("failed delivery"));
+    const failed = [...byCause.keys()].filter((cause) => cause.includes("failed to handle"));
     const [recorded] = await given.place.sql.unsafe(
       `select sum(attempts - 1)::int as failures from ${given.table("every_delivery")}`,
     );
@@ -321,7 +321,9 @@ export function outageSuite(driver: Driver): void {
     const connections = new Connections<unknown>(factory as never, null, null);
     const failing = { name: "fails", text: "select 1 / $1::int" };
     try {
-      await connections.hot("look", { name: "works", text: "select $1::int" }, [1]);
+      // Opening a pool may call the factory more than once, so count from when both are open.
+      await connections.hot("look", failing, [1]);
+      await connections.cold("look", failing, [1]);
       const before = made.length;
       for (let times = 0; times < 5; times++) {
         await assert.rejects(connections.hot("look", failing, [0]), (error) => codeOf(error) === "22012");

@@ -132,7 +132,7 @@ export function describePools(driver: string, connect: Connect): void {
           calls++;
           await ctx.transaction();
           // The other drivers wait for one of their connections themselves, and report no refusal.
-          if (driver === "pg" || driver === "postgres.js") {
+          if (driver === "pg" || driver === "postgres.js 3") {
             await waitFor(() => warnings().length === 1, { what: "one warning" });
           }
         })]);

@@ -337,8 +337,15 @@ export class Connections<Tx> {
           `pass its options on to the driver`,
       );
     }
-    if (runsUserStatements) this.#workDriver = made;
-    return client;
+    if (!runsUserStatements) return client;
+    this.#workDriver = made;
+    if (!client.reusesStatementNames) return client;
+    // Finding a pooler turns off prepared statements, but only for connections that have yet to open.
+    const afterPoolerCheck = async (): Promise<Client<Tx>> => {
+      if (await makesNewClients(factory, made)) await this.#relayPools!.detectPooler();
+      return client;
+    };
+    return { ...deferredClient(client.max, client.address, afterPoolerCheck), end: client.end };
   }
 
   /** Only the work pool waits for its first connection; the relay pools fall back to it. */
@@ -397,6 +404,14 @@ interface TransactionOptions {
   readonly isCallerError?: (error: unknown) => boolean;
   /** Whether COMMIT is queued behind another statement. */
   readonly isCommitWaiting?: () => boolean;
+}
+
+/** A factory may return the same client each time. Closing a temporary client would then close the work pool. */
+async function makesNewClients<Tx>(factory: Factory<Tx>, made: unknown): Promise<boolean> {
+  const another = factory({ max: 1, onnotice: logNotice });
+  if (another === made) return false;
+  await settlesWithin(another.end(), POOL_CLOSE_TIMEOUT_MS);
+  return true;
 }
 
 function never(): boolean {

@@ -99,6 +99,21 @@ export class RelayPools<Tx> {
     return await this.#run(statement, parameters, "synchronous");
   }
 
+  /** Calls `onUnpinned` if the server is a pooler. Uses a temporary connection, since the caller may never claim. */
+  async detectPooler(): Promise<void> {
+    if (this.#isChecked || !this.#isPinned) return;
+    const client = this.#options.make({ max: 1, options: PINNED });
+    try {
+      const [row] = await withDeadline(client.run(CHECK_PINNED, [], false), this.#options.deadlineMs);
+      if (row?.[0] !== "off") this.#unpin(undefined);
+    } catch (error) {
+      if (!isStartupOptionError(error) && !isPreparedElsewhere(error)) throw error;
+      this.#unpin(error);
+    } finally {
+      await settlesWithin(client.end(2), POOL_CLOSE_TIMEOUT_MS);
+    }
+  }
+
   /** Also secures a connection for renewals and settlements before the first receiver can take the server's last. */
   async #checkPinned(): Promise<void> {
     const [row] = await this.#run(CHECK_PINNED, [], "synchronous");

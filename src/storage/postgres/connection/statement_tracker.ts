@@ -18,9 +18,8 @@ const CHANGE =
   /^\s*(?:with\b[^]*?\b)?((?:insert\s+into|delete\s+from|merge\s+into|(?<!\b(?:for|key)\s+)update(?!\s+set\b)|truncate|call|copy)\b(?:\s+\w+)?)/i;
 
 /**
- * Detects failed or unawaited statements in one transaction. postgres.js 3 ignores the result of COMMIT, which is
- * ROLLBACK if the transaction was aborted. It also misses statements that fail after their scope has ended, and
- * failures of its own savepoint statements.
+ * Detects failed or unawaited statements in one transaction. The drivers miss statements that fail after their scope
+ * has ended, and postgres.js 3 also misses failures of its own savepoint statements.
  */
 export class StatementTracker implements StatementObserver {
   readonly timeouts: SessionTimeouts = new SessionTimeouts();

@@ -277,7 +277,6 @@ function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
   const values = keyOf("args") ?? keyOf("values") ?? "args";
   const textOf = (query: Query): string => {
     const parts = query[strings];
-    // Our own statements hold a read-once object.
     if (!Array.isArray(parts)) return typeof parts === "string" ? parts : "";
     return parts.reduce((text: string, part: string, index: number) => {
       if (index === 0) return part;

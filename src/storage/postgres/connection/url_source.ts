@@ -1,8 +1,9 @@
 import { readVariable } from "../../../util/environment.ts";
 import { completesWithin } from "../../../util/timeout.ts";
+import { isBunSql } from "../drivers/bun_sql.ts";
 import type { Factory } from "../drivers/detect.ts";
 import { codeOf } from "../drivers/errors.ts";
-import type { PostgresJsClient } from "../drivers/postgresjs.ts";
+import { adaptPostgresJs, isPostgresJsClient, type PostgresJsClient } from "../drivers/postgresjs.ts";
 import { type ConnectionConfig, parseConnectionString } from "./connection_string.ts";
 import { ConnectionSettingError } from "./parameters.ts";
 import { securedFactories } from "./secure_source.ts";
@@ -18,7 +19,10 @@ export interface UrlOrigin {
   readonly warn: (warning: string) => void;
 }
 
-/** Connects to the database of a connection string with postgres.js, which it imports on demand. */
+/** The default export of postgres.js. Its own types lack the lists of hosts and ports that it accepts. */
+export type Driver<Tx> = (url: string, options: object) => PostgresJsClient<Tx>;
+
+/** Connects to the database of a connection string, with the application's postgres.js or one imported on demand. */
 export class UrlSource<Tx> {
   /** The servers and the database, without secrets. */
   readonly address: string;
@@ -26,61 +30,97 @@ export class UrlSource<Tx> {
   readonly isPooled: boolean;
   readonly #config: ConnectionConfig;
   readonly #origin: UrlOrigin;
+  readonly #driver: Driver<Tx> | undefined;
   #loading: Promise<Factory<Tx>> | undefined;
 
-  /** @throws {ConnectionSettingError} naming the parameter or variable to change */
-  constructor(text: string, origin: UrlOrigin) {
+  /**
+   * @throws {ConnectionSettingError} naming the parameter or variable to change
+   * @throws {TypeError} if `driver` is not postgres.js
+   */
+  constructor(text: string, origin: UrlOrigin, driver?: Driver<Tx>) {
     this.#config = parseConnectionString(text, readVariable, origin.name);
     this.#origin = origin;
+    this.#driver = driver;
     this.address = addressOf(this.#config.options);
     this.isPooled = this.#config.options.prepare === false;
+    if (driver !== undefined) this.#checkDriver(driver);
     for (const warning of this.#config.warnings) origin.warn(warning);
   }
 
   /** Returns the client factory. Connects only if `probesTls` is set and TLS is optional. */
   load(probesTls = true): Promise<Factory<Tx>> {
-    return this.#loading ??= factoryOf(this.#config, this.#origin, probesTls);
+    return this.#loading ??= this.#createFactory(probesTls);
   }
-}
 
-async function factoryOf<Tx>(
-  { options: config, extra }: ConnectionConfig,
-  origin: UrlOrigin,
-  probesTls: boolean,
-): Promise<Factory<Tx>> {
-  // Receivers get this driver's transactions, so it stays version 3 unless that cannot honour the string: it has no
-  // authentication requirements, and retries forever when all of several hosts are down.
-  const restrictsAuth = config.channel_binding === "require" || config.require_auth !== undefined;
-  const postgres = await importDriver<Tx>(restrictsAuth || config.host.length > 1, origin);
-  let { ssl } = config;
-  const connect = ({ max, options }: Parameters<Factory<Tx>>[0]): PostgresJsClient<Tx> => {
-    const sql = postgres(`postgres:///?${new URLSearchParams(extra)}`, {
-      ...config,
+  /** Reports a wrong driver at startup. */
+  #checkDriver(driver: Driver<Tx>): void {
+    const isClass = typeof driver === "function" && /^class\b/.test(Function.prototype.toString.call(driver));
+    const client = typeof driver === "function" && !isClass ? this.#createClient(driver, { max: 1 }) : undefined;
+    if (!isPostgresJsClient(client) || isBunSql(client)) {
+      throw new TypeError(
+        'Cannot use this driver: expected postgres.js itself, from `import postgres from "postgres"`. ' +
+          "To use a client, pg or Bun.sql, pass the client or a factory in place of the URL",
+      );
+    }
+    // The trial client has sent nothing, but version 4 opens connections at once if the URL sets `min`.
+    client.end().catch(() => {});
+    this.#requireAuthSupport(client);
+  }
+
+  async #createFactory(probesTls: boolean): Promise<Factory<Tx>> {
+    const config = this.#config.options;
+    // Receivers get this driver's transactions, and version 4 writes dates differently. So the default stays version 3
+    // unless that cannot honour the string: it has no authentication requirements, and retries forever when all of
+    // several hosts are down.
+    const driver = this.#driver ??
+      await importDriver<Tx>(restrictsAuth(config) || config.host.length > 1, this.#origin);
+    let { ssl } = config;
+    const connect = (pool: PoolOptions): PostgresJsClient<Tx> => {
+      const client = this.#createClient(driver, pool, ssl);
+      // A package manager's override can replace the alias with version 3.
+      this.#requireAuthSupport(client);
+      return client;
+    };
+    if (probesTls && ssl === "prefer" && await refusesTls(connect({ max: 1, options: "" }))) {
+      this.#origin.warn("the server refuses this login over TLS; connecting without TLS, as sslmode=prefer allows");
+      ssl = false;
+    }
+    securedFactories.add(connect);
+    return connect;
+  }
+
+  #createClient(
+    driver: Driver<Tx>,
+    { max, options }: PoolOptions,
+    ssl = this.#config.options.ssl,
+  ): PostgresJsClient<Tx> {
+    // The driver's versions disagree on whether the URL or the `connection` option wins, so only the URL has session
+    // settings. `configureClient` appends a relay pool's start-up options to those of the URL.
+    const settings = new URLSearchParams({ application_name: this.#origin.applicationName, ...this.#config.extra });
+    return driver(`postgres:///?${settings}`, {
+      ...this.#config.options,
       ssl,
       max,
       // Receivers may send arrays, for which the driver has to know the types; the relay's own statements send none.
       fetch_types: options === undefined,
-      connection: { application_name: origin.applicationName, ...(options === undefined ? {} : { options }) },
       onnotice: () => {},
     });
-    // A package manager's override can replace the alias with version 3, which would ignore both options.
-    if (restrictsAuth && !("channel_binding" in sql.options)) {
-      throw new ConnectionSettingError(
-        `Cannot enforce channel_binding or require_auth for ${origin.name}: install postgres.js 4`,
-      );
-    }
-    return sql;
-  };
-  if (probesTls && ssl === "prefer" && await refusesTls(connect({ max: 1, options: "" }))) {
-    origin.warn("the server refuses this login over TLS; connecting without TLS, as sslmode=prefer allows");
-    ssl = false;
   }
-  securedFactories.add(connect);
-  return connect;
+
+  /** Version 3 would silently ignore both settings. */
+  #requireAuthSupport(client: Pick<PostgresJsClient<Tx>, "options">): void {
+    if (!restrictsAuth(this.#config.options) || "channel_binding" in client.options) return;
+    throw new ConnectionSettingError(
+      `Cannot enforce channel_binding or require_auth for ${this.#origin.name}: install postgres.js 4`,
+    );
+  }
 }
 
-/** The driver's own types lack the lists of hosts and ports that it accepts. */
-type Driver<Tx> = (url: string, options: object) => PostgresJsClient<Tx>;
+type PoolOptions = Parameters<Factory<unknown>>[0];
+
+function restrictsAuth({ channel_binding, require_auth }: ConnectionConfig["options"]): boolean {
+  return channel_binding === "require" || require_auth !== undefined;
+}
 
 async function importDriver<Tx>(needsVersion4: boolean, origin: UrlOrigin): Promise<Driver<Tx>> {
   // Bundlers include an import with a literal name, and tolerate a missing package inside `try`.
@@ -95,12 +135,13 @@ async function importDriver<Tx>(needsVersion4: boolean, origin: UrlOrigin): Prom
 /** With a `hostnossl` rule, a server offers TLS and then refuses the login. libpq falls back; the driver does not. */
 async function refusesTls<Tx>(sql: PostgresJsClient<Tx>): Promise<boolean> {
   let isRefused = false;
-  const login = Promise.resolve(sql.unsafe("select 1")).then(() => {}, (error) => {
+  const client = adaptPostgresJs(sql);
+  const login = client.run({ name: "owed_login", text: "select 1" }, [], null).then(() => {}, (error) => {
     // The first real connection reports any other error.
     isRefused = codeOf(error) === "28000" && /pg_hba\.conf.*SSL/.test(error.message);
   });
   await completesWithin(login, PROBE_TIMEOUT_MS);
-  await sql.end({ timeout: 0 });
+  await client.end(0);
   return isRefused;
 }
 

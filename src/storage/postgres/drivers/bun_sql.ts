@@ -99,6 +99,7 @@ export function adaptBunSql<Tx>(sql: BunSqlClient<Tx>): Client<Tx> {
   return {
     max,
     address: addressOf(options),
+    reusesStatementNames: options.prepare !== false,
     run: (statement, parameters, prepare) => run(sql, planned(sql, statement, prepare), parameters),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotify, onListen, signal) => listen(sql, channel, onNotify, onListen, signal),

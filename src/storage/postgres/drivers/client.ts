@@ -91,6 +91,11 @@ export interface Client<Tx> extends Session {
   readonly max: number;
   /** The database address, without the password. */
   readonly address: string;
+  /**
+   * Whether its connections give different prepared statements the same name. A pooler that does not track prepared
+   * statements would then run one connection's statement in place of another's, without an error.
+   */
+  readonly reusesStatementNames?: boolean;
   /** If the driver can, it closes a connection that has not responded after `timeoutMs`, which frees its slot. */
   run(
     statement: Statement,

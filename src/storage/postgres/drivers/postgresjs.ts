@@ -1,5 +1,5 @@
 import { realSleep } from "../../../util/clock.ts";
-import { codeOf, isAborted, Uncommitted } from "./errors.ts";
+import { codeOf, Uncommitted } from "./errors.ts";
 import { settlesWithin } from "../connection/timers.ts";
 import { ConnectionState, watchCloses } from "./connection_state.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type Statement,
   withoutSecret,
 } from "./client.ts";
+import { patchQueries, preventResend, protectTransaction } from "./postgresjs3_queries.ts";
 import { StrandedQueries } from "./stranded_queries.ts";
 
 /** A postgres.js query, which runs when awaited. */
@@ -123,8 +124,7 @@ export function configurePostgresJs(
   };
   // Covers the driver's own statements: a prepared SAVEPOINT also fails behind a pooler.
   if (prepare === false) options.prepare = false;
-  // Version 3 fetches array types on each new connection, and a failure there cannot be caught. Version 4 ignores the
-  // option and fetches only types that our statements never return.
+  // Version 3 fetches array types on each new connection, which our statements do not need. Version 4 ignores this.
   if (!runsUserStatements) options.fetch_types = false;
   if (startup === undefined) return;
   const given = options.connection?.["options"];
@@ -140,40 +140,18 @@ const UNPREPARED = { prepare: false };
  */
 const UNPIPELINED = { prepare: false, onexecute: () => false };
 
-/**
- * Statement text that can be read only once. If the session has lost a prepared statement (`deallocate all`, a pooler),
- * version 3 resends it after everything sent since. After COMMIT, that would store an event without its change, or a
- * success without its work. So the second read returns invalid SQL.
- */
-class SentOnce {
-  readonly length = 1;
-  #text: string;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  get 0(): string {
-    const text = this.#text;
-    this.#text = "not again";
-    return text;
-  }
-}
-
 async function run(
   sql: Pick<PostgresJsTransaction, "unsafe">,
   statement: Statement,
   parameters: readonly Parameter[],
   prepare: Prepare,
   unprepared: { prepare: boolean } = UNPREPARED,
-  isOnce = false,
-  stranded?: StrandedQueries,
+  watch?: (query: PromiseLike<unknown>) => void,
 ): Promise<readonly Row[]> {
   // Prepared, postgres.js pipelines; unprepared, each statement with parameters costs a second trip to describe it.
   // It reads the parameters and the options, and keeps neither.
   const query = sql.unsafe(statement.text, parameters as Parameter[], prepare === false ? unprepared : PREPARED);
-  if (isOnce) (query as { strings?: unknown }).strings = new SentOnce(statement.text);
-  stranded?.watch(query.values());
+  watch?.(query.values());
   // `then` starts the query now; `await` would start it a microtask later. Version 4 could send a following SAVEPOINT
   // first, and rolling that back would release this statement's lock.
   return await query.values().then((rows) => rows as Row[]);
@@ -200,7 +178,6 @@ const RELEASE: Statement = { name: "owed_release", text: "release savepoint s0" 
 class PostgresJsJoined<Tx> implements Begun<Tx> {
   readonly handle: Tx;
   readonly sendsAtOnce = true;
-  readonly confirm: (() => Promise<void>) | null;
   readonly release = () => this.run(RELEASE, [], false);
   readonly cut = null;
   readonly #state: ConnectionState;
@@ -209,20 +186,20 @@ class PostgresJsJoined<Tx> implements Begun<Tx> {
   constructor(handle: Tx, state: ConnectionState, stranded?: StrandedQueries) {
     this.#stranded = stranded;
     this.handle = handle;
-    // Version 4 checks the result of COMMIT itself.
-    this.confirm = isOfVersion4(handle) ? null : () => confirm(handle as PostgresJsTransaction, state);
     this.#state = state;
   }
 
   async run(statement: Statement, parameters: readonly Parameter[], prepare: Prepare): Promise<readonly Row[]> {
     this.#state.check();
     try {
-      // Version 4 resends statements only outside transactions.
-      const isOnce = this.confirm !== null;
       const sql = this.handle as PostgresJsTransaction;
-      const result = run(sql, statement, parameters, prepare, UNPREPARED, isOnce, this.#stranded);
-      // It also rejects queued statements itself when the connection is lost.
-      return await (isOnce ? Promise.race([result, this.#state.lost]) : result);
+      // Version 4 resends statements only outside transactions, and rejects queued ones when the connection is lost.
+      if (isOfVersion4(this.handle)) return await run(sql, statement, parameters, prepare);
+      const result = run(sql, statement, parameters, prepare, UNPREPARED, (query) => {
+        preventResend(query);
+        this.#stranded?.watch(query);
+      });
+      return await Promise.race([result, this.#state.lost]);
     } catch (error) {
       // Version 4 rejects statements after the transaction ends; version 3 relies on the server-side mark.
       if (codeOf(error) !== "UNSAFE_TRANSACTION") throw error;
@@ -281,7 +258,10 @@ export function joinPostgresJs<Tx>(handle: Tx): Joined<Tx> {
 /** Adapts a postgres.js client. */
 export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
   const options = sql.options as Options;
-  if (!isOfVersion4(sql)) watchCloses(sql.options);
+  if (!isOfVersion4(sql)) {
+    patchQueries(sql);
+    watchCloses(sql.options);
+  }
   return {
     max: Number(options.max ?? 10),
     address: addressOf(options),
@@ -361,6 +341,7 @@ async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<Tx>) => 
   try {
     const done = await released(sql, (handle) =>
       state.keep(async () => {
+        if (!isOfVersion4(handle)) protectTransaction(handle as PostgresJsTransaction);
         const result = await work(new PostgresJsJoined(withOptions(withoutEndMethods(handle), sql), state));
         isDone = true;
         return result;
@@ -384,18 +365,6 @@ async function released<Tx, R>(sql: PostgresJsClient<Tx>, callback: (handle: Tx)
   } finally {
     calling = undefined;
   }
-}
-
-function confirm(sql: PostgresJsTransaction, state: ConnectionState): Promise<void> {
-  const request = async () => {
-    state.check();
-    await sql.unsafe("select 1", [], { prepare: false });
-  };
-  const whole = Promise.race([request(), state.lost]).catch((error) => {
-    throw isAborted(error) ? new Uncommitted() : error;
-  });
-  whole.catch(() => {});
-  return whole;
 }
 
 async function listen<Tx>(

@@ -4,6 +4,7 @@ import type { Migration } from "../../storage.ts";
 import type { Parameter, Row } from "../drivers/client.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { quoted } from "../identifiers.ts";
+import { owedCommand } from "../../../util/command_line.ts";
 
 const log = logger(["storage", "postgres"]);
 
@@ -84,7 +85,7 @@ export async function buildIndexesConcurrently(
     if (!CANCELLED.includes(codeOf(cause))) throw cause;
     throw new Error(
       `Cannot migrate schema "${schema}": an index build was cancelled; ` +
-        `run "relay migrate" again, in a session without a statement_timeout or lock_timeout`,
+        `run "${owedCommand("migrate")}" again, in a session without a statement_timeout or lock_timeout`,
       { cause },
     );
   }
