@@ -1,5 +1,5 @@
 /**
- * The `relay` command: delivers an application's events, applies migrations, and inspects and repairs the outbox.
+ * The `owed` command: delivers an application's events, applies migrations, and inspects and repairs the outbox.
  *
  * ```sh
  * deno run -A @owed/outbox/relay ./outbox.ts            # until SIGTERM or SIGINT
@@ -9,7 +9,7 @@
  * ```
  *
  * The application's module exports, as `outbox` or by default, either an outbox or a function that creates one from a
- * storage. `DATABASE_URL` selects that storage. See `relay --help`.
+ * storage. `DATABASE_URL` selects that storage. See `owed --help`.
  *
  * @module
  */

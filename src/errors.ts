@@ -1,4 +1,5 @@
 import { shareErrorClasses } from "./util/copies.ts";
+import { owedCommand } from "./util/command_line.ts";
 
 /** A validation issue in the Standard Schema format. */
 export interface SchemaIssue {
@@ -116,7 +117,7 @@ export class MigrationsMissing extends Error {
     const are = missing.length === 1 ? `migration ${list} is` : `migrations ${list} are`;
     super(
       `Cannot use the ${name} database at ${address}: ${are} missing; ` +
-        `run "owed migrate" with the path of your outbox's module, or call storage.migrate()`,
+        `run "${owedCommand("migrate")}", or call storage.migrate()`,
     );
     this.missing = missing.map(({ version, name }) => ({ version, name }));
   }

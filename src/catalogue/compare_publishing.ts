@@ -3,6 +3,7 @@ import type { Catalogue, CataloguedEvent, CataloguedPublishing } from "./catalog
 import { compareSchemas } from "./compare_schemas.ts";
 import type { JsonSchema } from "./payload_schema.ts";
 import { type BreakingChange, changeOf } from "./rules.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 /** An event with its publishers. */
 export interface Published {
@@ -85,7 +86,9 @@ function changesOfVersions(before: Published, after: Published): BreakingChange[
           "remove a field",
           "",
           `version ${old.version} is no longer published to "${old.broker}" under topic "${old.topic}"`,
-          "stop reading it, confirm that no consumer does (relay catalogue --seen), then stop publishing it",
+          `stop reading it, confirm that no consumer does (${
+            owedCommand("catalogue", "--seen")
+          }), then stop publishing it`,
         )
         : changeOf(name, "rename a field", "", `its topic "${old.topic}" is now "${elsewhere.topic}"`, BOTH_TOPICS),
     );

@@ -37,9 +37,9 @@ export function extractCommonOptions(args: readonly string[]): CommonOptions {
   }
   const isMissing = (value: string) => value === "" || value.startsWith("--");
   if (envFiles.some(isMissing)) {
-    throw new UsageError("--env-file needs a path, as in --env-file .env; see relay --help");
+    throw new UsageError("--env-file needs a path, as in --env-file .env; see owed --help");
   }
-  if (outboxes.some(isMissing)) throw new UsageError("--outbox needs a name, as in --outbox eu; see relay --help");
+  if (outboxes.some(isMissing)) throw new UsageError("--outbox needs a name, as in --outbox eu; see owed --help");
   line.push(...rest);
   return found;
 }
@@ -62,13 +62,13 @@ export function parseArguments(typed: readonly string[]): Arguments {
   const subcommands = subcommandsIn(usage);
   if (subcommands.length > 0 && isBareWord(line[1]) && !subcommands.includes(line[1])) {
     const hint = didYouMean(line[1], subcommands);
-    throw new UsageError(`${line[0]} has no command ${JSON.stringify(line[1])}${hint}; see relay ${line[0]} --help`);
+    throw new UsageError(`${line[0]} has no command ${JSON.stringify(line[1])}${hint}; see owed ${line[0]} --help`);
   }
   // The parser looks shells up in a plain object, so inherited names such as "constructor" would match.
   if (line[0] === "completion" && (line[1] ?? "") in {}) {
-    throw new UsageError(`There is no shell ${JSON.stringify(line[1])}; see relay --help`);
+    throw new UsageError(`There is no shell ${JSON.stringify(line[1])}; see owed --help`);
   }
-  const read = runCommandLine(anyCommand, "relay", line, {
+  const read = runCommandLine(anyCommand, "owed", line, {
     version: { value: VERSION, option: { names: ["--version"] }, onShow: show },
     help: { option: { names: ["-h", "--help"] }, onShow: show },
     completion: { command: true, onShow: show },
@@ -84,9 +84,9 @@ Every command accepts --env-file PATH, which loads variables from a file. \
 APP may also export an object of outboxes by name: run, migrate, check and status cover them all, and \
 --outbox NAME chooses one for any command.`,
     examples: examples(
-      ["relay ./shop/outbox.ts", "deliver until stopped; see relay run --help"],
-      ["relay migrate ./shop/outbox.ts", "before a release"],
-      ["relay status ./shop/outbox.ts", "what is owed, and for how long"],
+      ["owed ./shop/outbox.ts", "deliver until stopped; see owed run --help"],
+      ["owed migrate ./shop/outbox.ts", "before a release"],
+      ["owed status ./shop/outbox.ts", "what is owed, and for how long"],
     ),
     footer: message`Exit codes: ${text(exitCodeMeanings.map(([code, meaning]) => `${code} ${meaning}`).join(", "))}.`,
     colors: hasColors(process.stdout),
@@ -101,7 +101,7 @@ APP may also export an object of outboxes by name: run, migrate, check and statu
       if (isImplicit && !typed[0]?.startsWith("-") && isBareWord(args[1]) && !commandNames.includes(args[1])) {
         throw unknownCommand(args[1]);
       }
-      const page = commandNames.includes(line[0] ?? "") && line[0] !== "completion" ? `relay ${line[0]}` : "relay";
+      const page = commandNames.includes(line[0] ?? "") && line[0] !== "completion" ? `owed ${line[0]}` : "owed";
       throw new UsageError(
         `${detail.replace(/[.!]$/, "")}${suggestionFor(error, line[0], args[0])}; see ${page} --help`,
       );
@@ -109,7 +109,7 @@ APP may also export an object of outboxes by name: run, migrate, check and statu
   }) as Arguments;
   // The parser ignores an APP placed before the command, which would then run on the wrong application.
   if ("command" in read && read.command !== line[0]) {
-    throw new UsageError(`${read.command} is a command and comes first: relay ${read.command} ...; see relay --help`);
+    throw new UsageError(`${read.command} is a command and comes first: owed ${read.command} ...; see owed --help`);
   }
   return read;
 }
@@ -134,7 +134,7 @@ function unknownCommand(word: string): UsageError {
     ? ' (did you mean the command "resume"?)'
     : didYouMean(word, commandNames, "the command ");
   return new UsageError(
-    `There is no command "${word}"${hint}; see relay --help`,
+    `There is no command "${word}"${hint}; see owed --help`,
   );
 }
 

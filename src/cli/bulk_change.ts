@@ -108,5 +108,5 @@ async function untilStopped<T>(work: (stop: AbortSignal) => Promise<T>): Promise
 }
 
 function reportForcedExit(signal: string): void {
-  printNotice(`relay: exiting immediately on a second signal (${signal}); completed changes are kept`);
+  printNotice(`owed: exiting immediately on a second signal (${signal}); completed changes are kept`);
 }

@@ -49,7 +49,7 @@ export async function confirm<Result>(
 export function reportShortfall(preview: Preview | undefined, changed: number): void {
   if (preview === undefined || changed >= preview.size) return;
   const skipped = `${preview.size - changed} of the ${preview.size} previewed`;
-  printNotice(`relay: skipped ${skipped}: changed since the preview, locked, or not reached`);
+  printNotice(`owed: skipped ${skipped}: changed since the preview, locked, or not reached`);
 }
 
 /** Reads one line. Returns an empty string on Ctrl-D or Ctrl-C. */

@@ -24,7 +24,7 @@ export function surviveDriverCrashes(): Disposable {
       return;
     }
     const detail = isError(error) && error.stack !== undefined ? error.stack : String(error);
-    printNotice(`relay: uncaught error: ${redactSecrets(detail)}`.split("\n"));
+    printNotice(`owed: uncaught error: ${redactSecrets(detail)}`.split("\n"));
     process.exit(exitCodes.failed);
   };
   process.on("uncaughtException", handle);

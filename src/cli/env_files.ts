@@ -29,7 +29,7 @@ export function warnOfUnusedDatabase(): void {
   const path = fileNamingDatabase();
   if (path === undefined) return;
   printNotice(
-    `relay: warning: ${path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
+    `owed: warning: ${path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
       `--env-file ${path} to use that one, or set DATABASE_URL=file:${DEFAULT_FILE}`,
   );
 }
@@ -39,7 +39,7 @@ export function warnOfUnloadedUrl(): void {
   const path = readVariable("DATABASE_URL") ? undefined : fileNamingDatabase();
   if (path === undefined) return;
   printNotice(
-    `relay: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
+    `owed: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
   );
 }
 
@@ -65,7 +65,7 @@ function loadNamedFiles(paths: readonly string[]): void {
     if (!current) {
       process.env[name] = value;
     } else if (current !== value && SELECTS_DATABASE.test(name)) {
-      printNotice(`relay: warning: ${name} is already set, so its value in --env-file is ignored`);
+      printNotice(`owed: warning: ${name} is already set, so its value in --env-file is ignored`);
     }
   }
 }
@@ -82,7 +82,7 @@ function readNamedFile(path: string): EnvFile {
   }
   // The line itself may hold a secret.
   for (const line of file.malformedLines) {
-    printNotice(`relay: warning: ignored line ${line} of ${path}: expected NAME=value, with matching quotes if any`);
+    printNotice(`owed: warning: ignored line ${line} of ${path}: expected NAME=value, with matching quotes if any`);
   }
   return file;
 }
@@ -101,9 +101,9 @@ function loadBunFiles(): void {
   const ignored = setsDatabase ? [] : added.filter((name) => SELECTS_DATABASE.test(name));
   const loaded = added.filter((name) => !ignored.includes(name));
   for (const name of loaded) process.env[name] = variables[name];
-  if (loaded.length > 0) printNotice(`relay: loaded ${loaded.join(", ")} from .env files`);
+  if (loaded.length > 0) printNotice(`owed: loaded ${loaded.join(", ")} from .env files`);
   if (ignored.length > 0) {
-    printNotice(`relay: ignored ${ignored.join(", ")} in .env files to keep the current database; see --env-file`);
+    printNotice(`owed: ignored ${ignored.join(", ")} in .env files to keep the current database; see --env-file`);
   }
 }
 
@@ -114,7 +114,7 @@ function environmentOfBun(): Record<string, string> {
   const { stdout } = spawnSync(process.execPath, ["--eval", script], { encoding: "utf8", env: process.env });
   const [line] = /^\["environment",[^\n]*/m.exec(stdout ?? "") ?? [];
   if (line !== undefined) return JSON.parse(line)[1];
-  printNotice("relay: warning: Bun could not load the .env files; name one with --env-file");
+  printNotice("owed: warning: Bun could not load the .env files; name one with --env-file");
   return {};
 }
 

@@ -11,7 +11,7 @@ const log = logger(["relay"]);
 export const DEFAULT_PORT = 6933;
 const DEFAULT_HOST = "127.0.0.1";
 
-/** The HTTP options of `relay run`. */
+/** The HTTP options of `owed run`. */
 export interface HttpArguments {
   readonly port: number | undefined;
   readonly host: string | undefined;

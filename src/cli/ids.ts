@@ -94,6 +94,6 @@ async function allOf(named: readonly string[], kind: IdKind): Promise<string[]> 
   const ids = named.filter((id) => id !== STANDARD_INPUT).map(normalized);
   if (ids.length === named.length) return ids;
   const read = await parseIdList(stripVTControlCharacters(decodeText(await buffer(process.stdin))), kind);
-  if (read.length === 0) printNotice("relay: the standard input has no ids");
+  if (read.length === 0) printNotice("owed: the standard input has no ids");
   return [...ids, ...read];
 }

@@ -8,7 +8,7 @@ import {
   type TextFormatter,
 } from "@logtape/logtape";
 import { escapeControls, escapedLines, escapeEachLine } from "../util/escape.ts";
-import { isLoggingSetUp } from "../util/log.ts";
+import { isLoggingSetUp, markConfigAsStderr } from "../util/log.ts";
 import { UsageError } from "./exit_codes.ts";
 import { hasColors, isTerminal, printVerbatimNotice } from "./output.ts";
 import process from "node:process";
@@ -39,6 +39,7 @@ export async function configureLogging(level: LogLevel | null): Promise<void> {
       { category: ["logtape", "meta"], lowestLevel: "warning", parentSinks: "override", sinks: ["stderr"] },
     ],
   });
+  markConfigAsStderr();
 }
 
 function formatter(): TextFormatter {

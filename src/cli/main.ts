@@ -6,7 +6,7 @@ import { loadEnvFiles } from "./env_files.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
-import { setInvocation } from "./open_app.ts";
+import { setCommonOptions } from "./open_app.ts";
 import { printVerbatim } from "./output.ts";
 
 /**
@@ -20,7 +20,7 @@ export async function main(args: readonly string[], app?: unknown): Promise<numb
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
     const { envFiles, outboxes, line } = extractCommonOptions(args);
-    setInvocation(app, outboxes);
+    setCommonOptions(app, outboxes, envFiles);
     if (line[0] !== "completion") loadEnvFiles(envFiles);
     logLevel(); // validates OWED_LOG before any work starts
     return await execute(line);

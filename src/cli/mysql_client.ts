@@ -26,7 +26,7 @@ export async function mysqlTarget(text: string, probesTls: boolean): Promise<Mys
   const driver = await loadDriver(address);
   let { ssl } = options;
   if (probesTls && isTlsOptional && await lacksTls(driver, options)) {
-    printNotice("relay: the server has no TLS; connecting without it, as ssl-mode=PREFERRED allows");
+    printNotice("owed: the server has no TLS; connecting without it, as ssl-mode=PREFERRED allows");
     ssl = undefined;
   }
   const connect: PoolFactory = (limits) => {

@@ -15,6 +15,7 @@ import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
 import process from "node:process";
+import { MODULE_PLACEHOLDER, setInvocation } from "../util/command_line.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
@@ -62,11 +63,14 @@ export interface AppRequest {
 let builtIn: unknown;
 /** The names given with `--outbox`. */
 let wanted: readonly string[] = [];
+/** The paths given with `--env-file`. */
+let envFiles: readonly string[] = [];
 
-/** Sets the application to use when the command line names none, and the outboxes that the command line chooses. */
-export function setInvocation(app: unknown, outboxes: readonly string[]): void {
+/** Sets the application to use when the command line names none, and the options that every command takes. */
+export function setCommonOptions(app: unknown, outboxes: readonly string[], files: readonly string[]): void {
   builtIn = app;
   wanted = [...new Set(outboxes)];
+  envFiles = files;
 }
 
 /**
@@ -85,18 +89,19 @@ export async function openApp(request: AppRequest): Promise<App> {
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
 export async function openApps(
-  { app, fallback, receivers = [], isOffline }: AppRequest,
+  { app: named, fallback, receivers = [], isOffline }: AppRequest,
   needsOne = false,
 ): Promise<Apps> {
+  const app = withoutPlaceholder(named);
   const open = (): Promise<OpenedStorage> => openStorage(process.env.DATABASE_URL, !isOffline);
   const isBuiltIn = app === undefined && builtIn !== undefined;
+  const usesTables = app === undefined && !isBuiltIn && (fallback === "tables" || fallback === "new tables");
+  setInvocation({ module: app === undefined ? null : printableModule(app), hasDeclarations: !usesTables, envFiles });
   if (app === undefined && !isBuiltIn) {
     if (wanted.length > 0) {
       throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
     }
-    if (fallback === "tables" || fallback === "new tables") {
-      return alone(await openTables(await open(), receivers, fallback === "new tables"));
-    }
+    if (usesTables) return alone(await openTables(await open(), receivers, fallback === "new tables"));
     return alone(await openExample(await open(), fallback !== "example"));
   }
   const name = app ?? "this relay's application";
@@ -117,9 +122,22 @@ export async function openApps(
   const opened = await open();
   // Without this notice, a variable missing in production would run a healthy relay on an empty database.
   if (opened.isDefault) {
-    printNotice(`relay: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
+    printNotice(`owed: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
   }
   return alone(appOf(requireOutbox(await build(exported, opened.storage, name), name), name, opened, "own"));
+}
+
+/** An application's own process prints commands with a placeholder. An entry point with a built-in one fills it in. */
+function withoutPlaceholder(app: string | undefined): string | undefined {
+  if (app !== MODULE_PLACEHOLDER) return app;
+  if (builtIn !== undefined) return undefined;
+  throw new UsageError(`Replace ${app} with the path of the module that exports your outbox, such as ./outbox.ts`);
+}
+
+/** A module's URL may hold a token, in its user name or its query. */
+function printableModule(app: string): string {
+  if (isUrl(app)) return /\/\/[^/]*@|\?/.test(app) ? MODULE_PLACEHOLDER : app;
+  return app.startsWith("-") ? `./${app}` : app;
 }
 
 function alone(app: App): Apps {
@@ -172,7 +190,7 @@ async function openExample(opened: OpenedStorage, defaultDatabaseOnly: boolean):
   }
   const exported = await load(exampleShop(), name);
   await configureLogging(logLevel());
-  printNotice(`relay: no application named; this is ${name}, on ${describeDatabase(opened)}`);
+  printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
   // deno-lint-ignore ban-types -- the shop exports one
   return appOf(requireOutbox(await build(exported as Function, opened.storage, name), name), name, opened, "example");
 }
@@ -187,7 +205,7 @@ async function openTables(opened: OpenedStorage, receivers: readonly string[], m
     );
   }
   await configureLogging(logLevel());
-  printNotice(`relay: no application named; on the tables of ${describeDatabase(opened)}`);
+  printNotice(`owed: no application named; on the tables of ${describeDatabase(opened)}`);
   const outbox = createOutbox({ storage: opened.storage, receivers: [...new Set(receivers)].map(placeholderReceiver) });
   return appOf(outbox, opened.address, opened, "tables");
 }
@@ -243,15 +261,19 @@ function exampleShop(): string {
 }
 
 // A scheme needs at least two letters, so that C:\shop\outbox.ts is a path.
+function isUrl(app: string): boolean {
+  return /^[a-z][a-z+.-]+:/i.test(app);
+}
+
 function urlOf(app: string): string {
-  if (/^[a-z][a-z+.-]+:/i.test(app)) return app;
+  if (isUrl(app)) return app;
   const path = resolve(process.cwd(), app);
   if (existsSync(path)) return pathToFileURL(path).href;
   throw new UsageError(
     `Cannot load the application "${app}"${
       didYouMean(app, commandNames, "the command ")
     }: there is no file ${path}; name the module that exports its outbox, ` +
-      `or see relay --help for the commands`,
+      `or see owed --help for the commands`,
   );
 }
 

@@ -79,7 +79,7 @@ async function open(url: string): Promise<Storage> {
 }
 
 async function openPostgres(text: string, probesTls: boolean): Promise<OpenedStorage> {
-  const warn = (warning: string): void => printNotice(`relay: ${warning}`);
+  const warn = (warning: string): void => printNotice(`owed: ${warning}`);
   const source = new UrlSource(text, { name: "DATABASE_URL", applicationName: "owed relay", warn });
   const { address, isPooled } = source;
   const connect = await source.load(probesTls);

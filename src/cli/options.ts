@@ -1,4 +1,4 @@
-import { commandLine, type Message, message, optionName } from "@optique/core/message";
+import { commandLine, type Message, message } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import type { Parser } from "@optique/core/parser";
 import { argument, option } from "@optique/core/primitives";
@@ -19,7 +19,7 @@ export function appArgument(
     // Misplaced commands and ids must not parse as paths. A module with such a name can be written "./status".
     parse: (input) =>
       commandNames.includes(input)
-        ? { success: false, error: message`${input} is a command and comes first: ${commandLine(`relay ${input}`)}` }
+        ? { success: false, error: message`${input} is a command and comes first: ${commandLine(`owed ${input}`)}` }
         : (isUuid(input) || isDeliveryId(input)) && !isOther(input)
         ? {
           success: false,
@@ -124,7 +124,7 @@ export function dryRunOption(): Parser<"sync", boolean, unknown> {
 /** The shared `--yes` option. */
 export function yesOption(): Parser<"sync", boolean, unknown> {
   return option("--yes", {
-    description: message`Skip confirmation. Required without a terminal, except with ${optionName("--dry-run")}.`,
+    description: message`Skip confirmation. Without a terminal, a command that would ask fails without this.`,
   });
 }
 

@@ -25,7 +25,7 @@ export class ProgressLine implements Disposable {
     if (now < this.#next) return;
     this.#next = now + (this.#isTerminal ? REDRAW_MS : LOG_INTERVAL_MS);
     const line = `${done}${total === undefined ? "" : ` of ${total}`} ${this.#what}${detail ? `, ${detail}` : ""}`;
-    if (!this.#isTerminal) return printNotice(`relay: ${line}`);
+    if (!this.#isTerminal) return printNotice(`owed: ${line}`);
     this.#drawn = true;
     process.stderr.write(`\r\x1b[K${line}`);
   }

@@ -12,7 +12,7 @@ import { currentOutboxName } from "../util/outbox_name.ts";
 export function reportFailure(thrown: unknown): number {
   const error = withConnectionAdvice(thrown);
   const name = currentOutboxName();
-  printNotice(`relay: ${name === undefined ? "" : `[${name}] `}${formatError(error)}`);
+  printNotice(`owed: ${name === undefined ? "" : `[${name}] `}${formatError(error)}`);
   const stack = stackOf(error);
   if (stack !== undefined) logger(["cli"]).debug("{stack}", { stack: redactSecrets(stack) });
   return exitCodeOf(error);

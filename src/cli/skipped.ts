@@ -1,7 +1,7 @@
 import type { Skipped, SkipReason } from "../operations/recover/skipped.ts";
 import { printResult } from "./command.ts";
 import { type Lines, pluralize } from "./output.ts";
-import { relayCommand } from "../util/outbox_name.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const ID = ["id", "ids"] as const;
 const EVENT = ["event", "events"] as const;
@@ -11,13 +11,13 @@ const REASONS: Readonly<Record<SkipReason, readonly [one: string, many: string, 
   notFound: [...ID, "not found"],
   undeclared: [...EVENT, "erased, or not declared by the application"],
   noReceiver: [...EVENT, "no selected durable receiver listens"],
-  running: [...DELIVERY, "running now"],
-  pending: [...DELIVERY, "still owed"],
-  failed: [...DELIVERY, "awaiting a retry"],
+  running: [...DELIVERY, "claimed and running now"],
+  pending: [...DELIVERY, "still pending"],
+  failed: [...DELIVERY, "failed and awaiting a retry"],
   succeeded: [...DELIVERY, "already succeeded"],
   dead: [...DELIVERY, "already dead"],
-  orphaned: [...DELIVERY, "orphaned; restore with relay replay"],
-  cancelled: [...DELIVERY, "cancelled; restore with relay replay"],
+  orphaned: [...DELIVERY, "orphaned"],
+  cancelled: [...DELIVERY, "cancelled"],
   notWaiting: [...DELIVERY, "due already, scheduled, outside the filters or limit, or not reached"],
   excluded: [...DELIVERY, "outside the filters or limit, locked, or not reached"],
 };
@@ -32,8 +32,13 @@ export async function printChange(
   const counts = Object.entries(skipped).filter(([, count]) => count > 0);
   const lines = counts.map(([reason, count]) => {
     const [one, many, why] = REASONS[reason as SkipReason];
-    return `Skipped ${pluralize(count, one, many)}: ${why.replace("relay replay", relayCommand("replay"))}.`;
+    return `Skipped ${pluralize(count, one, many)}: ${why}${restoreHint(reason)}.`;
   });
   const document = counts.length === 0 ? result : { ...result, skipped: Object.fromEntries(counts) };
   await printResult(json, document, (width) => [summary(width), lines].flat());
+}
+
+function restoreHint(reason: string): string {
+  if (reason !== "orphaned" && reason !== "cancelled") return "";
+  return `; to restore by id, pass the ids to "${owedCommand("replay", ["--delivery-id", "-"], "--yes")}"`;
 }

@@ -102,10 +102,10 @@ function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   if (completedAt !== null) return [...entries, { at: completedAt, text: `${who} ${status} (${spent})`, details }];
   if (status === "claimed") {
     const age = formatAge((now.getTime() - claimedAt!.getTime()) / 1000);
-    return [...entries, { at: claimedAt!, text: `${who} running for ${age} by ${claimedBy} (${spent})`, details }];
+    return [...entries, { at: claimedAt!, text: `${who} claimed for ${age} by ${claimedBy} (${spent})`, details }];
   }
   // The last entry of an owed delivery is its next attempt.
-  const what = status === "failed" ? "awaits a retry" : status;
+  const what = status === "failed" ? "failed and awaits a retry" : status;
   const why = delivery.waiting ? [`waiting: ${delivery.waiting.message}`] : [];
   return [...entries, {
     at: delivery.availableAt,

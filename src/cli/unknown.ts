@@ -26,7 +26,7 @@ export async function warnUnknownIds(
 function report(unknown: readonly string[], what: string): void {
   if (unknown.length === 0) return;
   const more = unknown.length > MAX_LISTED_IDS ? ` and ${unknown.length - MAX_LISTED_IDS} more` : "";
-  printNotice(`relay: no ${what} found with id ${unknown.slice(0, MAX_LISTED_IDS).join(", ")}${more}`);
+  printNotice(`owed: no ${what} found with id ${unknown.slice(0, MAX_LISTED_IDS).join(", ")}${more}`);
 }
 
 /**
@@ -70,7 +70,7 @@ export async function warnUnknownNames(
 
 function hint(what: string, name: string, known: readonly string[]): void {
   if (known.includes(name)) return;
-  printNotice(`relay: unknown ${what} "${name}"${didYouMean(name, known)}`);
+  printNotice(`owed: unknown ${what} "${name}"${didYouMean(name, known)}`);
 }
 
 function namesIn({ outbox, kind }: App): Promise<KnownNames> {

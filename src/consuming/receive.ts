@@ -18,7 +18,7 @@ import {
   runHandler,
   serverLimitMs,
 } from "./execute.ts";
-import { callOnDead, type ConsumeOutcome, report } from "./report.ts";
+import { callOnDead, type ConsumeOutcome, type FailureDetails, report, reportUnprocessed } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement, unreadable } from "./decide_inbox_settlement.ts";
 import { startAttempt } from "./inbox_attempt.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
@@ -133,7 +133,7 @@ async function storeUnprocessed(
   consumer: BoundConsumer,
   row: KeptMessage,
   decision: FailureSettlement,
-  details: { readonly reason?: string; readonly error?: unknown } = {},
+  details: FailureDetails = {},
 ): Promise<ConsumeOutcome> {
   const { storage: { inbox }, policy: { maxAttempts }, clock } = consumer;
   const attempts = decision.counted ? 1 : 0;
@@ -141,13 +141,13 @@ async function storeUnprocessed(
     const { wait, error, failure } = decision;
     const isStored = await inbox.park(row, { attempts, maxAttempts, wait, error, failure }, clock.now());
     if (!isStored) return report(consumer, "duplicate", row);
-    return report(consumer, "parked", row, { ...details, failure, ...(decision.counted && { attempt: 1 }) });
+    return reportUnprocessed(consumer, row, decision, details);
   }
   const { reason, error, failure } = decision;
   if (!await inbox.bury(row, { attempts, maxAttempts, reason, error, failure }, clock.now())) {
     return report(consumer, "duplicate", row);
   }
-  report(consumer, "dead", row, { reason, error: details.error, failure });
+  reportUnprocessed(consumer, row, decision, details);
   await callOnDead(consumer, row, decision, attempts, details.error);
   return "dead";
 }

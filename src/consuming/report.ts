@@ -1,10 +1,11 @@
-import { errorClass, formatErrorDetail, withCause } from "../retry/error_text.ts";
+import { errorClass, withCause } from "../retry/error_text.ts";
+import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
-import type { NewFailure } from "../storage/failures.ts";
 import type { InboxMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { FailureSettlement } from "./decide_inbox_settlement.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["consuming"]);
 
@@ -20,38 +21,76 @@ const log = logger(["consuming"]);
  */
 export type ConsumeOutcome = "processed" | "duplicate" | "stale" | "ignored" | "parked" | "dead";
 
-const LEVELS = {
-  processed: "debug",
-  duplicate: "info",
-  stale: "info",
-  ignored: "info",
-  parked: "warn",
-  dead: "error",
-} as const;
+type Message = Pick<InboxMessage, "messageId" | "topic">;
 
-/** Logs and counts a recorded outcome. Never logs the payload. */
+/** Why a message was not processed. */
+export interface FailureDetails {
+  readonly reason?: string;
+  readonly error?: unknown;
+  readonly attempt?: number;
+}
+
+/** Logs and counts an outcome that needs no attention. */
 export function report(
   consumer: BoundConsumer,
-  outcome: ConsumeOutcome,
-  { messageId, topic }: Pick<InboxMessage, "messageId" | "topic">,
-  details: {
-    readonly reason?: string;
-    readonly error?: unknown;
-    readonly failure?: NewFailure | undefined;
-    readonly attempt?: number;
-  } = {},
+  outcome: Exclude<ConsumeOutcome, FailureSettlement["kind"]>,
+  { messageId, topic }: Message,
 ): ConsumeOutcome {
-  const { reason, error, failure, attempt } = details;
-  const parts = { consumer: consumer.name, outcome, topic, message: messageId };
-  const because = reason ?? (error === undefined ? undefined : errorClass(error));
-  if (because === undefined) {
-    log[LEVELS[outcome]]("consumer {consumer}: message {message} of {topic} is {outcome}", parts);
-  } else {
-    const more = { ...parts, because, ...(attempt === undefined ? {} : { attempt }) };
-    const message = "consumer {consumer}: message {message} of {topic} is {outcome} ({because})";
-    const detail = consumer.settings.logErrorDetails && failure && formatErrorDetail(failure.error);
-    log[LEVELS[outcome]](detail ? `${message}\n{detail}` : message, { ...more, ...detail && { detail } });
-  }
+  log[outcome === "processed" ? "debug" : "info"]("consumer {consumer}: message {message} of {topic} is {outcome}", {
+    consumer: consumer.name,
+    outcome,
+    topic,
+    message: messageId,
+  });
+  return count(consumer, outcome, topic);
+}
+
+/** Logs and counts a message that was parked or is dead. Never logs the payload. */
+export function reportUnprocessed(
+  consumer: BoundConsumer,
+  { messageId, topic }: Message,
+  settlement: FailureSettlement,
+  details: FailureDetails,
+): ConsumeOutcome {
+  const { kind: outcome, failure } = settlement;
+  const error = details.error === undefined && failure === undefined ? undefined : errorClass(details.error);
+  const because = settlement.kind === "dead" ? settlement.reason : details.reason ?? error;
+  const attempt = failure?.attempt ?? details.attempt;
+  const waitMs = settlement.kind === "parked" && "ms" in settlement.wait ? settlement.wait.ms : undefined;
+  const what = failure === undefined
+    ? `did not handle message {message} of {topic}${because === undefined ? "" : " ({because})"}`
+    : "failed to handle message {message} of {topic} on attempt {attempt} ({error})";
+  const when = waitMs === undefined ? "later" : "in {retrySeconds} s";
+  const next = outcome === "dead"
+    ? IS_DEAD
+    : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
+  logFailure(log, consumer.settings.logErrorDetails, {
+    level: outcome === "dead" ? "error" : "warn",
+    template: `consumer {consumer} ${what}; the message ${next}`,
+    properties: {
+      consumer: consumer.name,
+      outcome,
+      topic,
+      message: messageId,
+      ...because !== undefined && { because },
+      ...error !== undefined && { error },
+      ...attempt !== undefined && { attempt },
+      ...waitMs !== undefined && { retrySeconds: roundedSeconds(waitMs) },
+      ...(outcome === "dead" || failure) && { hint: hintFor(consumer, outcome, messageId) },
+    },
+    thrown: failure?.error,
+  });
+  return count(consumer, outcome, topic);
+}
+
+function hintFor({ name }: BoundConsumer, outcome: FailureSettlement["kind"], messageId: string): string {
+  const id = ["--message-id", messageId] as const;
+  const show = `See the full error with "${owedCommand("show", id)}"`;
+  if (outcome === "parked") return show;
+  return `${show}. After a fix, run "${owedCommand("messages replay", ["--consumer", name], id)}"`;
+}
+
+function count(consumer: BoundConsumer, outcome: ConsumeOutcome, topic: string): ConsumeOutcome {
   // Unhandled topics share one label, to bound metric cardinality.
   const label = consumer.handlers.has(topic) ? topic : null;
   consumer.core?.observers.current?.consumed?.({ consumer: consumer.name, topic: label, outcome });
@@ -61,7 +100,7 @@ export function report(
 /** Calls `onDead` after the message is recorded as dead. */
 export async function callOnDead(
   consumer: BoundConsumer,
-  { messageId, topic }: Pick<InboxMessage, "messageId" | "topic">,
+  { messageId, topic }: Message,
   { reason, error, unmaskedError = error }: Extract<FailureSettlement, { readonly kind: "dead" }>,
   attempts: number,
   cause: unknown,

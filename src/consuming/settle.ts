@@ -2,7 +2,7 @@ import { logger } from "../util/log.ts";
 import type { InboxMessage, InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
 import type { BoundConsumer } from "./consumer.ts";
-import { callOnDead, type ConsumeOutcome, report } from "./report.ts";
+import { callOnDead, type ConsumeOutcome, report, reportUnprocessed } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
 import { Interrupted } from "./timeout.ts";
@@ -69,18 +69,12 @@ export async function reportSettlement(
   settlement: InboxSettlement,
   failure?: unknown,
 ): Promise<ConsumeOutcome> {
-  const { kind } = settlement;
-  const details = {
-    ...(kind === "dead" ? { reason: settlement.reason } : {}),
-    ...(failure === undefined ? {} : { error: failure }),
-    ...("failure" in settlement ? { failure: settlement.failure } : {}),
-    attempt: message.attempts + 1,
-  };
-  report(consumer, kind, message, details);
-  if (kind === "dead") {
+  if (settlement.kind !== "parked" && settlement.kind !== "dead") return report(consumer, settlement.kind, message);
+  reportUnprocessed(consumer, message, settlement, { error: failure, attempt: message.attempts + 1 });
+  if (settlement.kind === "dead") {
     await callOnDead(consumer, message, settlement, message.attempts + (settlement.counted ? 1 : 0), failure);
   }
-  return kind;
+  return settlement.kind;
 }
 
 /** Reports a lost claim. The worker that now holds it records the outcome. */

@@ -1,9 +1,9 @@
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { errorType, logger, type LogThrottle } from "../util/log.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["consuming"]);
-const ADVICE =
-  '. The database needs a repair: run "relay check", and compare the role with "relay migrate --print --roles"';
+const ADVICE = ". The database needs a repair: run {command} and compare the role with the output of {rolesCommand}";
 
 /** Logs an outage as a warning, and a failure that waiting cannot fix as an error. */
 export function logStorageFailure(
@@ -16,5 +16,6 @@ export function logStorageFailure(
   log[throttle?.level(level, level) ?? level](isPermanent ? message + ADVICE : message, {
     ...properties,
     error: errorType(properties.error),
+    ...isPermanent && { command: owedCommand("check"), rolesCommand: owedCommand("migrate", "--print", "--roles") },
   });
 }

@@ -10,7 +10,7 @@ import { unblockKey } from "../operations/recover/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "./request.ts";
 import { plural } from "./ui/format.ts";
-import { relayCommand } from "../util/outbox_name.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["dashboard"]);
 
@@ -87,7 +87,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Cancelled",
     noun: "delivery",
     explanation:
-      "Waiting, retrying and scheduled deliveries will not run unless they are restored. Running ones are skipped.",
+      "Pending, failed and scheduled deliveries will not run unless they are restored. Claimed ones are skipped.",
     isDestructive: true,
     reason: "required",
     selectors: DELIVERY_SELECTORS,
@@ -247,7 +247,7 @@ export function returnUrl({ core, fields }: PageContext, result: Fields = {}): s
   const { back, event, receiver, consumer } = fields;
   // Re-encoded as a query, so that it cannot lead off the dashboard.
   if (back !== undefined) {
-    return `?${new URLSearchParams([...new URLSearchParams(back), ...Object.entries(result)] as string[][])}`;
+    return `?${new URLSearchParams([...new URLSearchParams(back), ...Object.entries(result)] as [string, string][])}`;
   }
   if (event !== undefined) return href("event", { id: event, ...result });
   // An undeclared receiver's page disappears with its backlog.
@@ -288,8 +288,17 @@ function pacedOptions(fields: Fields, options: RunOptions): RetryNowOptions {
   }
   const slowest = Math.ceil(options.limit! / MAX_PACED_SECONDS);
   if (rate >= slowest) return { ...selected, rate };
+  const command = owedCommand(
+    fields.page!,
+    ["--receiver", fields.receiver || undefined],
+    ["--target", selected.target],
+    ...(selected.deliveryIds ?? []).map((id) => ["--delivery-id", id] as const),
+    ["--fingerprint", fingerprint || undefined],
+    ...fields.scheduled === "1" ? ["--include-scheduled"] : [],
+    ["--rate", rate],
+  );
   const message = `At this rate the request would take over ${MAX_PACED_SECONDS} seconds. Enter at least ${slowest}, ` +
-    `or run "${relayCommand(fields.page!)} --rate ${rate}" with the same selection.`;
+    `or run "${command}".`;
   throw new RequestError(400, message, "rate");
 }
 

@@ -1,6 +1,7 @@
 import { Hono } from "hono";
 import { type Core, coreOf, listOutboxes, type Outbox } from "../core.ts";
 import { currentTime } from "../operations/summaries/samples.ts";
+import { disableIdleTimeout } from "../util/idle_timeout.ts";
 import { errorType, logger } from "../util/log.ts";
 import { type Action, ACTIONS, noticeOf, perform, returnUrl, selectionOf } from "./actions.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
@@ -23,7 +24,8 @@ import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
 import { errorPage, layout, type Page, type Viewer } from "./ui/layout.ts";
 import { urlWithin, withinOutbox } from "./outbox_scope.ts";
-import { relayCommand, withOutboxName } from "../util/outbox_name.ts";
+import { withOutboxName } from "../util/outbox_name.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["dashboard"]);
 
@@ -46,11 +48,13 @@ interface Choice {
   readonly core: Core;
 }
 
-type App = Hono<{ Variables: { viewer: Viewer; chosen: Choice; context: PageContext } }>;
+type App = Hono<{ Bindings: { server: unknown }; Variables: { viewer: Viewer; chosen: Choice; context: PageContext } }>;
 
 /**
  * Creates the dashboard as a request handler. Route GET and POST requests for one path to it; it needs no base path and
  * owns no timer or socket. Actions are logged under `["owed", "dashboard"]`.
+ *
+ * Under Bun, pass the handler the server (in Hono, `c.env`), or Bun closes the request for a page that takes 10 seconds.
  *
  * Given several outboxes, such as `{ eu, us }`, it has a switcher, and each URL names one in the parameter `outbox`.
  *
@@ -67,23 +71,23 @@ type App = Hono<{ Variables: { viewer: Viewer; chosen: Choice; context: PageCont
  * await using outbox = createOutbox({ storage: libsqlStorage(createClient({ url: ":memory:" })), receivers: [] });
  * const dashboard = createDashboard(outbox, { token: crypto.randomUUID() });
  *
- * const app = new Hono().all("/admin/outbox", (c) => dashboard(c.req.raw));
+ * const app = new Hono().all("/admin/outbox", (c) => dashboard(c.req.raw, c.env));
  * console.log((await app.request("/admin/outbox")).status); // 401
  * ```
  */
 export function createDashboard(
   outbox: Outbox | Readonly<Record<string, Outbox>>,
   options: CreateDashboardOptions,
-): (request: Request) => Promise<Response>;
+): (request: Request, server?: unknown) => Promise<Response>;
 /** The same for one outbox. `Parameters` reads this last signature. */
 export function createDashboard(
   outbox: Outbox,
   options: CreateDashboardOptions,
-): (request: Request) => Promise<Response>;
+): (request: Request, server?: unknown) => Promise<Response>;
 export function createDashboard(
   outbox: Outbox | Readonly<Record<string, Outbox>>,
   options: CreateDashboardOptions,
-): (request: Request) => Promise<Response> {
+): (request: Request, server?: unknown) => Promise<Response> {
   const outboxes = listOutboxes(outbox, "create the dashboard")
     .map((outbox) => ({ outbox, core: coreOf(outbox, "create the dashboard") }));
   validateOptions(options);
@@ -108,6 +112,7 @@ export function createDashboard(
   requireUser(app, options, outboxes[0]!.core.identity.app);
   chooseOutbox(app, outboxes);
   app.use(async (c, next) => {
+    disableIdleTimeout(c.req.raw, c.env.server);
     const { chosen, viewer: { actor, readOnly } } = c.var;
     const { outbox: _, ...fields } = await readFields(c.req.raw, { allowsPreview: !readOnly });
     c.set("context", { ...chosen, actor, readOnly, fields, nowMs: await currentTime(chosen.core) });
@@ -123,12 +128,12 @@ export function createDashboard(
     log.error("dashboard page {page} failed with {error}", { page: c.req.path, error: errorType(error) });
     const message = viewer
       ? `The request failed with ${errorType(error)}. Run "${
-        relayCommand("check")
+        owedCommand("check")
       }" to see whether the database is reachable and migrated.`
       : "Authorization failed. See the application's log.";
     return c.html(layout(errorPage(500, message), viewer), 500);
   });
-  return async (request) => await app.fetch(request);
+  return async (request, server) => await app.fetch(request, { server });
 }
 
 /** Closes all routes added after this call to unauthorized requests. */

@@ -72,7 +72,10 @@ export interface Settings {
   readonly afterCommit?: "await" | "background";
   /** Whether `fire` outside a transaction logs a warning, once per event name. Default true. */
   readonly warnOutsideTransaction?: boolean;
-  /** Whether failure logs include the error's message, stack and causes, which may quote payloads. Default false. */
+  /**
+   * Whether failure logs include the error's message, stack and causes, which may quote payloads. By default they show
+   * the message only on a terminal; false withholds it there too.
+   */
   readonly logErrorDetails?: boolean;
 }
 
@@ -105,7 +108,8 @@ export interface ResolvedSettings {
   readonly maxTargetLength: number;
   readonly afterCommit: "await" | "background";
   readonly warnOutsideTransaction: boolean;
-  readonly logErrorDetails: boolean;
+  /** Undefined: only a terminal shows an error's message. */
+  readonly logErrorDetails: boolean | undefined;
 }
 
 const NAMES = [
@@ -152,7 +156,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     name: "lease" | "poll" | "maxRetryAfter" | "orphanAfter" | "pruneEvery",
     fallback: Duration,
   ): number => positive(given[name] === undefined ? fallback : given[name], `the setting ${name}`);
-  const { backoff = {}, timeout = { minutes: 5 }, warnOutsideTransaction = true, logErrorDetails = false } = given;
+  const { backoff = {}, timeout = { minutes: 5 }, warnOutsideTransaction = true, logErrorDetails } = given;
   rejectUnknownOptions(backoff, ["base", "cap"], "use the setting backoff");
   const { base: baseGiven = { seconds: 2 }, cap: capGiven = { hours: 1 } } = backoff;
   const base = positive(baseGiven, "the setting backoff.base");
@@ -191,7 +195,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     maxTargetLength: integer("maxTargetLength", 65_536, 1, 100_000_000),
     afterCommit: oneOf("afterCommit", given.afterCommit, ["await", "background"]),
     warnOutsideTransaction: flag("warnOutsideTransaction", warnOutsideTransaction),
-    logErrorDetails: flag("logErrorDetails", logErrorDetails),
+    logErrorDetails: logErrorDetails === undefined ? undefined : flag("logErrorDetails", logErrorDetails),
   });
 }
 

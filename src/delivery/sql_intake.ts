@@ -10,7 +10,7 @@
  *
  * const OrderPlaced = event<{ orderId: number }>("orders.placed");
  * const greet = receiver(OrderPlaced, "greet", (order) => console.log("order", order.orderId));
- * const storage = postgresStorage(postgres("postgres://localhost/shop"));
+ * const storage = postgresStorage("postgres://localhost/shop", { driver: postgres });
  * export const outbox = createOutbox({ storage, receivers: [sqlIntake(), greet] });
  * ```
  *

@@ -1,7 +1,8 @@
 import { trackInBackground } from "../util/background.ts";
 import type { Core } from "../core.ts";
 import { errorDetail } from "../retry/error_detail.ts";
-import { formatErrorDetail } from "../retry/error_text.ts";
+import { logFailure } from "../retry/log_failure.ts";
+import { maskDetail, maskOf } from "../retry/private_values.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 
@@ -23,6 +24,8 @@ export interface AfterCommit {
 export interface OnCommitCall {
   readonly receiverKey: string;
   readonly call: () => unknown;
+  /** Lists the payload's private values, to mask them in an error. */
+  readonly privateValues: () => readonly string[];
 }
 
 /**
@@ -90,23 +93,35 @@ async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
       error: errorType(error),
     });
   }
-  for (const { onCommit } of fired) {
-    for (const { receiverKey, call } of onCommit) {
+  for (const event of fired) {
+    for (const receiver of event.onCommit) {
       try {
-        await call();
+        await receiver.call();
       } catch (error) {
-        const message = "on-commit receiver {receiver} failed with {error}; it will not be retried";
-        const detail = core.settings.logErrorDetails && formatErrorDetail(errorDetail(error));
-        log.error(detail ? `${message}\n{detail}` : message, {
-          receiver: receiverKey,
-          error: errorType(error),
-          hint:
-            'The error is not stored; log it with the setting logErrorDetails. For retries, remove mode: "on-commit"',
-          ...detail && { detail },
-        });
+        logOnCommitFailure(core, event, receiver, error);
       }
     }
   }
+}
+
+function logOnCommitFailure(
+  core: Core,
+  { eventId, eventName }: AfterCommit,
+  { receiverKey, privateValues }: OnCommitCall,
+  error: unknown,
+): void {
+  logFailure(log, core.settings.logErrorDetails, {
+    level: "error",
+    template: "on-commit receiver {receiver} failed to handle event {eventName} ({error}); it will not be retried",
+    properties: {
+      receiver: receiverKey,
+      eventId,
+      eventName,
+      error: errorType(error),
+      hint: 'The error is not stored; log it with the setting logErrorDetails. For retries, remove mode: "on-commit"',
+    },
+    thrown: maskDetail(errorDetail(error), maskOf(privateValues())),
+  });
 }
 
 /** Event ids sort in firing order, which may alternate between scopes. */

@@ -57,7 +57,7 @@ export class CommitWatcher {
     if (fired.length === 0) return;
     const inScope = captureScope();
     for (const one of fired) {
-      const onCommit = one.onCommit.map(({ receiverKey, call }) => ({ receiverKey, call: () => inScope(call) }));
+      const onCommit = one.onCommit.map((receiver) => ({ ...receiver, call: () => inScope(receiver.call) }));
       this.#pending.add({ ...one, onCommit });
     }
     this.#addedAt = monotonic();

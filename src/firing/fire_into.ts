@@ -16,6 +16,7 @@ import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 import { decodePayload, PayloadUndecodable } from "../declaration/codec.ts";
 import { RELOAD_ADVICE } from "../util/copies.ts";
+import { storedPrivateValues } from "../retry/private_values.ts";
 import { isPromise } from "../util/realm.ts";
 
 const log = logger(["firing"]);
@@ -220,7 +221,8 @@ export function registerAfterCommit(scope: TxScope, { row, receivers, decoded, i
     if (mode === "durable" && eager && isOwed) (eagerKeys ??= []).push(receiver.key);
     if (mode !== "on-commit") continue;
     const call = () => new InlineContext(scope.core, row, receiver.key, undefined).run(receiver, decoded);
-    (onCommit ??= []).push({ receiverKey: receiver.key, call });
+    const privateValues = (): string[] => storedPrivateValues(scope.core.registry, row);
+    (onCommit ??= []).push({ receiverKey: receiver.key, call, privateValues });
   }
   scope.afterCommit.push({
     eventId: row.id,

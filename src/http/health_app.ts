@@ -1,5 +1,6 @@
 import { type Context, Hono } from "hono";
 import { isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
+import { disableIdleTimeout } from "../util/idle_timeout.ts";
 import { errorType, logger } from "../util/log.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { parseDeadline } from "./deliver.ts";
@@ -22,7 +23,8 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  * - `GET /readyz` (alias `/healthz`): 200 if the database is reachable, fully migrated, and grants the privileges that
  *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503 otherwise,
  *   and during shutdown.
- * - `GET /metrics`: Prometheus text. Counters start when the outbox's first app is created.
+ * - `GET /metrics`: Prometheus text. Counters start when the outbox's first app is created. It has no authentication,
+ *   even with a `token`, so guard it on a public port.
  * - `POST /deliver`, only with a `token`: runs due deliveries within a deadline (`?deadline=25s`), for use with an
  *   external scheduler. Returns a {@linkcode DeliverAnswer} as JSON, or 401 without the token. Returns 503 if the outbox
  *   is not ready, or if work is still running at the deadline; that work continues, and `outbox.close()` waits for it.
@@ -41,11 +43,13 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  * import { createHealthApp } from "@owed/outbox/http";
  * import { libsqlStorage } from "@owed/outbox/libsql";
  * import { Hono } from "hono";
+ * import { bearerAuth } from "hono/bearer-auth";
  *
  * const storage = libsqlStorage(createClient({ url: ":memory:" }));
  * await using outbox = createOutbox({ storage, receivers: [] });
  *
  * const app = new Hono();
+ * app.use("/outbox/metrics", bearerAuth({ token: crypto.randomUUID() })); // use your scraper's token
  * app.route("/outbox", createHealthApp(outbox, { timeout: { seconds: 1 } }));
  * console.log(await (await app.request("/outbox/livez")).text()); // {"status":"alive","loops":[]}
  * ```
@@ -111,6 +115,7 @@ export function createHealthApp(
       c.header("allow", "POST");
       return c.json({ status: "refused", problem: "POST is required" }, 405);
     }
+    disableIdleTimeout(c.req.raw, c.env);
     const deadlineMs = parseDeadline(c.req.query("deadline"));
     if (deadlineMs !== null) return await respond(c, allDelivered, (one) => one.deliver(deadlineMs));
     return c.json(

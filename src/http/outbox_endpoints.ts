@@ -8,7 +8,7 @@ import { deliver } from "./deliver.ts";
 import { metricsOf } from "./metrics.ts";
 import { type CreateHealthAppOptions, resolveCreateHealthAppOptions } from "./options.ts";
 import { checkLiveness, checkReadiness, findDatabaseProblem, type ProbeResult } from "./probes.ts";
-import type { LabelledMetrics } from "./prometheus.ts";
+import type { LabelledMetrics, MetricLabels } from "./prometheus.ts";
 
 // Privileges rarely change.
 const PRIVILEGES_MAX_AGE_MS = 5_000;
@@ -30,6 +30,7 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
   const resolved = resolveCreateHealthAppOptions(core, options);
   const { signal, heartbeatTimeoutMs, timeoutMs, maxAgeMs, token } = resolved;
   const metrics = metricsOf(core);
+  const labels: MetricLabels = name === undefined ? {} : { outbox: name };
   const cached = <T>(query: () => Promise<T>, maxAgeMs: number) =>
     new CachedQuery(() => withOutboxName(name, query), { timeoutMs, maxAgeMs });
   const queries = {
@@ -44,7 +45,7 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
     name,
     live: () => checkLiveness(core, heartbeatTimeoutMs),
     ready: () => checkReadiness(core, queries, signal),
-    metrics: async () => ({ labels: name === undefined ? {} : { outbox: name }, all: await metrics.collect(gauges) }),
+    metrics: async () => ({ labels, all: await metrics.collect(gauges) }),
     deliver: (deadlineMs = resolved.deadlineMs) =>
       withOutboxName(
         name,

@@ -113,7 +113,8 @@ function decodeText(bytes: Uint8Array, charset: string): string {
   const usesBom = /^utf-16$/i.test(charset);
   if (usesBom) encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-16be";
   try {
-    return new TextDecoder(encoding, { fatal: true, ignoreBOM: !usesBom }).decode(bytes);
+    // Bun's types allow only a few labels, but its decoder takes every one, and throws for an unknown one.
+    return new TextDecoder(encoding as "utf-8", { fatal: true, ignoreBOM: !usesBom }).decode(bytes);
   } catch {
     throw new DecodeError("unparseable", "its charset is unknown or does not match its bytes; send UTF-8");
   }

@@ -35,7 +35,7 @@ export interface SubscriptionRunOptions {
   readonly onReady: () => void;
   /**
    * Call this with a short cause, such as `"credentials rejected"`, while no messages can be received, and with null
-   * once they can again. `/readyz` and `relay check` show the cause, so it must contain no secret.
+   * once they can again. `/readyz` and `owed check` show the cause, so it must contain no secret.
    */
   readonly onOutage?: ((cause: string | null) => void) | undefined;
 }

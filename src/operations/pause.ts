@@ -11,6 +11,7 @@ import { dateOf, type InstantLike, instantOf } from "../util/instant.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
 import { requireTarget } from "./shared/filters.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
+import { owedCommand } from "../util/command_line.ts";
 
 const MAX_REASON_LENGTH = 1_000;
 
@@ -263,7 +264,7 @@ async function requireTargets(core: Core): Promise<void> {
   if (await storage.targets.isIndexed()) return;
   const pending = await storage.pendingMigrations();
   if (pending.length > 0) throw new MigrationsMissing(storage, pending);
-  throw new Error('Cannot pause a target: an index is missing; run "relay check"');
+  throw new Error(`Cannot pause a target: an index is missing; run "${owedCommand("check")}"`);
 }
 
 /** Whether both name the same receiver, target or lane. */
@@ -320,4 +321,9 @@ function pauseOf({ registry }: Core, record: PauseRecord): Pause {
   const receivers = [...known].filter((key) => covers(record, key, registry));
   const until = untilMs === null ? null : new Date(untilMs);
   return { ...subjectIn(record), receivers, reason, actor, since: new Date(sinceMs), until };
+}
+
+/** The command that ends a pause. */
+export function resumeCommandFor({ scope, name, target }: Pause): string {
+  return owedCommand("resume", [`--${scope}`, name], ["--target", target]);
 }

@@ -2,6 +2,7 @@ import type { Core } from "../core.ts";
 import { type LaneSelection, lanesOf, receiversOf, servesLane } from "../delivery/lanes.ts";
 import { liveRelays } from "../operations/monitor/workers.ts";
 import { realSleep } from "../util/clock.ts";
+import { shellWord } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
 
 const log = logger(["relay"]);
@@ -35,8 +36,8 @@ export async function warnOfUnservedLanes(
       if (ended.aborted && await storage.nextDue(receiversOf(core, lane), clock.now()) !== 0) continue;
       log.warn(
         'found no running relay that serves lane "{lane}"; unless a scheduled job delivers it, start one with ' +
-          "--lane {lane}, or serve every lane with --all-lanes (in runRelay, lane: null)",
-        { lane },
+          "{option}, or serve every lane with --all-lanes (in runRelay, lane: null)",
+        { lane, option: `--lane ${shellWord(lane)}` },
       );
     }
   } catch (error) {

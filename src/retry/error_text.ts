@@ -56,6 +56,11 @@ function headline({ name, message, code }: ErrorDetail): string {
   return `${name}: ${code === undefined || message.includes(code) ? message : `${message} (${code})`.trimStart()}`;
 }
 
+/** Formats an error and its causes without their stacks. */
+export function summarizeError(detail: ErrorDetail): string {
+  return appendCauses(headline(detail), detail).replaceAll(/\s*\nCaused by: /g, "; caused by ").trimEnd();
+}
+
 /** Formats an error in full, with stacks, causes and members. */
 export function formatErrorDetail(detail: ErrorDetail): string {
   const { stack, cause, errors = [], omitted } = detail;

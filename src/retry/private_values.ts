@@ -3,7 +3,9 @@ import { applyUpgrade } from "../declaration/codec.ts";
 import type { AnyEventDefinition } from "../declaration/event.ts";
 import type { Json } from "../declaration/json.ts";
 import { redact, REDACTED } from "../declaration/redact.ts";
+import type { Registry } from "../declaration/registry.ts";
 import type { ErrorDetail, NewFailure } from "../storage/failures.ts";
+import type { NewEvent } from "../storage/records.ts";
 import { storable } from "./error_text.ts";
 
 /** Shorter values, such as `1` or `no`, would match unrelated text. */
@@ -29,6 +31,21 @@ export function privateValuesOf(definition: AnyEventDefinition, payload: unknown
   } catch {
     // The upgrade's failure is the error that is being masked.
     return values;
+  }
+}
+
+/** Lists the private values of an event as it is stored. */
+export function storedPrivateValues(
+  registry: Registry,
+  { name, version, payload }: Pick<NewEvent, "name" | "version" | "payload">,
+): string[] {
+  const definition = registry.events.get(name);
+  if (!definition?.private.length) return [];
+  try {
+    return privateValuesOf(definition, JSON.parse(payload), version);
+  } catch {
+    // The error for a payload that is not JSON quotes none of it.
+    return [];
   }
 }
 
@@ -104,7 +121,8 @@ export function withMask<S extends { readonly error: string; readonly failure?: 
   };
 }
 
-function maskDetail(detail: ErrorDetail, mask: Mask): ErrorDetail {
+/** Applies a mask to an error, its causes and its members. */
+export function maskDetail(detail: ErrorDetail, mask: Mask): ErrorDetail {
   const { message, code, stack, cause, errors } = detail;
   return {
     ...detail,

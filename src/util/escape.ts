@@ -2,7 +2,7 @@
 // where it is written, so other code needs no escaping of its own.
 
 /** C0, DEL, C1, the line and paragraph separators, and the characters that change the direction of text. */
-const CONTROL_CHARACTERS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+export const CONTROL_CHARACTERS: RegExp = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** Writes control characters as JSON escapes, so a line of JSON keeps its values. Escaping twice changes nothing. */

@@ -1,3 +1,4 @@
+import process from "node:process";
 import { getConfig, getLogger, type Logger } from "@logtape/logtape";
 import { printRecord, type Properties } from "./console_log.ts";
 import { describeCause, failureCauseOf } from "./failure_policy.ts";
@@ -36,6 +37,19 @@ function wrap(base: Logger, bound: Properties): Logger {
 function isCovered(log: Logger): boolean {
   return log.isEnabledFor("fatal") ||
     (getConfig()?.loggers ?? []).some(({ category }) => [category].flat().every((part, i) => part === log.category[i]));
+}
+
+/** The CLI's LogTape configuration, whose only sink is stderr. */
+let stderrConfig: unknown;
+
+/** Records that the current LogTape configuration writes only to stderr. */
+export function markConfigAsStderr(): void {
+  stderrConfig = getConfig();
+}
+
+/** Whether this logger's records go to a terminal, and to no file, pipe or sink of the application. */
+export function writesOnlyToTerminal(log: Logger): boolean {
+  return process.stderr?.isTTY === true && (!isCovered(log) || getConfig() === stderrConfig);
 }
 
 /** Whether the application has configured LogTape, for any category. */

@@ -24,9 +24,3 @@ export function withOutboxName<R>(name: string | undefined, work: () => R): R {
 export function currentOutboxName(): string | undefined {
   return current.getStore();
 }
-
-/** A command to suggest to an operator, such as `relay requeue --outbox eu`. */
-export function relayCommand(command: string, program: "relay" | "owed" = "relay"): string {
-  const name = current.getStore();
-  return name === undefined ? `${program} ${command}` : `${program} ${command} --outbox ${name}`;
-}

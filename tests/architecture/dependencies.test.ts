@@ -15,10 +15,11 @@ describe("dependencies", () => {
     assert.deepEqual(pinned, [], "Write ^x.y.z; the lockfiles keep the tested version");
   });
 
-  it("required peers are also development dependencies, where deno publish reads their range", () => {
+  it("required peers are also development dependencies, where Deno reads their range", () => {
     for (const [name, range] of Object.entries<string>(manifest.peerDependencies)) {
       if (manifest.peerDependenciesMeta?.[name]?.optional) continue;
-      assert.ok(range.split(" || ").includes(manifest.devDependencies[name]), name);
+      // Deno cannot import a range with "||". With "*", a clone in a workspace shares the application's version.
+      assert.equal(manifest.devDependencies[name], range.includes("||") ? "*" : range, name);
     }
   });
 

@@ -4,8 +4,8 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
-/** Folders whose imports are declared in a package.json of their own. */
-const OWN_PACKAGES = ["tests/adapters/orms", "examples/hono-drizzle"];
+/** Folders whose imports are installed apart from the root package.json. */
+const OWN_PACKAGES = ["tests/adapters/orms", "examples/hono-drizzle", "examples/starter"];
 
 export interface SourceFile {
   /** From the root of the repository, with slashes: `src/retry/decide_settlement.ts`. */

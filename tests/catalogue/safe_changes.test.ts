@@ -144,7 +144,7 @@ describe("a new event version", () => {
       "remove a field",
       'version 1 is no longer published to "in-process" under topic "order.placed"',
     ]);
-    assert.match(change!.instead, /confirm that no consumer does \(relay catalogue --seen\)/);
+    assert.match(change!.instead, /confirm that no consumer does \(owed catalogue \S+ --seen\)/);
   });
 
   it("has its alsoAs versions checked too", () => {

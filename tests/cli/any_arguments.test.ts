@@ -34,7 +34,7 @@ it("any command line parses or gives a one-line usage error", () => {
         assert.ok("shown" in read || typeof read.command === "string");
       } catch (error) {
         assert.ok(error instanceof UsageError, `${(error as Error).stack}`);
-        assert.match(error.message, /; see relay[\w -]*--help$/);
+        assert.match(error.message, /; see owed[\w -]*--help$/);
       }
       assert.deepEqual(Object.keys(Object.prototype), []);
     }),

@@ -54,7 +54,7 @@ it("reports comparison and write errors in one line", async () => {
   await using file = temporaryFile("old.json");
   writeFileSync(file.path, "{");
   const noJson = await command(["--against", file.path]);
-  assert.match(noJson.stderr, /^relay: Cannot compare with .*: it is not valid JSON/);
+  assert.match(noJson.stderr, /^owed: Cannot compare with .*: it is not valid JSON/);
   writeFileSync(file.path, "{}");
   const [noCatalogue, noFile, nowhere, both] = await Promise.all([
     command(["--against", file.path]),
@@ -64,7 +64,7 @@ it("reports comparison and write errors in one line", async () => {
   ]);
   assert.match(noCatalogue!.stderr, /the first is not a catalogue/);
   assert.match(noFile!.stderr, /it cannot be read \(ENOENT\)/);
-  assert.match(nowhere!.stderr, /^relay: Cannot write the catalogue to /);
+  assert.match(nowhere!.stderr, /^owed: Cannot write the catalogue to /);
   assert.match(both!.stderr, /give one of them/);
   assert.deepEqual([noJson, noCatalogue, noFile, nowhere, both].map((ended) => ended!.code), [2, 2, 2, 1, 2]);
 });
@@ -83,7 +83,7 @@ it("suggests a command when write permission is missing", async (t) => {
   await using refused = run(["--output", file.path], []);
   assert.equal((await refused.exited).code, 1);
   const said = refused.stderr.join("\n");
-  const byShell = `relay catalogue tests/cli/apps/catalogued.ts --format markdown > ${file.path}`;
+  const byShell = `owed catalogue tests/cli/apps/catalogued.ts --format markdown > ${file.path}`;
   assert.ok(said.includes(byShell), said);
   assert.ok(said.includes(`--allow-write=${file.path}`), said);
   await using allowed = run(["--output", file.path], [`--allow-write=${file.path}`]);

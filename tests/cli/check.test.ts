@@ -33,5 +33,5 @@ it("check exits with 3 for findings, 0 for none and 4 for an unreachable databas
 
   const away = await relay(["check", app("function")], { env: { DATABASE_URL: "postgres://nobody@127.0.0.1:1/away" } });
   assert.equal(away.code, 4);
-  assert.match(away.stderr, /^relay: Cannot .*no connection to the database/);
+  assert.match(away.stderr, /^owed: Cannot .*no connection to the database/);
 });

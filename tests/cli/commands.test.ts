@@ -38,7 +38,7 @@ it("each command's help lists its exit codes or options", async () => {
 
 it("shell completion treats run as the default command", async () => {
   const [script, flags] = await Promise.all([relay(["completion", "bash"]), relay(["completion", "bash", "--on"])]);
-  assert.match(script.stdout, /complete .*relay/);
+  assert.match(script.stdout, /complete .* owed$/m);
   assert.match(flags.stdout, /--once/);
 });
 
@@ -51,7 +51,7 @@ it("migrates, fills, inspects and drains a database", async () => {
   const early = await command("run", "--once");
   assert.match(
     early.stderr,
-    /migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing; run "owed migrate"/,
+    /migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing; run "owed migrate \S+function\.ts"/,
   );
   assert.equal(early.code, 1);
   assert.match(
@@ -114,7 +114,7 @@ it("uses and migrates the embedded file when no database is configured", async (
   const cwd = dirname(file.path);
   const ended = await relay([app("function"), "--once"], { cwd, env: { DATABASE_URL: "" } });
   assert.deepEqual([ended.stdout, ended.code], [counts({}), 0]);
-  assert.match(ended.stderr, /^relay: DATABASE_URL is not set; using the libSQL file .*owed\.db$/);
+  assert.match(ended.stderr, /^owed: DATABASE_URL is not set; using the libSQL file .*owed\.db$/);
   assert.ok(readdirSync(cwd).includes("owed.db"));
 });
 

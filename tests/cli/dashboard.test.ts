@@ -12,7 +12,7 @@ async function statusOf(url: string, headers: HeadersInit = {}): Promise<number>
   return response.status;
 }
 
-describe("relay --dashboard", () => {
+describe("owed --dashboard", () => {
   const cases = [
     { flags: [], anonymous: 404, page: 404, action: 404 },
     { flags: ["--dashboard"], anonymous: 401, page: 200, action: 200 },

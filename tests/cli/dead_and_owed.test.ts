@@ -26,7 +26,7 @@ for (const [name, open] of Object.entries(places)) {
       assert.equal(JSON.parse((await given.command("dead", "--json")).stdout).count, 0);
     });
 
-    it("groups retrying deliveries by error", async () => {
+    it("groups failed deliveries by error", async () => {
       await using given = await shop(await open());
       assert.deepEqual(JSON.parse((await given.command("failed")).stdout), { count: 0, groups: [] });
       await given.fire(2);
@@ -73,7 +73,7 @@ for (const [name, open] of Object.entries(places)) {
       assert.deepEqual(JSON.parse(many.stdout), { reopened: 2, added: 0, dryRun: false, skipped: { notFound: 3000 } });
       assert.match(
         many.stderr,
-        /^relay: no event found with id 01890a5d-[^,]*(, [^,]*){4} and 2995 more$/,
+        /^owed: no event found with id 01890a5d-[^,]*(, [^,]*){4} and 2995 more$/,
       );
       assert.equal(many.code, 3);
       assert.deepEqual(await given.statuses(), { pending: 6 });

@@ -8,7 +8,7 @@ import { startOnTerminal } from "../support/terminal.ts";
 import bind, { Stepped } from "./apps/ordered.ts";
 import { commandHost } from "./command.ts";
 
-describe("relay erase", () => {
+describe("owed erase", () => {
   it("confirms, keeps to its preview, and reports a running delivery", async () => {
     await using place = temporaryFile();
     const { storage } = await openStorage(place.url);

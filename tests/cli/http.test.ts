@@ -112,7 +112,7 @@ describe("the relay's HTTP address", () => {
     const ended = await relay([app("function"), "--port", port]);
     assert.equal(
       ended.stderr,
-      `relay: Cannot listen on 127.0.0.1:${port}: the port is in use; choose another --port (0 picks a free port), ` +
+      `owed: Cannot listen on 127.0.0.1:${port}: the port is in use; choose another --port (0 picks a free port), ` +
         `or --no-http`,
     );
     assert.deepEqual([ended.code, ended.stdout], [1, ""]);
@@ -120,7 +120,7 @@ describe("the relay's HTTP address", () => {
 
   it("a non-local address fails startup with a short error", async () => {
     const ended = await relay([app("function"), "--host", "192.0.2.1"]);
-    assert.match(ended.stderr, /^relay: Cannot listen on 192.0.2.1:0: this machine has no such address; [^\n]*$/);
+    assert.match(ended.stderr, /^owed: Cannot listen on 192.0.2.1:0: this machine has no such address; [^\n]*$/);
     assert.equal(ended.code, 1);
   });
 

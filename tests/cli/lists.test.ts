@@ -10,7 +10,7 @@ import { app, commandHost, relay } from "./command.ts";
 import { places } from "./shop.ts";
 
 for (const [name, open] of Object.entries(places)) {
-  it(`relay deliveries and targets find one customer's deliveries, on ${name}`, async () => {
+  it(`owed deliveries and targets find one customer's deliveries, on ${name}`, async () => {
     await using place = await open();
     const { storage } = await openStorage(place.url);
     await storage.migrate();
@@ -98,8 +98,8 @@ describe("tables", () => {
     const state = { condition: "failing", oldestOwedSince: earlier, lastError: "Error: 500", pause: null } as const;
     const target: TargetSummary = { receiverKey: "hooks", target: "acme", ...counts, ...state };
     assert.deepEqual(targetsText({ targets: [target], total: 500, areSuspensionsPartial: true }, now), [
-      "target  receiver  condition  owed  failing  dead      oldest  detail",
-      "acme    hooks     failing       3        2     1  1 min 30 s  4 cancelled; Error: 500",
+      "target  receiver  condition  owed  failed  dead      oldest  detail",
+      "acme    hooks     failing       3       2     1  1 min 30 s  4 cancelled; Error: 500",
       "Showing 1 of 500 targets; raise --limit for more.",
       "Suspensions may be missing: not every receiver has a full report from a live relay.",
     ]);

@@ -66,7 +66,7 @@ class Shop implements AsyncDisposable {
 const places = { libSQL: () => Promise.resolve(temporaryFile()), Postgres: freshDatabase };
 
 for (const [name, open] of Object.entries(places)) {
-  describe(`relay messages, on ${name}`, () => {
+  describe(`owed messages, on ${name}`, () => {
     it("dead messages are shown, replayed and discarded by consumer, id, reason and time", async () => {
       await using shop = await Shop.on(await open());
       const { count, groups } = await shop.json("dead");

@@ -7,9 +7,9 @@ type Case = [args: readonly string[], code: number, says: RegExp, options?: Comm
 const url = (DATABASE_URL: string): CommandOptions => ({ env: { DATABASE_URL } });
 
 const cases: Record<string, Case> = {
-  "an unknown flag": [["--onec"], 2, /`--onec`.*relay run --help/],
-  "a flag of another command": [["status", "--once"], 2, /`--once`.*relay status --help/],
-  "an unknown command": [["statsu"], 2, /no command "statsu".*relay --help/],
+  "an unknown flag": [["--onec"], 2, /`--onec`.*owed run --help/],
+  "a flag of another command": [["status", "--once"], 2, /`--once`.*owed status --help/],
+  "an unknown command": [["statsu"], 2, /no command "statsu".*owed --help/],
   "a command in the wrong place": [["--json", "status"], 2, /"status" is a command and comes first/],
   "two applications": [["one.ts", "two.ts"], 2, /`two.ts`/],
   "no number": [["--limit", "many"], 2, /`--limit`.*integer.*"many"/],
@@ -88,7 +88,7 @@ describe("usage errors are one line and say what to do", { concurrency: 4 }, () 
       const ended = await (options ? relay(args, options) : host.relay(args));
       assert.match(ended.stderr, says);
       assert.equal(ended.stderr.split("\n").length, 1, `One line, not:\n${ended.stderr}`);
-      assert.match(ended.stderr, /^relay: /);
+      assert.match(ended.stderr, /^owed: /);
       assert.doesNotMatch(ended.stderr, /secret/);
       assert.equal(ended.stdout, "");
       assert.equal(ended.code, code);

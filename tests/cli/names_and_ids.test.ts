@@ -39,14 +39,14 @@ describe("suggestions for typos", () => {
 
   it("filters accept unregistered names and report unknown ones", async () => {
     const looked: [args: string[], says: string][] = [
-      [["dead", "--receiver", "fial"], 'relay: unknown receiver "fial" (did you mean "fail"?)'],
+      [["dead", "--receiver", "fial"], 'owed: unknown receiver "fial" (did you mean "fail"?)'],
       [
         ["events", "--name", "cli.notde"],
-        'relay: unknown event "cli.notde" (did you mean "cli.noted"?)',
+        'owed: unknown event "cli.notde" (did you mean "cli.noted"?)',
       ],
       [
         ["cancel", "--event", "cli.notde", "--reason", "x", "--yes"],
-        'relay: unknown event "cli.notde" (did you mean "cli.noted"?)',
+        'owed: unknown event "cli.notde" (did you mean "cli.noted"?)',
       ],
       [["dead", "--receiver", "fail"], ""],
     ];
@@ -78,7 +78,7 @@ for (const [name, open] of Object.entries(places)) {
         assert.equal(JSON.parse((await given.command("show", deliveryId)).stdout).id, id);
       }
       const { code, stdout, stderr } = await given.command("show", NO_DELIVERY);
-      assert.match(stderr, /^relay: Cannot show delivery 9223372036854775807: .* has none with that id/);
+      assert.match(stderr, /^owed: Cannot show delivery 9223372036854775807: .* has none with that id/);
       assert.deepEqual([code, stdout], [3, ""]);
     });
 
@@ -129,7 +129,7 @@ for (const [name, open] of Object.entries(places)) {
       ];
       for (const [[command, ...args], says, done] of cases) {
         const { code, stdout, stderr } = await given.command(command!, ...args);
-        assert.deepEqual([JSON.parse(stdout), stderr, code], [done, `relay: ${says}`, 3]);
+        assert.deepEqual([JSON.parse(stdout), stderr, code], [done, `owed: ${says}`, 3]);
       }
     });
   });

@@ -15,7 +15,7 @@ it("a mistyped file URL exits with 4 and names the file; migrate creates it", as
     const ended = await relay(args, options);
     assert.match(
       ended.stderr,
-      /^relay: Cannot open the database: there is no file \/.*odw\.db, and only the command "migrate" makes one; check .*$/,
+      /^owed: Cannot open the database: there is no file \/.*odw\.db, and only the command "migrate" makes one; check .*$/,
       args.join(" "),
     );
     assert.equal(ended.stderr.split("\n").length, 1, ended.stderr);

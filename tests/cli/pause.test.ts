@@ -7,7 +7,7 @@ import bind, { Stepped } from "./apps/ordered.ts";
 import { app, commandHost } from "./command.ts";
 
 for (const [name, open] of Object.entries({ libSQL: temporaryFile, Postgres: freshDatabase })) {
-  it(`relay pause and resume work with and without the application, on ${name}`, async () => {
+  it(`owed pause and resume work with and without the application, on ${name}`, async () => {
     await using place = await open();
     const { storage } = await openStorage(place.url);
     await storage.migrate();

@@ -124,10 +124,10 @@ it("the health is a table on a terminal", () => {
   assert.equal(
     textOf(health, since.getTime() + 90_000).join("\n"),
     [
-      "receiver       owed  failing  scheduled  claimed  lapsed  dead  orphaned      oldest",
-      "stock.reserve    12        4          0        2       0     0         0  1 min 30 s",
-      "mail              0        0          0        0       0     3         0           -",
-      "all              12        4          0        2       0     3         0  1 min 30 s",
+      "receiver       owed  failed  scheduled  claimed  lapsed  dead  orphaned      oldest",
+      "stock.reserve    12       4          0        2       0     0         0  1 min 30 s",
+      "mail              0       0          0        0       0     3         0           -",
+      "all              12       4          0        2       0     3         0  1 min 30 s",
     ].join("\n"),
   );
   assert.equal(textOf({ ...none, receivers: [] }, 0).join("\n"), "Nothing owed.");
@@ -136,8 +136,8 @@ it("the health is a table on a terminal", () => {
   assert.equal(
     textOf({ ...blocked, receivers: [{ receiverKey: "mail", ...blocked, firstBlockedKeys }] }, 0).join("\n"),
     [
-      "receiver  owed  failing  scheduled  claimed  lapsed  dead  orphaned  blocked keys  oldest",
-      "mail         0        0          0        0       0     3         0             3       -",
+      "receiver  owed  failed  scheduled  claimed  lapsed  dead  orphaned  blocked keys  oldest",
+      "mail         0       0          0        0       0     3         0             3       -",
       "",
       'mail is blocked at order-17, "two words" and 1 more: requeue what is dead, or unblock',
     ].join("\n"),

@@ -44,7 +44,7 @@ for (const [name, open] of Object.entries(places)) {
       await run("pause --receiver hooks --target acme");
       const { stdout, stderr } = await run("retry --receiver hooks --target acme --rate 100");
       assert.deepEqual(JSON.parse(stdout), { retried: 2, dryRun: false });
-      assert.match(stderr, /paused deliveries wait for relay resume: .*"acme"/);
+      assert.match(stderr, /paused deliveries wait for "owed resume (\S+ )?--receiver hooks --target acme": /);
       await run("resume --receiver hooks --target acme");
       assert.deepEqual(await deliverPending(outbox), { dead: 2 });
       assert.equal((await json("dead --target acme")).count, 2);

@@ -24,7 +24,7 @@ describe("a module with several outboxes", () => {
     const { ok, outboxes } = JSON.parse(status.stdout);
     assert.deepEqual([status.code, ok, outboxes["us-east"].owed, outboxes.default.owed], [1, false, 1, 0]);
     assert.match(outboxes.eu.error, /migrat/);
-    assert.match(status.stderr, /^relay: \[eu\] .*migrat/);
+    assert.match(status.stderr, /^owed: \[eu\] .*migrat/);
     assert.equal(JSON.parse((await run(["status", APP, "--outbox=us-east"])).stdout).owed, 1);
     const some = await run(["status", "--outbox", "default, us-east", APP]);
     assert.deepEqual([some.code, Object.keys(JSON.parse(some.stdout).outboxes)], [0, ["default", "us-east"]]);
@@ -41,7 +41,10 @@ describe("a module with several outboxes", () => {
     await run(["pause", APP, "--receiver", "mail", "--outbox", "eu"]);
     const paused = JSON.parse((await run(["status", APP])).stdout).outboxes;
     assert.deepEqual([paused.eu.pauses.length, paused["us-east"].pauses.length], [1, 0]);
-    assert.match((await run(["show", APP, "1", "--outbox", "eu"])).stderr, /see relay events --outbox eu$/);
+    assert.match(
+      (await run(["show", APP, "1", "--outbox", "eu"])).stderr,
+      /see "owed events \S+several\.ts --outbox eu"$/,
+    );
   });
 
   it("says what to change in a wrong command line or module", async () => {

@@ -37,8 +37,8 @@ it("shows an event with or without an application and fails for a missing one", 
   assert.equal(JSON.parse(shop!.stdout).id, id);
   assert.match(JSON.parse(shopPayload!.stdout).payloadWithheld, /not declared here/);
   assert.deepEqual([plain, payload, shop, shopPayload].map((ended) => ended!.code), [0, 0, 0, 0]);
-  assert.match(gone!.stderr, /^relay: Cannot show event .* has none with that id/);
-  assert.match(none!.stderr, /Expected the id of an event.*relay show --help$/);
+  assert.match(gone!.stderr, /^owed: Cannot show event .* has none with that id/);
+  assert.match(none!.stderr, /Expected the id of an event.*owed show --help$/);
   assert.deepEqual([gone!.code, none!.code], [3, 2]);
 });
 
@@ -107,8 +107,8 @@ correlation  checkout-1
 2030-01-01 12:02:00.000Z  mail [a] claimed by w
 2030-01-01 12:03:00.000Z  stock succeeded (1 of 5 attempts)
 2030-01-01 12:03:00.000Z  caused stock.reserved d
-2030-01-01 12:04:00.000Z  sms running for 1 min by w (0 of 5 attempts)
-2030-01-01 12:09:00.000Z  mail [a] awaits a retry, due in 4 min (1 of 5 attempts)
+2030-01-01 12:04:00.000Z  sms claimed for 1 min by w (0 of 5 attempts)
+2030-01-01 12:09:00.000Z  mail [a] failed and awaits a retry, due in 4 min (1 of 5 attempts)
                           Error: no luck
 
 The payload is withheld: nobody knows it.`,

@@ -50,7 +50,7 @@ describe("a confirmation prompt", () => {
         terminal.type(typed);
         assert.equal(await terminal.exited, code, terminal.shown);
         if (code === 1) {
-          assert.equal(linesOf(terminal).filter((line) => line === "relay: nothing was changed").length, 1);
+          assert.equal(linesOf(terminal).filter((line) => line === "owed: nothing was changed").length, 1);
         }
         assert.deepEqual(await given.statuses(), code === 0 ? does : { succeeded: 2, dead: 2 });
       });
@@ -78,7 +78,7 @@ describe("a confirmation prompt", () => {
       await terminal.shows("[y/N] ");
       terminal.type(typed);
       assert.equal(await terminal.exited, 1, terminal.shown);
-      assert.ok(linesOf(terminal).includes("relay: nothing was changed"), terminal.shown);
+      assert.ok(linesOf(terminal).includes("owed: nothing was changed"), terminal.shown);
       assert.deepEqual(await given.statuses(), { succeeded: 1, dead: 1 });
     });
   }
@@ -120,8 +120,9 @@ it("fits lines to a terminal and truncates nothing elsewhere", async () => {
       const [command, ...rest] = args;
       await using terminal = onTerminal(file, [command!, app("wide"), ...rest], { columns });
       await terminal.exited;
-      // Stack frames stay on one line, so that their paths can be copied.
-      const long = linesOf(terminal).filter((line) => [...line].length > columns && !/^\s+at .*:\d+\)?$/.test(line));
+      // Stack frames and suggested commands stay on one line, so that they can be copied.
+      const isForCopying = (line: string) => /^\s+at .*:\d+\)?$|`owed [^`]+`/.test(line);
+      const long = linesOf(terminal).filter((line) => [...line].length > columns && !isForCopying(line));
       assert.deepEqual(long, [], `${args.join(" ")} at ${columns}`);
       if (!["events", "check"].includes(command!)) assert.ok(terminal.shown.includes(key), terminal.shown);
     }
@@ -160,7 +161,7 @@ it("plain output has no colour codes", async () => {
   await using file = temporaryFile();
   await using terminal = startOnTerminal(program, { args: ["status"], env: { DATABASE_URL: file.url } });
   await terminal.exited;
-  assert.match(terminal.shown, /^relay: /);
+  assert.match(terminal.shown, /^owed: /);
 });
 
 it("a stack trace in the debug log keeps its lines", async () => {
@@ -194,6 +195,6 @@ describe("progress", () => {
   it("prints a line every ten seconds when not on a terminal", async () => {
     await using elsewhere = startProcess(progressing, { args: ["200", "9999", "10000", "19999", "20000"] });
     await elsewhere.exited;
-    assert.deepEqual(elsewhere.stderr, ["relay: 3 of 5 things", "relay: 5 of 5 things"]);
+    assert.deepEqual(elsewhere.stderr, ["owed: 3 of 5 things", "owed: 5 of 5 things"]);
   });
 });

@@ -9,7 +9,7 @@ import { app, commandHost, relay } from "./command.ts";
 const places = { libSQL: () => Promise.resolve(temporaryFile()), Postgres: freshDatabase };
 
 for (const [name, open] of Object.entries(places)) {
-  describe(`relay unblock on ${name}`, () => {
+  describe(`owed unblock on ${name}`, () => {
     it("shows a blocked key, unblocks it after confirmation and rejects invalid requests", async () => {
       await using place = await open();
       const { storage } = await openStorage(place.url);

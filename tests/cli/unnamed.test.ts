@@ -15,7 +15,7 @@ for (const [name, open] of Object.entries(places)) {
       await given.command("run", "--once");
       const bare = async (...args: string[]) => {
         const { code, stdout, stderr } = await given.bare(...args);
-        assert.match(stderr, /^relay: no application named; on the tables of \S+$/, args.join(" "));
+        assert.match(stderr, /^owed: no application named; on the tables of \S+$/, args.join(" "));
         assert.equal(code, 0, args.join(" "));
         return JSON.parse(stdout);
       };
@@ -63,7 +63,7 @@ for (const [name, open] of Object.entries(places)) {
       const [id] = await given.fire(1);
       await given.command("run", "--once");
       const { code, stdout, stderr } = await given.bare("replay", id!, "--yes");
-      assert.match(stderr, /^relay: Cannot do that in \S+ without an application: .*the example shop.*name the module/);
+      assert.match(stderr, /^owed: Cannot do that in \S+ without an application: .*the example shop.*name the module/);
       assert.deepEqual([code, stdout], [2, ""]);
       assert.deepEqual(await given.statuses(), { succeeded: 1, dead: 1 });
     });
@@ -71,7 +71,7 @@ for (const [name, open] of Object.entries(places)) {
     it("does not run the example on a database with other receivers' deliveries", async () => {
       await using given = await shop(await open());
       const before = await given.bare("--once");
-      assert.match(before.stderr, /^relay: no application named; this is the example shop, on \S+$/);
+      assert.match(before.stderr, /^owed: no application named; this is the example shop, on \S+$/);
       assert.equal(before.code, 0);
       await given.fire(1);
       const { code, stdout, stderr } = await given.bare("--once");
@@ -92,7 +92,7 @@ it("the password of the database is never shown", async () => {
   const env = { DATABASE_URL: url.href };
   for (const args of [["migrate"], ["status"], ["check"], ["quiet"], ["--once"]]) {
     const { stdout, stderr } = await relay(args, { env });
-    assert.match(stderr, /^relay: no application named; .* postgres:\/\//, args.join(" "));
+    assert.match(stderr, /^owed: no application named; .* postgres:\/\//, args.join(" "));
     assert.doesNotMatch(stdout + stderr, /s3cret/, args.join(" "));
   }
 });
@@ -115,7 +115,7 @@ it("never reports from a file it has just created", async () => {
   const refused = await relay(["status"], options);
   assert.match(
     refused.stderr,
-    /^relay: Cannot find an outbox: .*owed\.db; name the module .*\.\/outbox\.ts$/,
+    /^owed: Cannot find an outbox: .*owed\.db; name the module .*\.\/outbox\.ts$/,
   );
   assert.deepEqual([refused.code, existsSync(join(cwd, "owed.db"))], [2, false]);
   assert.equal((await relay(["migrate"], options)).code, 0);

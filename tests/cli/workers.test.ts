@@ -12,7 +12,7 @@ import { startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { app, relay } from "./command.ts";
 
-it("relay workers lists a relay and a busy consumer, and a killed relay becomes lost", async () => {
+it("owed workers lists a relay and a busy consumer, and a killed relay becomes lost", async () => {
   await using place = await freshDatabase();
   const { storage } = await openStorage(place.url);
   await storage.migrate();

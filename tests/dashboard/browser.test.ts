@@ -141,7 +141,7 @@ describe("the dashboard in Chromium", () => {
     await see("1 receiver needs attention");
     await follow("Targets");
     await see("2 targets, worst first");
-    assert.match(await customer.innerText(), /Failing\s+customer-317\s.*2 retrying.*HTTP 502/s);
+    assert.match(await customer.innerText(), /Failing\s+customer-317\s.*2 failed.*HTTP 502/s);
 
     await act("Pause");
     await page.getByLabel("Reason").fill("their gateway is down");

@@ -73,7 +73,7 @@ for (const backend of BACKENDS) {
       await fireAll(shop.outbox, orders("c"));
       const counts = async (query: string) =>
         / All (Scheduled .* Cancelled \S+)/.exec(await shop.read(`deliveries&${query}`))?.[1];
-      const all = "Scheduled 3 Waiting 3 Running 0 Retrying 2 Succeeded 2 Dead 2 Orphaned 0 Cancelled 0";
+      const all = "Scheduled 3 Pending 3 Claimed 0 Failed 2 Succeeded 2 Dead 2 Orphaned 0 Cancelled 0";
       assert.equal(await counts(""), all);
       assert.equal(await counts("status=dead&after=4"), all);
       const cases = {
@@ -184,7 +184,7 @@ for (const backend of BACKENDS) {
       await using shop = await openShop(backend, [hooks("up", "gone-1", "gone-2", "down-1", "down-2")]);
       await fireAll(shop.outbox, orders("a"));
       await deliverPending(shop.outbox);
-      assert.match(await shop.read("targets"), /4 targets, worst first Failing down-1 .* 502 .* Dead letters gone-2/);
+      assert.match(await shop.read("targets"), /4 targets, worst first Failing down-1 .* 502 .* Undelivered gone-2/);
       assert.match(await shop.read("targets&condition=failing"), /2 targets/);
       assert.match(await shop.read("targets&receiver=hooks&target=up"), /Pause No targets found/);
       const run = async (query: string) => await (await openForm(shop.outbox, `${query}&receiver=hooks`))();
@@ -220,7 +220,7 @@ for (const backend of BACKENDS) {
       const { storage } = shop.outbox;
       const [claimed] = await storage.claim({ worker: "w", receivers: [{ key: "mail", leaseMs: 60_000 }], limit: 1 });
       await storage.settle([{ fence: claimed!.fence, settlement: { kind: "postponed", delayMs: 3_600_000 } }]);
-      for (const [status, shown] of [["pending", "mail Waiting"], ["scheduled", "remind Scheduled"]] as const) {
+      for (const [status, shown] of [["pending", "mail Pending"], ["scheduled", "remind Scheduled"]] as const) {
         const [id] = idsIn(await shop.read(`deliveries&status=${status}`));
         assert.match(await shop.read(`delivery&id=${id}`), new RegExp(`Attempts ${shown} `));
       }
@@ -277,7 +277,10 @@ describe("the dashboard's forms", () => {
       [await shop.post("pause&receiver=hooks", "count=1&reason=why&minutes=x"), /value="why".*role="alert">Cannot/s],
       [await shop.post("cancel&receiver=hooks", "count=21"), /Cancel 21 deliveries.*Enter a reason/s],
       [await shop.post("retry&receiver=hooks", "count=21&rate=fast"), /value="fast".*is not a rate/s],
-      [await shop.post("retry&receiver=hooks", "count=21&rate=1"), /value="1".*at least 2, or run .*retry --rate 1/s],
+      [
+        await shop.post("retry&receiver=hooks", "count=21&rate=1"),
+        /value="1".*at least 2, or run .*owed retry \S+ --receiver hooks --rate 1/s,
+      ],
     ];
     for (const [response, expected] of cases) {
       assert.equal(response.status, 400);

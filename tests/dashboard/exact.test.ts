@@ -89,7 +89,7 @@ for (const backend of BACKENDS) {
         const isBehind = await count(`${isOwed} and owed_since < ${time(nowMs - 60_000)}`) > 0;
         const scheduled = await count(`${scope} and due_at is not null`);
         return {
-          state: failing > 0 ? "Failing" : isBehind ? "Behind" : dead + orphaned > 0 ? "Dead letters" : "Healthy",
+          state: failing > 0 ? "Failing" : isBehind ? "Behind" : dead + orphaned > 0 ? "Undelivered" : "Healthy",
           counts: [await count(isOwed), failing, dead, scheduled].map(shown),
           orphaned,
         };
@@ -102,13 +102,13 @@ for (const backend of BACKENDS) {
           const text = await read(`${page}&period=${period}`);
           assert.equal(
             /Owed .*? not due yet/.exec(text)![0],
-            `Owed ${owed} 0 running Retrying ${failing} after a failure Dead ${dead} ${detail} ` +
+            `Owed ${owed} 0 claimed Failed ${failing} will be retried Dead ${dead} ${detail} ` +
               `Scheduled ${scheduled} not due yet`,
           );
           const legend = /not included\. Deliveries (.*?)Latency/.exec(text)![1]!;
           const series = {
             succeeded: "'succeeded'",
-            retrying: "'failed'",
+            failed: "'failed'",
             dead: "'dead', 'orphaned'",
             cancelled: "'cancelled'",
           };
@@ -133,10 +133,10 @@ for (const backend of BACKENDS) {
 
       async function assertGroups(page: string, scope: string) {
         const rows = await query(`
-          select case status when 'failed' then 'Retrying' when 'dead' then 'Dead' else 'Orphaned' end, receiver_key,
+          select case status when 'failed' then 'Failed' when 'dead' then 'Dead' else 'Orphaned' end, receiver_key,
             count(*), substr(last_error, 8, 7), count(distinct nullif(target, ''))
           from ${every} where ${scope} and status in ('failed', 'dead', 'orphaned') group by 1, 2, 4`);
-        const group = /(Retrying|Dead|Orphaned) (\w+) ([\d,]+) deliver.*?Error: (\w+) for order \d+ (?:(\d+) target)?/g;
+        const group = /(Failed|Dead|Orphaned) (\w+) ([\d,]+) deliver.*?Error: (\w+) for order \d+ (?:(\d+) target)?/g;
         const groups = [...(await read(page)).matchAll(group)].map(([, status, key, size, cause, targets = "0"]) =>
           [status, key, size!.replace(",", ""), cause, targets] as const
         );

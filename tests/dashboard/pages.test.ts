@@ -118,8 +118,8 @@ for (const backend of BACKENDS) {
       await fireAll(shop.outbox, numbered(600));
       clock.advance({ hours: 1 });
       await fireAll(shop.outbox, numbered(600));
-      assert.match(await shop.read(""), /delivery 1h mail .* Owed 1,201 0 running Retrying 1 .* mail Failing/);
-      assert.match(await shop.read("failures"), /Retrying mail 1 delivery Inspect Retry now/);
+      assert.match(await shop.read(""), /delivery 1h mail .* Owed 1,201 0 claimed Failed 1 .* mail Failing/);
+      assert.match(await shop.read("failures"), /Failed mail 1 delivery Inspect Retry now/);
       assert.match(await shop.read("receiver&key=mail&exact=1"), /Owed 1,201 .* the first 10 of 1,201/);
       assert.match(await shop.read("cancel&receiver=mail"), /Cancel 1,201 deliveries\?/);
     });
@@ -268,8 +268,8 @@ for (const backend of BACKENDS) {
         const body = new TextEncoder().encode(JSON.stringify({ event_id: id, version: 1, payload: { id } }));
         await receiveMessage(billing, { topic: "orders", id, key: null, headers: {}, body });
       }
-      assert.match(await shop.read(""), /4 failed consumer messages/);
-      assert.match(await shop.read("failures"), /Dead billing 2 messages .* Retrying billing 1 message/);
+      assert.match(await shop.read(""), /4 parked or dead messages/);
+      assert.match(await shop.read("failures"), /Dead billing 2 messages .* Parked billing 1 message/);
       const sampled = await shop.outbox.storage.samples!.messages(2);
       assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);
       assert.match(await shop.read("message&id=invalid"), /billing Dead .* Attempt 1 failed/);

@@ -76,7 +76,7 @@ async function views(outbox: Outbox, eventId: string): Promise<Record<string, un
     skipped: withRest((await ineligibleDeliveries(outbox, "cancel", { eventIds: [eventId] })).running),
     target: withRest((await pause(outbox, { receiver: "report", target: "a" }, { dryRun: true })).claimed),
     summary: withRest((await summarizeReceivers(coreOf(outbox, "observe"), Number(clock.now()! / 1000n)))[0]!.running),
-    queue: withRest(Number(/Next in line .* Running/.test(page))),
+    queue: withRest(Number(/Next in line .* Claimed/.test(page))),
   };
 }
 
@@ -150,7 +150,7 @@ for (const backend of BACKENDS) {
 }
 
 if (BACKENDS.includes("libsql")) {
-  it("relay status sees that another process holds a SQLite file", async () => {
+  it("owed status sees that another process holds a SQLite file", async () => {
     await using file = temporaryFile();
     const { storage } = await openStorage(file.url);
     await storage.migrate();

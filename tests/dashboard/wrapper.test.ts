@@ -62,10 +62,10 @@ for (const backend of BACKENDS) {
         await using outbox = testOutbox({ storage: olderWrapper(storage, isHidden), receivers });
         const { get, read } = clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
         const pages = {
-          overview: /1 failed consumer message .* Retrying 2 .* Dead 4 .* mail Failing/,
+          overview: /1 parked or dead message .* Failed 2 .* Dead 4 .* mail Failing/,
           "receiver&key=hooks": /acme .* Dead hooks 2 deliveries/,
           "receiver&key=ship": /Blocked keys/,
-          failures: /Dead hooks 2 deliveries .* Retrying mail 2 deliveries .* bounced .* Dead billing 1 message/,
+          failures: /Dead hooks 2 deliveries .* Failed mail 2 deliveries .* bounced .* Dead billing 1 message/,
           "events&key=unknown": /No events found/,
           [`event&id=${id}`]: /Attempt 1 failed/,
           [`flow&id=${id}`]: /hooks: dead/,
@@ -79,7 +79,7 @@ for (const backend of BACKENDS) {
         };
         const lacking = ["deliveries", "targets", "retry&receiver=mail", "erase&key=a"];
         const placeholders = {
-          overview: /1 failed consumer message .* Retrying 2 .* Dead 4 .* forward samples\.outcomes .* mail Failing/,
+          overview: /1 parked or dead message .* Failed 2 .* Dead 4 .* forward samples\.outcomes .* mail Failing/,
           "receiver&key=hooks":
             /forward samples\.outcomes .* forward operations\.deliveryLog .* Dead hooks 2 deliveries/,
           "message&id=m1": /inbox\.deadContent; forward it/,

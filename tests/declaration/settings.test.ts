@@ -94,7 +94,7 @@ describe("settings", () => {
       payload: { maxBytes: 1_048_576, maxDepth: 64 },
       afterCommit: "await",
       warnOutsideTransaction: true,
-      logErrorDetails: false,
+      logErrorDetails: undefined,
     });
   });
 

@@ -4,8 +4,8 @@
  */
 import process from "node:process";
 import { createOutbox, type DeliveryContext, event, fire, type Outbox, receiver, type Storage } from "../../mod.ts";
-import { openStorage } from "../../src/cli/open_storage.ts";
 import { ledgerOf } from "../proof/app.ts";
+import { applicationStorage } from "../support/application_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
 
 export type Release = "old" | "new";
@@ -62,7 +62,7 @@ export function outbox(storage: Storage, release: Release = process.env.JOURNEY_
 }
 
 async function fireUntilTold(release: Release): Promise<void> {
-  const { storage } = await openStorage();
+  const storage = await applicationStorage();
   await using firing = outbox(storage, release);
   const ledger = ledgerOf(storage);
   // Leaves out the shared receiver, whose new rows the old relay postpones by 30 seconds.

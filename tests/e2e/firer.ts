@@ -4,11 +4,11 @@
  */
 import { argv } from "node:process";
 import { fire } from "../../mod.ts";
-import { openStorage } from "../../src/cli/open_storage.ts";
+import { applicationStorage } from "../support/application_storage.ts";
 import { outbox as bind, Work } from "./app.ts";
 
 const [from, to] = [Number(argv[2]), Number(argv[3])];
-const { storage } = await openStorage();
+const storage = await applicationStorage();
 const outbox = bind(storage);
 for (let n = from; n < to; n++) {
   await outbox.transaction((tx) => fire(tx, Work({ n })));

@@ -22,7 +22,7 @@ async function migrateTenAtOnce(url: string): Promise<void> {
   assert.equal(lines.filter((line) => line.startsWith("Nothing to apply")).length, 9, lines.join("\n"));
 }
 
-describe("ten concurrent runs of relay migrate", () => {
+describe("ten concurrent runs of owed migrate", () => {
   it("succeed and apply each migration once on Postgres", { timeout: 60_000 }, async () => {
     const { url } = postgresUrls().at(-1)!;
     const name = `owed_migrating_${randomUUID().slice(0, 8)}`;

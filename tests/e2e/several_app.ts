@@ -1,6 +1,6 @@
 // Each receiver writes its outbox's name in the delivery's transaction, so a lost, repeated or misplaced one shows.
 import process from "node:process";
-import type { TransactionSql } from "postgres";
+import postgres, { type TransactionSql } from "postgres4";
 import { createOutbox, event, type Outbox, receiver } from "../../mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 
@@ -14,7 +14,7 @@ const record = receiver(Placed, "record", async ({ id }, ctx) => {
 export function make(name: string, url: string): Outbox {
   return createOutbox({
     name,
-    storage: postgresStorage(url),
+    storage: postgresStorage(url, { driver: postgres }),
     receivers: [record],
     settings: { poll: { milliseconds: 50 }, lease: { seconds: 3 } },
   });

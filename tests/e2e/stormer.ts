@@ -4,11 +4,11 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { fire, runRelay } from "../../mod.ts";
-import { openStorage } from "../../src/cli/open_storage.ts";
+import { applicationStorage } from "../support/application_storage.ts";
 import { takeTime } from "../support/wait_for.ts";
 import { outbox as bind, Work } from "./app.ts";
 
-const { storage } = await openStorage();
+const storage = await applicationStorage();
 const outbox = bind(storage);
 const stop = new AbortController();
 const relay = runRelay(outbox, { signal: stop.signal, onReady: () => console.log("ready") });

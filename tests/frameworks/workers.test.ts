@@ -42,7 +42,7 @@ export default {
   fetch: async ({ url }) => Response.json(await completesWithin(scheduler.wait(url.endsWith("/hung") ? 20_000 : 0), 1000, sharedTimers)),
 };`;
 
-const cwd = await installApplication(["wrangler@4.173.1", "postgres@3"], {
+const cwd = await installApplication(["wrangler@4.173.1", "postgres@4"], {
   ...guideFiles("Cloudflare Workers"),
   "wrangler.json": JSON.stringify({
     name: "shop",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../mod.ts";
 import { coreOf } from "../../src/core.ts";
 import { createHealthApp } from "../../src/http/mod.ts";
@@ -16,14 +16,14 @@ const token = "correct-horse-battery";
 const Placed = event<null>("orders.placed");
 // Version 3 never awaits its query for types, whose failure after a cut would end the process.
 const factories = {
-  "postgres.js": (url: string) => (options: object) =>
+  "postgres.js 4": (url: string) => (options: object) =>
     postgres(url, { ...options, onnotice: () => {}, fetch_types: false }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
 
 for (const { version, url } of postgresUrls()) {
   describe(`POST /deliver while Postgres ${version} is stalled`, () => {
-    for (const driver of ["postgres.js", "pg"] as const) {
+    for (const driver of ["postgres.js 4", "pg"] as const) {
       it(`responds by its deadline, and close waits for started work, ${driver}`, async () => {
         using timeout = new ManualTimeout();
         await using place = await freshSchema(url);

@@ -128,7 +128,8 @@ export async function declareQueue(
   if (!mayDrop) return;
   log.warn(
     "queue {queue} has no x-delivery-limit, so RabbitMQ 4 drops a message after 20 redeliveries unless a policy raises " +
-      "the limit; add delivery-limit to the queue's policy or, if it has none, run: {command}",
+      "the limit; add delivery-limit to the queue's policy. If it has none, add --vhost unless the queue is in the " +
+      "default virtual host, and run: {command}",
     { queue, command: policyCommand(queue) },
   );
 }
@@ -156,7 +157,7 @@ function policyCommand(queue: string): string {
   const pattern = `^${queue.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`;
   const quoted = [`owed-${queue}`, pattern, JSON.stringify({ "delivery-limit": DELIVERY_LIMIT })]
     .map((word) => `'${word.replaceAll("'", "'\\''")}'`);
-  return `rabbitmqctl set_policy --vhost <vhost> --apply-to queues ${quoted.join(" ")}`;
+  return `rabbitmqctl set_policy --apply-to queues ${quoted.join(" ")}`;
 }
 
 function connectionOf(channel: object | undefined): Connection | undefined {

@@ -43,14 +43,14 @@ const parser = object({
 
 type Arguments = InferValue<typeof parser>;
 
-/** `relay backfill [APP] --receiver KEY`. */
+/** `owed backfill [APP] --receiver KEY`. */
 export const backfillCommand: Command = defineCommand("backfill", parser, {
   brief: message`Deliver past events to a receiver that lacks them.`,
   description: message`Adds missing deliveries, oldest first, as fast as a running relay delivers them. Respects the \
 receiver's due time. Safe to interrupt and to repeat. Asks for confirmation.`,
   footer: exampleFooter(
-    ["relay backfill ./shop/outbox.ts --receiver loyalty.points --dry-run", "count what is missing"],
-    ["relay backfill ./shop/outbox.ts --receiver loyalty.points --since 30d", "the last 30 days"],
+    ["owed backfill ./shop/outbox.ts --receiver loyalty.points --dry-run", "count what is missing"],
+    ["owed backfill ./shop/outbox.ts --receiver loyalty.points --since 30d", "the last 30 days"],
   ),
 }, execute);
 
@@ -101,12 +101,12 @@ function selectedNames(outbox: Outbox, { receiver, events }: Arguments): string[
 
 async function printCaveats(outbox: Outbox, { receiver, period }: Arguments): Promise<void> {
   if (coreOf(outbox, "backfill").registry.orderedKeys.includes(receiver)) {
-    printNotice(`relay: ${receiver} is ordered, but gets past events after any newer ones that it already has`);
+    printNotice(`owed: ${receiver} is ordered, but gets past events after any newer ones that it already has`);
   }
   if (period.since === undefined || period.byOccurredAt) return;
   const oldest = await oldestEventTime(outbox);
   if (oldest === undefined || oldest <= period.since) return;
-  printNotice(`relay: the oldest stored event was fired at ${oldest.toISOString()}; any earlier ones were pruned`);
+  printNotice(`owed: the oldest stored event was fired at ${oldest.toISOString()}; any earlier ones were pruned`);
 }
 
 function textOf({ events, added, suppressed, next }: BackfillProgress, dryRun: boolean): string[] {

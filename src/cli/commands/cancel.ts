@@ -43,18 +43,18 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay cancel [APP] --reason TEXT`. */
+/** `owed cancel [APP] --reason TEXT`. */
 export const cancel: Command = defineCommand("cancel", parser, {
   brief: message`Cancel deliveries that are owed and not running.`,
   description: message`Cancels pending, failed, released and lapsed deliveries; skips running and settled ones. At \
 least one filter is required, and all must match. Use replay to undo.`,
   footer: exampleFooter(
     [
-      'relay cancel ./shop/outbox.ts --receiver old.report --reason "the report is gone"',
+      'owed cancel ./shop/outbox.ts --receiver old.report --reason "the report is gone"',
       "a receiver that was removed",
     ],
     [
-      'relay cancel ./shop/outbox.ts --event-id 0192... --reason "a test order" --dry-run',
+      'owed cancel ./shop/outbox.ts --event-id 0192... --reason "a test order" --dry-run',
       "count the matching deliveries",
     ],
   ),

@@ -15,7 +15,8 @@ import { exitCodes, UsageError } from "../exit_codes.ts";
 import { openApp } from "../open_app.ts";
 import { printLines } from "../output.ts";
 import { appArgument } from "../options.ts";
-import { relayCommand, withOutboxName } from "../../util/outbox_name.ts";
+import { withOutboxName } from "../../util/outbox_name.ts";
+import { type CommandArgument, owedCommand, shellWord } from "../../util/command_line.ts";
 
 const parser = object({
   app: appArgument(),
@@ -41,16 +42,16 @@ const parser = object({
   }),
 });
 
-/** `relay catalogue [APP]`. */
+/** `owed catalogue [APP]`. */
 export const catalogueCommand: Command = defineCommand("catalogue", parser, {
   brief: message`Describe the events and receivers that the application declares.`,
   description: message`Describes each event's payload and each receiver's policy. Needs no database, except with \
 ${optionName("--seen")}.`,
   footer: exampleFooter(
-    ["relay catalogue ./shop/outbox.ts --output EVENTS.md", "a page for the repository"],
-    ["relay catalogue ./shop/outbox.ts --json --output events.json", "save a baseline for --against"],
-    ["relay catalogue ./shop/outbox.ts --seen", "who still reads version 1"],
-    ["relay catalogue ./shop/outbox.ts --against events.json", "in the pull request: fails on a breaking change"],
+    ["owed catalogue ./shop/outbox.ts --output EVENTS.md", "a page for the repository"],
+    ["owed catalogue ./shop/outbox.ts --json --output events.json", "save a baseline for --against"],
+    ["owed catalogue ./shop/outbox.ts --seen", "who still reads version 1"],
+    ["owed catalogue ./shop/outbox.ts --against events.json", "in the pull request: fails on a breaking change"],
   ),
 }, execute);
 
@@ -60,16 +61,17 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     throw new UsageError(`--json is --format json, and --format ${args.format} was given; give one of them`);
   }
   const { outbox, outboxName } = await openApp({ app, fallback: "example", isOffline: true });
+  const shellCommand = (file: string, ...flags: CommandArgument[]): string =>
+    `${withOutboxName(outboxName, () => owedCommand("catalogue", ...flags))} > ${shellWord(file)}`;
   try {
     const declared = catalogue(outbox);
     const format = args.format ?? (json ? "json" : "markdown");
     // With --against, stdout is reserved for the comparison.
     const isWanted = against === undefined || output !== undefined;
-    const before = against === undefined ? undefined : await readCatalogue(against);
+    const before = against === undefined ? undefined : await readCatalogue(against, shellCommand(against, "--json"));
     if (isWanted) {
       const readers = includeConsumers ? { seen: await consumersSeen(outbox) } : {};
-      const command = withOutboxName(outboxName, () => relayCommand("catalogue"));
-      const byShell = `${command}${app === undefined ? "" : ` ${app}`} --format ${format} > ${output}`;
+      const byShell = shellCommand(output ?? "", ["--format", format], ...includeConsumers ? ["--seen"] : []);
       await put(renderCatalogue(declared, format, readers), output, byShell);
     }
     if (before === undefined) return exitCodes.ok;
@@ -98,7 +100,8 @@ async function put(text: string, file: string | undefined, byShell: string): Pro
   }
 }
 
-async function readCatalogue(file: string): Promise<unknown> {
+/** @param byShell the command that writes the file */
+async function readCatalogue(file: string, byShell: string): Promise<unknown> {
   let text: string;
   try {
     text = decodeText(await readFile(file));
@@ -108,7 +111,7 @@ async function readCatalogue(file: string): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new UsageError(`Cannot compare with ${file}: it is not valid JSON; write it with relay catalogue --json`);
+    throw new UsageError(`Cannot compare with ${file}: it is not valid JSON; write it with "${byShell}"`);
   }
 }
 

@@ -17,15 +17,15 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay check [APP]`. */
+/** `owed check [APP]`. */
 export const check: Command = defineCommand("check", parser, {
   brief: message`Diagnose problems in the declarations, database and running processes.`,
   description: message`Checks for undeliverable or unclaimed deliveries, missing migrations and indexes, blocked \
 vacuuming, broken LISTEN, clock skew, and processes with different receivers. Read-only. Exits with 3 on errors or \
 warnings.`,
   footer: exampleFooter(
-    ["relay check ./shop/outbox.ts", "after a deployment, or when troubleshooting"],
-    ["relay check ./shop/outbox.ts | jq -r '.findings[].id'", "in a script"],
+    ["owed check ./shop/outbox.ts", "after a deployment, or when troubleshooting"],
+    ["owed check ./shop/outbox.ts | jq -r '.findings[].id'", "in a script"],
   ),
 }, execute);
 
@@ -44,6 +44,9 @@ function execute({ app, json }: InferValue<typeof parser>): Promise<number> {
 export function textOf(findings: readonly Finding[], width?: number): string[] {
   if (findings.length === 0) return ["Nothing found."];
   const margin = " ".repeat(MARGIN);
-  return findings.flatMap(({ id, level, what, hint }) => [`${level.padEnd(7)} ${id}  ${what}`, margin + hint])
-    .flatMap((line) => wrapLine(line, MARGIN, width));
+  return findings.flatMap(({ id, level, what, hint }) => [
+    ...wrapLine(`${level.padEnd(7)} ${id}  ${what}`, MARGIN, width),
+    // A command that is broken across lines cannot be pasted.
+    ...wrapLine(margin + hint, MARGIN, /`owed |^Run: /.test(hint) ? undefined : width),
+  ]);
 }

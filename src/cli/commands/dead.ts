@@ -1,5 +1,5 @@
 import { object } from "@optique/core/constructs";
-import { commandLine, message } from "@optique/core/message";
+import { message } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
@@ -25,24 +25,26 @@ const parser = object({
     description: message`The status to show. Default: dead.`,
   })),
   ids: option("--ids", {
-    description: message`Print the ids of the deliveries instead, one per line: for ${
-      commandLine("relay requeue --delivery-id -")
-    }.`,
+    description: message`Print the ids of the deliveries instead, one per line, to pipe into another command.`,
   }),
   json: jsonOption(),
 });
 
-/** `relay dead [APP]`. */
+/** `owed dead [APP]`. */
 export const dead: Command = defineCommand("dead", parser, {
   brief: message`Show dead deliveries, by receiver and error.`,
   description: message`Groups dead deliveries by receiver and last error, ignoring numbers, ids, quoted strings, \
-addresses and paths, but not HTTP status codes. Shows each group's latest error, and its delivery id for relay show. \
+addresses and paths, but not HTTP status codes. Shows each group's latest error, and its delivery id for owed show. \
 Prints a table on a terminal, JSON otherwise.`,
   footer: exampleFooter(
-    ["relay dead ./shop/outbox.ts", "a table"],
-    ["relay dead ./shop/outbox.ts | jq -r '.groups[].example.eventId'", "an event of each group, for relay show"],
-    ["relay dead ./shop/outbox.ts --fingerprint 3f2a9c1e --ids", "the deliveries of a group"],
-    ["relay dead ./shop/outbox.ts --status orphaned", "deliveries to unregistered receivers"],
+    ["owed dead ./shop/outbox.ts", "a table"],
+    ["owed dead ./shop/outbox.ts | jq -r '.groups[].example.eventId'", "an event of each group, for owed show"],
+    ["owed dead ./shop/outbox.ts --fingerprint 3f2a9c1e --ids", "the deliveries of a group"],
+    [
+      "owed dead ./shop/outbox.ts --ids | owed requeue ./shop/outbox.ts --delivery-id -",
+      "requeue the listed deliveries",
+    ],
+    ["owed dead ./shop/outbox.ts --status orphaned", "deliveries to unregistered receivers"],
   ),
 }, execute);
 

@@ -41,7 +41,7 @@ const parser = object({
     description: message`Only if the last error contains this text, in any case.`,
   })),
   fingerprint: optional(option("--fingerprint", fingerprint, {
-    description: message`Only this error group, from ${commandLine("relay failed")} or ${commandLine("relay dead")}.`,
+    description: message`Only this error group, from ${commandLine("owed failed")} or ${commandLine("owed dead")}.`,
   })),
   since: timeOption("--since", message`Only from this time on: an age, or an ISO date (default UTC).`),
   until: timeOption("--until", message`Only before this time.`),
@@ -51,17 +51,17 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay deliveries [APP]`. */
+/** `owed deliveries [APP]`. */
 export const deliveriesCommand: Command = defineCommand("deliveries", parser, {
   brief: message`List deliveries by status, receiver, target, key, error or time.`,
   description: message`Lists deliveries, newest first. All filters must match. A delivery's time is when it was \
 settled or, if it is still owed, when it became owed. No payload is shown. A table on a terminal, JSON elsewhere.`,
   footer: exampleFooter(
-    ["relay deliveries ./shop/outbox.ts --target acme --status failed", "one customer's failing deliveries"],
-    ["relay deliveries ./shop/outbox.ts --status dead --since 2h", "what died in the last two hours"],
-    ["relay deliveries ./shop/outbox.ts --key order-17", "what happened to one order"],
+    ["owed deliveries ./shop/outbox.ts --target acme --status failed", "one customer's failed deliveries"],
+    ["owed deliveries ./shop/outbox.ts --status dead --since 2h", "what died in the last two hours"],
+    ["owed deliveries ./shop/outbox.ts --key order-17", "what happened to one order"],
     [
-      "relay deliveries --status dead --error timeout --ids | relay requeue --delivery-id -",
+      "owed deliveries ./shop/outbox.ts --status dead --error timeout --ids | owed requeue ./shop/outbox.ts --delivery-id -",
       "requeue the dead deliveries that timed out",
     ],
   ),
@@ -83,7 +83,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     if (onlyIds) {
       const ids = deliveries.map(({ id }) => id);
       if (json || ids.length > 0) await printLines(json ? JSON.stringify(ids) : ids);
-      if (next !== null) printNotice(`relay: more deliveries match; add --after ${next}`);
+      if (next !== null) printNotice(`owed: more deliveries match; add --after ${next}`);
     } else {
       const more = next === null ? [] : [`For older deliveries, add --after ${next}`];
       await printResult(

@@ -33,15 +33,15 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay erase [APP] --key KEY`. */
+/** `owed erase [APP] --key KEY`. */
 export const eraseCommand: Command = defineCommand("erase", parser, {
   brief: message`Erase one person's events and stored messages.`,
   description: message`Removes payloads, keys, attribution, errors and stored messages, and cancels what is owed. \
 This cannot be undone. Exits with 3 if some rows are in use; run it again once they have ended.`,
   footer: exampleFooter(
-    ["relay erase ./shop/outbox.ts --key user-42 --dry-run", "count what is stored about a user"],
-    ["relay erase ./shop/outbox.ts --actor user:42", "erase what the user did"],
-    ["relay erase ./shop/outbox.ts --key user-42 --include-caused", "also erase the events that followed from it"],
+    ["owed erase ./shop/outbox.ts --key user-42 --dry-run", "count what is stored about a user"],
+    ["owed erase ./shop/outbox.ts --actor user:42", "erase what the user did"],
+    ["owed erase ./shop/outbox.ts --key user-42 --include-caused", "also erase the events that followed from it"],
   ),
 }, execute);
 
@@ -66,14 +66,14 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     });
     const erased = await change();
     if (erased === null) {
-      printNotice("relay: stopped before everything was erased; run the command again");
+      printNotice("owed: stopped before everything was erased; run the command again");
       return exitCodes.failed;
     }
     await printResult(json, { ...erased, dryRun }, () => summaryOf(erased, dryRun));
-    if (isEmpty(erased)) printNotice("relay: nothing matches exactly, or it is already erased or pruned");
+    if (isEmpty(erased)) printNotice("owed: nothing matches exactly, or it is already erased or pruned");
     if (dryRun || erased.running === 0) return exitCodes.ok;
     printNotice(
-      `relay: ${pluralize(erased.running, "row is", "rows are")} in use by running handlers and not erased yet; ` +
+      `owed: ${pluralize(erased.running, "row is", "rows are")} in use by running handlers and not erased yet; ` +
         "run the command again once they have ended",
     );
     return exitCodes.negative;

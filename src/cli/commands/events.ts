@@ -19,16 +19,16 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay events [APP]`. */
+/** `owed events [APP]`. */
 export const events: Command = defineCommand("events", parser, {
   brief: message`List recent events.`,
   description: message`Lists the latest events, newest first, with their ids for the other commands. No payload \
 is shown. A table on a terminal, JSON elsewhere.`,
   footer: exampleFooter(
-    ["relay events ./shop/outbox.ts", "recent events"],
-    ["relay events ./shop/outbox.ts --name orders.placed --limit 100", "the last hundred orders"],
-    ["relay events ./shop/outbox.ts --key order-17 --since 2d", "one order's recent events"],
-    ["relay events ./shop/outbox.ts --limit 1 | jq -r '.events[0].id'", "an id, for relay show"],
+    ["owed events ./shop/outbox.ts", "recent events"],
+    ["owed events ./shop/outbox.ts --name orders.placed --limit 100", "the last hundred orders"],
+    ["owed events ./shop/outbox.ts --key order-17 --since 2d", "one order's recent events"],
+    ["owed events ./shop/outbox.ts --limit 1 | jq -r '.events[0].id'", "an id, for owed show"],
   ),
 }, execute);
 

@@ -17,14 +17,14 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay failed [APP]`. */
+/** `owed failed [APP]`. */
 export const failed: Command = defineCommand("failed", parser, {
-  brief: message`Show deliveries awaiting a retry, by receiver and error.`,
+  brief: message`Show failed deliveries, which await a retry, by receiver and error.`,
   description: message`Groups owed deliveries whose last attempt failed, and shows each group's next retry. Prints a \
 table on a terminal, JSON otherwise.`,
   footer: exampleFooter(
-    ["relay failed ./shop/outbox.ts", "a table"],
-    ["relay failed ./shop/outbox.ts --receiver email.receipt", "what is wrong with one receiver"],
+    ["owed failed ./shop/outbox.ts", "a table"],
+    ["owed failed ./shop/outbox.ts --receiver email.receipt", "what is wrong with one receiver"],
   ),
 }, execute);
 

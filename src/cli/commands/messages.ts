@@ -64,8 +64,8 @@ const dead = command(
     brief: message`Show messages that consumers could not process, and why.`,
     description: message`Groups dead messages by consumer, topic and reason; the example is the one that died last. A \
 table on a terminal, JSON elsewhere.`,
-    footer: exampleFooter(["relay messages dead ./shop/outbox.ts --since 1h", "what died in the last hour"], [
-      "relay show ./shop/outbox.ts --message-id evt_1042 --payload",
+    footer: exampleFooter(["owed messages dead ./shop/outbox.ts --since 1h", "what died in the last hour"], [
+      "owed show ./shop/outbox.ts --message-id evt_1042 --payload",
       "read one before discarding it",
     ]),
   },
@@ -78,7 +78,7 @@ const replay = command(
     brief: message`Retry dead messages.`,
     description: message`Resets their attempts and makes them due now. ${all}`,
     footer: exampleFooter(
-      ["relay messages replay ./shop/outbox.ts --consumer billing --reason mismatched", "once the handler is fixed"],
+      ["owed messages replay ./shop/outbox.ts --consumer billing --reason mismatched", "once the handler is fixed"],
     ),
   },
 );
@@ -90,7 +90,7 @@ const discard = command(
     brief: message`Delete dead messages.`,
     description: message`This cannot be undone. The inbox keeps their ids for deduplication. ${all}`,
     footer: exampleFooter(
-      ["relay messages discard ./shop/outbox.ts --reason unparseable --until 30d", "delete old unparseable messages"],
+      ["owed messages discard ./shop/outbox.ts --reason unparseable --until 30d", "delete old unparseable messages"],
     ),
   },
 );
@@ -106,8 +106,8 @@ process died before or after doing the work, so check which before retrying. Wit
         optionName("--message-id")
       } it selects everything and asks for confirmation.`,
     footer: exampleFooter(
-      ["relay messages reconcile ./shop/outbox.ts --dry-run", "list them"],
-      ["relay messages reconcile ./shop/outbox.ts --consumer notification", "try them again"],
+      ["owed messages reconcile ./shop/outbox.ts --dry-run", "list them"],
+      ["owed messages reconcile ./shop/outbox.ts --consumer notification", "try them again"],
     ),
   },
 );
@@ -116,10 +116,10 @@ const parser = or(dead, replay, discard, reconcile);
 
 type Arguments = InferValue<typeof parser>;
 
-/** `relay messages dead|replay|discard|reconcile [APP]`. */
+/** `owed messages dead|replay|discard|reconcile [APP]`. */
 export const messages: Command = defineCommand("messages", parser, {
   brief: message`Manage consumers' dead messages and gaps.`,
-  description: message`Each subcommand has its own help, such as ${commandLine("relay messages dead --help")}.`,
+  description: message`Each subcommand has its own help, such as ${commandLine("owed messages dead --help")}.`,
 }, execute);
 
 async function execute(args: Arguments): Promise<number> {
@@ -170,7 +170,7 @@ async function execute(args: Arguments): Promise<number> {
     const quoted = (names: readonly string[]) => names.map((name) => `"${name}"`).join(", ");
     const whose = consumers.length === 0 ? "" : ` of ${quoted(consumers)}`;
     const ids = missing.length === 0 ? "" : ` with the id ${quoted(missing)}`;
-    printNotice(`relay: there is no ${one}${whose}${ids}`);
+    printNotice(`owed: there is no ${one}${whose}${ids}`);
     return missing.length > 0 ? exitCodes.negative : exitCodes.ok;
   });
 }

@@ -25,16 +25,16 @@ fire and one for relays. Neither may change the schema.`,
   }),
 });
 
-/** `relay migrate [APP]`. */
+/** `owed migrate [APP]`. */
 export const migrate: Command = defineCommand("migrate", parser, {
   brief: message`Apply pending migrations.`,
   description: message`Applies pending migrations under a lock, so concurrent runs are safe. \
 Run it before the relay and the application of a new release start; neither migrates a database that you configured.`,
   footer: exampleFooter(
-    ["relay migrate ./shop/outbox.ts", "before a release"],
-    ["relay migrate ./shop/outbox.ts --print > owed.sql", "SQL for a database administrator"],
-    ["relay migrate ./shop/outbox.ts --print --after 1 > upgrade.sql", "for a database that has migration 1"],
-    ["relay migrate ./shop/outbox.ts --print --roles", "SQL for least-privilege roles"],
+    ["owed migrate ./shop/outbox.ts", "before a release"],
+    ["owed migrate ./shop/outbox.ts --print > owed.sql", "SQL for a database administrator"],
+    ["owed migrate ./shop/outbox.ts --print --after 1 > upgrade.sql", "for a database that has migration 1"],
+    ["owed migrate ./shop/outbox.ts --print --roles", "SQL for least-privilege roles"],
   ),
 }, execute);
 

@@ -56,22 +56,22 @@ const pauseParser = object({
 
 const resumeParser = object(shared);
 
-/** `relay pause [APP]`. */
+/** `owed pause [APP]`. */
 export const pauseCommand: Command = defineCommand("pause", pauseParser, {
   brief: message`Stop delivering to a receiver or lane.`,
   description: message`Takes effect in all processes within a poll, and survives restarts. Running deliveries \
 finish. The others wait without spending attempts.`,
   footer: exampleFooter(
-    ['relay pause ./shop/outbox.ts --receiver receipts.email --reason "bad template"', "until resumed"],
-    ["relay pause ./shop/outbox.ts --lane default --for 2h", "a whole lane, for two hours"],
+    ['owed pause ./shop/outbox.ts --receiver receipts.email --reason "bad template"', "until resumed"],
+    ["owed pause ./shop/outbox.ts --lane default --for 2h", "a whole lane, for two hours"],
   ),
 }, executePause);
 
-/** `relay resume [APP]`. */
+/** `owed resume [APP]`. */
 export const resumeCommand: Command = defineCommand("resume", resumeParser, {
   brief: message`End the pause of a receiver or lane.`,
   description: message`A receiver that is paused both by itself and with its lane needs both pauses ended.`,
-  footer: exampleFooter(["relay resume ./shop/outbox.ts --receiver receipts.email", "deliver its backlog"]),
+  footer: exampleFooter(["owed resume ./shop/outbox.ts --receiver receipts.email", "deliver its backlog"]),
 }, executeResume);
 
 async function executePause(args: InferValue<typeof pauseParser>): Promise<void> {

@@ -36,16 +36,16 @@ const parser = object({
 
 type PruneArguments = InferValue<typeof parser>;
 
-/** `relay prune [APP]`. */
+/** `owed prune [APP]`. */
 export const prune: Command = defineCommand("prune", parser, {
   brief: message`Delete events whose retention has ended.`,
   description: message`Deletes expired events and their deliveries in short transactions, as a running relay does \
 automatically. Events with owed deliveries are never deleted. Without APP, ${optionName("--older-than")} is required. \
 Runs no receivers. SIGTERM or SIGINT stops it after the current transaction.`,
   footer: exampleFooter(
-    ["relay prune ./shop/outbox.ts --dry-run", "count expired events"],
-    ["relay prune ./shop/outbox.ts --yes", "from a scheduler, where no relay runs"],
-    ["relay prune ./shop/outbox.ts --older-than 30d --limit 100000", "delete a limited number, after confirmation"],
+    ["owed prune ./shop/outbox.ts --dry-run", "count expired events"],
+    ["owed prune ./shop/outbox.ts --yes", "from a scheduler, where no relay runs"],
+    ["owed prune ./shop/outbox.ts --older-than 30d --limit 100000", "delete a limited number, after confirmation"],
   ),
 }, execute);
 

@@ -16,14 +16,14 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay quiet [APP]`. */
+/** `owed quiet [APP]`. */
 export const quiet: Command = defineCommand("quiet", parser, {
   brief: message`List receivers with no recent success.`,
   description: message`Lists durable receivers that have not succeeded recently, for example because they were \
 renamed, their event is no longer fired, or they always fail. Exits with 3 if there are any. Does not scan history.`,
   footer: exampleFooter(
-    ["relay quiet ./shop/outbox.ts --within 7d", "receivers with no success for a week"],
-    ["relay quiet ./shop/outbox.ts --within 1d || alert", "from a scheduler"],
+    ["owed quiet ./shop/outbox.ts --within 7d", "receivers with no success for a week"],
+    ["owed quiet ./shop/outbox.ts --within 1d || alert", "from a scheduler"],
   ),
 }, execute);
 

@@ -55,17 +55,17 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay replay [APP] [EVENT_ID...]`. */
+/** `owed replay [APP] [EVENT_ID...]`. */
 export const replay: Command = defineCommand("replay", parser, {
   brief: message`Deliver stored events again to their current receivers.`,
   description: message`Reopens settled deliveries and adds missing ones. Fan-out targets \
 are recomputed, unless deliveries are selected instead of events. Skips owed deliveries, and undeclared or erased \
 events. Reports unknown ids and then exits with 3. Asks for confirmation.`,
   footer: exampleFooter(
-    ["relay replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
-    ["relay replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
-    ["relay replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
-    ["psql -Atc '...' | relay replay ./shop/outbox.ts - --yes", "read ids from stdin"],
+    ["owed replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
+    ["owed replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
+    ["owed replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
+    ["psql -Atc '...' | owed replay ./shop/outbox.ts - --yes", "read ids from stdin"],
   ),
 }, execute);
 
@@ -84,7 +84,7 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
   if (named.length === 0 && !byDelivery) {
     throw new UsageError(
       "replay requires event ids after the application, or - to read them, or else --status or --delivery-id; " +
-        "see relay replay --help",
+        "see owed replay --help",
     );
   }
   if (named.length > 0 && byDelivery) {
@@ -102,7 +102,7 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     const { unknown, code } = await warnUnknownIds(app, selection.ids);
     const { early, ...unmatched } = await selection.inspect(options);
     for (const key of respectDue ? [] : early) {
-      printNotice(`relay: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
+      printNotice(`owed: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
     }
     const change = await confirmChange<Replayed>(outbox, args, {
       run: (more, report) =>

@@ -9,18 +9,18 @@ import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown } from "../unknown.ts";
 
-const parser = object({ ...bulkOptions("relay dead") });
+const parser = object({ ...bulkOptions("owed dead") });
 
-/** `relay requeue [APP]`. */
+/** `owed requeue [APP]`. */
 export const requeue: Command = defineCommand("requeue", parser, {
   brief: message`Retry dead deliveries.`,
   description: message`Resets dead deliveries and makes them due now. All filters must match. Without a filter, asks \
 for confirmation and requeues every dead delivery. SIGTERM or SIGINT stops it after the current batch, or immediately \
 while waiting for ${optionName("--rate")}.`,
   footer: exampleFooter(
-    ["relay requeue ./shop/outbox.ts --fingerprint 3f2a9c1e", "retry one error group after a fix"],
-    ["relay requeue ./shop/outbox.ts --receiver email.receipt --rate 20", "stay within a provider's rate limit"],
-    ["relay requeue ./shop/outbox.ts --dry-run", "how many are dead"],
+    ["owed requeue ./shop/outbox.ts --fingerprint 3f2a9c1e", "retry one error group after a fix"],
+    ["owed requeue ./shop/outbox.ts --receiver email.receipt --rate 20", "stay within a provider's rate limit"],
+    ["owed requeue ./shop/outbox.ts --dry-run", "how many are dead"],
   ),
 }, execute);
 
@@ -41,7 +41,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
         `Make ${pluralize(count, "dead delivery", "dead deliveries")} of all receivers in ${label} owed again?`,
     });
     if (requeued === 0 && limit !== 0 && args.fingerprint !== undefined) {
-      printNotice(`relay: no matching dead delivery has fingerprint ${args.fingerprint}`);
+      printNotice(`owed: no matching dead delivery has fingerprint ${args.fingerprint}`);
     }
     const what = pluralize(requeued, "delivery", "deliveries");
     const verb = dryRun ? "would be" : requeued === 1 ? "is" : "are";

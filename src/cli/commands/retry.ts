@@ -3,7 +3,7 @@ import { commandLine, message, optionName } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import type { Outbox } from "../../core.ts";
-import { affects, describePause, listPauses } from "../../operations/pause.ts";
+import { affects, describePause, listPauses, resumeCommandFor } from "../../operations/pause.ts";
 import { retryNow, type RetryNowOptions } from "../../operations/recover/retry.ts";
 import { bulkOptions, isUnfiltered, selectionOf } from "../bulk_options.ts";
 import { changeDeliveries } from "../bulk_change.ts";
@@ -11,25 +11,25 @@ import { type Command, defineCommand, exampleFooter, withApp } from "../command.
 import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown } from "../unknown.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const parser = object({
-  ...bulkOptions("relay failed"),
+  ...bulkOptions("owed failed"),
   includeScheduled: option("--include-scheduled", {
     description: message`Also run deliveries that are scheduled for later.`,
   }),
 });
 
-/** `relay retry [APP]`. */
+/** `owed retry [APP]`. */
 export const retryCommand: Command = defineCommand("retry", parser, {
   brief: message`Run waiting retries now.`,
   description: message`Makes failed and deferred deliveries due now, and keeps their attempts. Order, limits and \
 pauses still apply. All filters must match. Asks for confirmation without a filter, or with \
-${optionName("--include-scheduled")}. For dead deliveries, use ${commandLine("relay requeue")}.`,
+${optionName("--include-scheduled")}. For dead deliveries, use ${commandLine("owed requeue")}.`,
   footer: exampleFooter(
-    ["relay retry ./shop/outbox.ts --receiver webhooks --target acme", "one customer, after a fix"],
-    ["relay retry ./shop/outbox.ts --fingerprint 3f2a9c1e --rate 20", "one error group, 20 a second"],
-    ["relay retry ./shop/outbox.ts --dry-run", "how many are waiting"],
+    ["owed retry ./shop/outbox.ts --receiver webhooks --target acme", "one customer, after a fix"],
+    ["owed retry ./shop/outbox.ts --fingerprint 3f2a9c1e --rate 20", "one error group, 20 a second"],
+    ["owed retry ./shop/outbox.ts --dry-run", "how many are waiting"],
   ),
 }, execute);
 
@@ -64,7 +64,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
 async function explainNone(outbox: Outbox, options: RetryNowOptions): Promise<void> {
   const hasScheduled = !options.includeScheduled &&
     (await retryNow(outbox, { ...options, includeScheduled: true, dryRun: true, limit: 1 })).retried > 0;
-  if (hasScheduled) printNotice("relay: scheduled deliveries run early only with --include-scheduled");
+  if (hasScheduled) printNotice("owed: scheduled deliveries run early only with --include-scheduled");
 }
 
 /** Without a receiver, any pause may hold some of the deliveries. */
@@ -74,6 +74,6 @@ async function warnIfPaused(outbox: Outbox, { receivers, target }: RetryNowOptio
       (target === undefined || (pause.target ?? target) === target)
   );
   if (first === undefined) return;
-  const more = others.length === 0 ? "" : ` (and ${others.length} more; see ${relayCommand("status")})`;
-  printNotice(`relay: paused deliveries wait for ${relayCommand("resume")}: the ${describePause(first)}${more}`);
+  const more = others.length === 0 ? "" : ` (and ${others.length} more; see "${owedCommand("status")}")`;
+  printNotice(`owed: paused deliveries wait for "${resumeCommandFor(first)}": the ${describePause(first)}${more}`);
 }

@@ -79,7 +79,7 @@ const parser = object({
 
 type RunArguments = InferValue<typeof parser>;
 
-/** `relay [run] [APP]`. */
+/** `owed [run] [APP]`. */
 export const run: Command = defineCommand("run", parser, {
   brief: message`Deliver events until stopped (the default command).`,
   description: message`Runs due deliveries and waits for more. The first SIGTERM or SIGINT lets running deliveries \
@@ -87,12 +87,12 @@ finish, releases the rest and exits with 0; a second exits immediately. On exit,
 outside a terminal). Serves /livez, /readyz and /metrics, and \
 POST /deliver when OWED_DELIVER_TOKEN is set.`,
   footer: exampleFooter(
-    ["relay ./shop/outbox.ts", "deliver until stopped"],
-    ["relay ./shop/outbox.ts --grace 30s", "in a container that is killed after 40 seconds"],
-    ["relay ./shop/outbox.ts --once", "from a scheduler"],
-    ["relay ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
-    ["relay ./outboxes.ts --outbox eu,us", "serve only some of several outboxes"],
-    ["DATABASE_URL=file:shop.db relay", "the example shop, in a file"],
+    ["owed ./shop/outbox.ts", "deliver until stopped"],
+    ["owed ./shop/outbox.ts --grace 30s", "in a container that is killed after 40 seconds"],
+    ["owed ./shop/outbox.ts --once", "from a scheduler"],
+    ["owed ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
+    ["owed ./outboxes.ts --outbox eu,us", "serve only some of several outboxes"],
+    ["DATABASE_URL=file:shop.db owed", "the example shop, in a file"],
   ),
 }, execute);
 
@@ -123,7 +123,7 @@ async function runUntilStopped(args: RunArguments, stop: AbortSignal, onFailure:
 
 function reportForcedExit(signal: string): void {
   printNotice(
-    `relay: exiting immediately on a second signal (${signal}); running deliveries are retried when their leases expire`,
+    `owed: exiting immediately on a second signal (${signal}); running deliveries are retried when their leases expire`,
   );
 }
 

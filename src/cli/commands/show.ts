@@ -1,5 +1,5 @@
 import { object, or } from "@optique/core/constructs";
-import { commandLine, message } from "@optique/core/message";
+import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { argument, option } from "@optique/core/primitives";
 import { string, type ValueParser } from "@optique/core/valueparser";
@@ -11,7 +11,7 @@ import { appArgument, isUuid, jsonOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { NotFoundError } from "../exit_codes.ts";
 import { formatMessageTimeline, formatTimeline } from "../timeline.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const id: ValueParser<"sync", string> = {
   mode: "sync",
@@ -21,8 +21,8 @@ const id: ValueParser<"sync", string> = {
     isUuid(input) || isDeliveryId(input) ? { success: true, value: input.toLowerCase() } : {
       success: false,
       error:
-        message`Expected the id of an event, a UUID as fire gives it, or of a delivery, in digits, but got ${input}; ${
-          commandLine("relay events")
+        message`Expected the id of an event, a UUID as fire gives it, or of a delivery, in digits, but got ${input}; the command ${
+          text("events")
         } lists events.`,
     },
   format: (value) => value,
@@ -47,21 +47,21 @@ const ofMessage = object({
 
 const parser = or(object(arguments_), object({ app: appArgument(), ...arguments_ }), ofMessage, {
   errors: {
-    noMatch: message`show requires the id of an event or of a delivery; ${commandLine("relay events")} lists events.`,
+    noMatch: message`show requires the id of an event or of a delivery; the command ${text("events")} lists events.`,
   },
 });
 
-/** `relay show [APP] ID`. APP rejects ids, so a single argument is unambiguous. */
+/** `owed show [APP] ID`. APP rejects ids, so a single argument is unambiguous. */
 export const show: Command = defineCommand("show", parser, {
   brief: message`Show an event with its cause, effects and deliveries.`,
   description: message`Prints a timeline on a terminal, JSON otherwise. Includes the first two and latest eight \
 failed attempts of each delivery, with stacks and causes. On a terminal, the library's own stack frames are folded; \
 --json has them all. Exits with 3 if the event does not exist.`,
   footer: exampleFooter(
-    ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
-    ["relay show ./shop/outbox.ts 4711", "by delivery id"],
-    ["relay show ./billing/outbox.ts --message-id evt_1042", "a consumed message"],
-    ["relay show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000 --payload", "include the payload"],
+    ["owed show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
+    ["owed show ./shop/outbox.ts 4711", "by delivery id"],
+    ["owed show ./billing/outbox.ts --message-id evt_1042", "a consumed message"],
+    ["owed show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000 --payload", "include the payload"],
   ),
 }, execute);
 
@@ -87,7 +87,7 @@ async function execute({ json, ...rest }: InferValue<typeof parser>): Promise<vo
     if (shown === null) {
       const what = isUuid(id) ? "event" : "delivery";
       throw new NotFoundError(
-        `Cannot show ${what} ${id}: ${name} has none with that id; see ${relayCommand("events")}`,
+        `Cannot show ${what} ${id}: ${name} has none with that id; see "${owedCommand("events")}"`,
       );
     }
     await printResult(json, documentOf(shown), (width) => formatTimeline(shown, { width }));

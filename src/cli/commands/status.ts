@@ -15,17 +15,17 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay status [APP]`. */
+/** `owed status [APP]`. */
 export const status: Command = defineCommand("status", parser, {
-  brief: message`Show what is owed, failing, paused and dead, by receiver.`,
-  description: message`Counts deliveries that are owed (due or running), failing (owed after a failed attempt), \
+  brief: message`Show what is owed, failed, paused and dead, by receiver.`,
+  description: message`Counts deliveries that are owed (due or running), failed (to be retried; "failing" in JSON), \
 scheduled, claimed (under a live lease), \
 lapsed (lease expired), dead (out of attempts) and orphaned (receiver not registered). Also shows pauses, blocked ordering \
 keys and the age of the oldest owed delivery. Prints a table on a terminal, JSON otherwise.`,
   footer: exampleFooter(
-    ["relay status ./shop/outbox.ts", "a table"],
-    ["relay status ./shop/outbox.ts | jq .oldestOwedAgeSeconds", "a number to alert on"],
-    ["relay status ./outboxes.ts --outbox eu", "one of several outboxes"],
+    ["owed status ./shop/outbox.ts", "a table"],
+    ["owed status ./shop/outbox.ts | jq .oldestOwedAgeSeconds", "a number to alert on"],
+    ["owed status ./outboxes.ts --outbox eu", "one of several outboxes"],
   ),
 }, execute);
 
@@ -38,7 +38,16 @@ function execute({ app, json }: InferValue<typeof parser>): Promise<number> {
   });
 }
 
-const COUNTS = ["owed", "failing", "scheduled", "claimed", "lapsed", "dead", "orphaned"] as const;
+/** The field that each column shows. */
+const COUNTS = {
+  owed: "owed",
+  failed: "failing",
+  scheduled: "scheduled",
+  claimed: "claimed",
+  lapsed: "lapsed",
+  dead: "dead",
+  orphaned: "orphaned",
+} as const;
 
 type Totals = Omit<OutboxStatus, "receivers" | "pauses">;
 
@@ -65,16 +74,17 @@ export function textOf({ receivers, ...all }: OutboxStatus, now: number, width?:
   const row = (name: string, health: Totals) => {
     const age = ageIn(health, now);
     const blocked = hasBlocked ? [String(health.blockedKeys)] : [];
-    return [name, ...COUNTS.map((count) => String(health[count])), ...blocked, age === null ? "-" : formatAge(age)];
+    const counts = Object.values(COUNTS).map((field) => String(health[field]));
+    return [name, ...counts, ...blocked, age === null ? "-" : formatAge(age)];
   };
-  const table = formatTable(["receiver", ...COUNTS, ...hasBlocked ? ["blocked keys"] : [], "oldest"], [
+  const table = formatTable(["receiver", ...Object.keys(COUNTS), ...hasBlocked ? ["blocked keys"] : [], "oldest"], [
     ...receivers.map((one) => row(one.receiverKey, one)),
     ...(receivers.length > 1 ? [row("all", all)] : []),
   ], { width });
   return withNotes(table);
 }
 
-/** Lists keys for `relay unblock`, quoting those with special characters. */
+/** Lists keys for `owed unblock`, quoting those with special characters. */
 function blockedIn({ receiverKey, blockedKeys, firstBlockedKeys }: ReceiverStatus): string[] {
   if (blockedKeys === 0) return [];
   const named = firstBlockedKeys.map((key) => /^[\w.:@/#-]+$/.test(key) ? key : JSON.stringify(key));

@@ -33,15 +33,15 @@ const parser = object({
   json: jsonOption(),
 });
 
-/** `relay targets [APP]`. */
+/** `owed targets [APP]`. */
 export const targetsCommand: Command = defineCommand("targets", parser, {
   brief: message`Show which fan-out targets are paused, suspended, failing or behind.`,
   description: message`Lists fan-out targets, worst first, with exact counts. A target whose deliveries all \
 succeeded is listed only while it is paused or suspended. A table on a terminal, JSON elsewhere.`,
   footer: exampleFooter(
-    ["relay targets ./shop/outbox.ts", "the targets that need attention most"],
-    ["relay targets ./shop/outbox.ts --receiver webhooks --condition failing", "whose webhooks fail"],
-    ["relay targets ./shop/outbox.ts --target acme", "one customer, for every receiver"],
+    ["owed targets ./shop/outbox.ts", "the targets that need attention most"],
+    ["owed targets ./shop/outbox.ts --receiver webhooks --condition failing", "whose webhooks fail"],
+    ["owed targets ./shop/outbox.ts --target acme", "one customer, for every receiver"],
   ),
 }, execute);
 
@@ -65,7 +65,7 @@ export function textOf({ targets, total, areSuspensionsPartial }: TargetList, no
   ].flatMap((note) => wrapLine(note, 0, width));
   if (targets.length === 0) return ["No targets found.", ...notes];
   const table = formatTable(
-    ["target", "receiver", "condition", "owed", "failing", "dead", "oldest"],
+    ["target", "receiver", "condition", "owed", "failed", "dead", "oldest"],
     targets.map(({ target, receiverKey, condition, owed, failing, dead, oldestOwedSince }) => [
       target,
       receiverKey,

@@ -23,14 +23,14 @@ const arguments_ = {
 
 const parser = or(object({ app: appArgument(), ...arguments_ }), object(arguments_));
 
-/** `relay unblock [APP] RECEIVER KEY`. */
+/** `owed unblock [APP] RECEIVER KEY`. */
 export const unblock: Command = defineCommand("unblock", parser, {
   brief: message`Skip the dead deliveries that block an ordering key.`,
   description: message`Resumes a blocked key. Skipped deliveries stay dead; if requeued later, they run before those \
 still owed. To deliver them in order, use requeue instead. Asks for confirmation.`,
   footer: exampleFooter(
-    ["relay unblock ./shop/outbox.ts partner.orders order-17", "skip order 17's dead deliveries"],
-    ["relay unblock ./shop/outbox.ts partner.orders order-17 --dry-run", "how many deliveries it would skip"],
+    ["owed unblock ./shop/outbox.ts partner.orders order-17", "skip order 17's dead deliveries"],
+    ["owed unblock ./shop/outbox.ts partner.orders order-17 --dry-run", "how many deliveries it would skip"],
   ),
 }, execute);
 
@@ -48,7 +48,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const asked = await confirm(outbox, args, run, question);
     const { passed } = asked?.isEmpty ? asked.found : await run({ ...asked?.preview.options, dryRun });
     reportShortfall(asked?.preview, passed);
-    if (passed === 0 && !asked?.preview.size) printNotice(`relay: key ${key} of ${receiver} is not blocked`);
+    if (passed === 0 && !asked?.preview.size) printNotice(`owed: key ${key} of ${receiver} is not blocked`);
     const what = dead(passed);
     await printResult(json, { passed, dryRun }, () => `The key ${dryRun ? "would go" : "goes"} on past ${what}.`);
     return exitCodes.ok;

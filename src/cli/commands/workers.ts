@@ -10,19 +10,19 @@ import { formatTable } from "../table.ts";
 
 const parser = object({ app: appArgument(), json: jsonOption() });
 
-/** `relay workers [APP]`. */
+/** `owed workers [APP]`. */
 export const workersCommand: Command = defineCommand("workers", parser, {
   brief: message`List running and lost relays and consumers.`,
   description: message`Lists each relay and consumer with its host, release, lanes, slots in use, messages being \
 published and last heartbeat. One that has sent no heartbeat for 20 seconds is lost, and stays listed for an hour.`,
-  footer: exampleFooter(["relay workers ./shop/outbox.ts", "check that a deployment has replaced every relay"]),
+  footer: exampleFooter(["owed workers ./shop/outbox.ts", "check that a deployment has replaced every relay"]),
 }, execute);
 
 async function execute({ app, json }: InferValue<typeof parser>): Promise<number> {
   return await withApp({ app, fallback: "tables" }, async ({ outbox }) => {
     const workers = await listWorkers(outbox);
     if (workers === null) {
-      printNotice("relay: cannot read the heartbeats; grant this role select on the table heartbeats");
+      printNotice("owed: cannot read the heartbeats; grant this role select on the table heartbeats");
       return exitCodes.failed;
     }
     await printResult(json, { workers }, (width) => textOf(workers, width));

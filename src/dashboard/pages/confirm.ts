@@ -99,7 +99,9 @@ async function detailsOf(
   for (const id of isSupported(context.core.storage.operations.messageHistory) ? messageIds : []) {
     const messages = await showMessage(context.outbox, id, { payload: true });
     const { payload } = messages.find(({ consumer }) => consumer === context.fields.consumer) ?? {};
-    payloads.push(payload && section(["Message ", link(code(id), "message", { id })], payloadText(payload)));
+    payloads.push(
+      payload && section(["Message ", link(code(id), "message", { id })], payloadText(payload, ["--message-id", id])),
+    );
   }
   return [
     payloads,

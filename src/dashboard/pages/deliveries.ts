@@ -3,6 +3,7 @@ import { findWebhook, MAX_SEARCHED_ROWS, readWebhookId } from "../../operations/
 import {
   countDeliveries,
   listDeliveries,
+  LISTED_STATUSES,
   type ListedDelivery,
   type ListedStatus,
   type StatusCount,
@@ -21,6 +22,7 @@ import {
   link,
   muted,
   note,
+  statusChoices,
   table,
   time,
 } from "../ui/components.ts";
@@ -29,18 +31,9 @@ import type { Page } from "../ui/layout.ts";
 
 const PAGE_SIZE = 50;
 
-const STATUS_LABELS: Readonly<Record<ListedStatus, string>> = {
-  scheduled: "Scheduled",
-  pending: "Waiting",
-  claimed: "Running",
-  failed: "Retrying",
-  succeeded: "Succeeded",
-  dead: "Dead",
-  orphaned: "Orphaned",
-  cancelled: "Cancelled",
-};
+const STATUS_LABELS: Readonly<Record<ListedStatus, string>> = statusChoices(LISTED_STATUSES);
 
-const STATUS_CHOICES = { owed: "Owed (waiting, running or retrying)", ...STATUS_LABELS };
+const STATUS_CHOICES = { owed: "Owed (pending, claimed or failed)", ...STATUS_LABELS };
 
 /** Labels by action. */
 const BULK_ACTIONS = { retry: "Retry now", requeue: "Requeue", replayDeliveries: "Replay", cancel: "Cancel" };

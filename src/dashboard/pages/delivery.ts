@@ -14,6 +14,7 @@ import {
   link,
   muted,
   note,
+  statusLabel,
   time,
 } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
@@ -61,7 +62,7 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
     actionButton(context, label, action, { receiver, delivery: id, ...origin });
   const isOwed = status === "pending" || status === "failed";
   const isDue = +delivery.availableAt <= context.nowMs;
-  // As in the lists, a delivery that a limit or pause postponed is waiting, not scheduled.
+  // As in the lists, a delivery that a limit or pause postponed is pending, not scheduled.
   const shownStatus = status === "pending" && Number(delivery.dueAt) > context.nowMs ? "scheduled" : status;
   const actions = [
     hasPayload && context.core.registry.durableKeys.includes(receiver) && [
@@ -111,5 +112,5 @@ function currentStep(
   }
   const at = time(context, completedAt);
   if (status === "succeeded") return step("good", ["Succeeded ", at, worker]);
-  return status === "cancelled" ? step("quiet", ["Cancelled ", at]) : step("bad", ["Given up ", at]);
+  return status === "cancelled" ? step("quiet", ["Cancelled ", at]) : step("bad", [`${statusLabel(status)} `, at]);
 }

@@ -4,7 +4,7 @@ import type { PageContext, RequestError } from "../request.ts";
 import { type Html, problem } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const SUBJECTS = [{ name: "key", label: "Event key" }, { name: "actor", label: "Actor" }, {
   name: "event",
@@ -45,10 +45,12 @@ export function erasedPage(count: number, causedEventIds: readonly string[], nex
 
 /** Lists the caused events that an erasure leaves, one id per line so that the command line can read them. */
 export function causedEvents(ids: readonly string[]): Html {
+  // The list takes the standard input, so the command cannot ask for confirmation.
+  const command = owedCommand("erase", ["--event-id", "-"], "--yes");
   return html`
     <section class="detail">
       <h2>${plural(ids.length, "caused event")} not erased</h2>
-      <p>Their payloads may hold the same data. <code>${relayCommand("erase")} --event-id -</code> reads this list.</p>
+      <p>Their payloads may hold the same data. <code>${command}</code> erases those that you pipe to it.</p>
       <pre>${ids.join("\n")}</pre>
     </section>
   `;

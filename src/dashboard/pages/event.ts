@@ -36,7 +36,7 @@ export async function eventPage(context: PageContext): Promise<Page> {
   ];
   const side = [
     card("Details", eventFacts(event)),
-    card("Payload", html`<div class="padded stack">${payloadText(payload!)}</div>`),
+    card("Payload", html`<div class="padded stack">${payloadText(payload!, event.id)}</div>`),
   ];
   return {
     title: event.name,

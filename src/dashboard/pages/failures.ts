@@ -20,27 +20,28 @@ import type { Page } from "../ui/layout.ts";
 
 const MAX_TARGETS = 5;
 
-/** Failing and dead deliveries and messages, grouped by error. */
+/** Failed deliveries, parked messages and dead ones, grouped by error. */
 export async function failuresPage(context: PageContext): Promise<Page> {
   const [deliveries, messages] = await Promise.all([deliveryErrors(context.core), messageErrors(context.core)]);
   return {
     title: "Failures",
     section: "failures",
     kind: "live",
-    subtitle: "Retries and dead letters, grouped by error.",
+    subtitle: "Failed deliveries, parked messages and dead ones, grouped by error.",
     body: [card("Receivers", deliveryGroups(context, deliveries)), card("Consumers", messageGroups(context, messages))],
   };
 }
 
 /** Lists groups of deliveries with their targets and actions. */
 export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
-  if (groups.length === 0) return empty("No failures", "No retrying or dead deliveries were found.");
+  if (groups.length === 0) return empty("No failures", "No failed or dead deliveries were found.");
   const items = groups.map((group) => {
     const { owner: receiver, status, fingerprint, examples } = group;
     const selection = { receiver, fingerprint, back: currentUrl(context) };
     return groupItem(context, group, {
       id: receiver,
       heading: [
+        badge(status),
         link(receiver, "receiver", { key: receiver }),
         link(plural(group.count, "delivery"), "deliveries", { receiver, status, fingerprint }),
       ],
@@ -58,12 +59,13 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
 }
 
 function messageGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
-  if (groups.length === 0) return empty("No failures", "No retrying or dead messages were found in this database.");
+  if (groups.length === 0) return empty("No failures", "No parked or dead messages were found in this database.");
   const items = groups.map((group) => {
     const { owner: consumer, status, fingerprint, examples } = group;
     return groupItem(context, group, {
       id: `consumer ${consumer}`,
-      heading: [consumer, muted(plural(group.count, "message"))],
+      // The samples say "failed" for both kinds of row, but a message's own status is "parked".
+      heading: [badge(status === "failed" ? "parked" : status), consumer, muted(plural(group.count, "message"))],
       actions: [
         link("Inspect", "message", { id: examples[0] }),
         status === "dead" && [
@@ -105,7 +107,7 @@ function groupItem(
   return html`
     <article class="item">
       <div class="row spread">
-        <h3 class="row">${badge(status)}${parts.heading}</h3>
+        <h3 class="row">${parts.heading}</h3>
         <div class="row">${parts.actions}</div>
       </div>
       <pre>${error ?? "No error was recorded."}</pre>

@@ -34,7 +34,7 @@ function messageItem(context: PageContext, message: ShownMessage): Html {
         <div class="row">${actions}</div>
       </div>
       ${history}
-      ${payload && [html`<h4>Payload</h4>`, payloadText(payload)]}
+      ${payload && [html`<h4>Payload</h4>`, payloadText(payload, ["--message-id", message.messageId])]}
     </article>
   `;
 }

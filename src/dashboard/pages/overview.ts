@@ -15,7 +15,7 @@ const COLUMNS = {
   State: "",
   Oldest: "number",
   Owed: "number wide",
-  Retrying: "number wide",
+  Failed: "number wide",
   Dead: "number wide",
   Scheduled: "number wide",
   Activity: "number wide",
@@ -57,7 +57,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       unhealthy.length === 0
         ? "No receiver needs attention."
         : `${plural(unhealthy.length, "receiver")} ${unhealthy.length === 1 ? "needs" : "need"} attention.`,
-      failedMessages > 0 && link(plural(failedMessages, "failed consumer message"), "failures"),
+      failedMessages > 0 && link(plural(failedMessages, "parked or dead message"), "failures"),
     ],
     body: [
       lost > 0 && html`

@@ -122,7 +122,7 @@ async function targetsCard(context: PageContext, receiver: string): Promise<Cont
     tally(failing, "warn"),
     tally(dead, "bad"),
   ]);
-  const columns = { Target: "", State: "", Owed: "number", Retrying: "number wide", Dead: "number wide" };
+  const columns = { Target: "", State: "", Owed: "number", Failed: "number wide", Dead: "number wide" };
   return card("Targets", [
     total > 0 ? table(columns, rows) : empty("No target needs attention"),
     total > rows.length && note(`The worst ${rows.length} of ${plural(total, "target")} that need attention.`),

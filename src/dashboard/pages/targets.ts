@@ -12,6 +12,7 @@ import {
   link,
   muted,
   note,
+  statusChoices,
   time,
 } from "../ui/components.ts";
 import { formatCount, formatDuration, formatTime, plural } from "../ui/format.ts";
@@ -19,14 +20,14 @@ import type { Page } from "../ui/layout.ts";
 
 const MAX_TARGETS = 100;
 
-const CONDITION_CHOICES: Readonly<Record<TargetSummary["condition"], string>> = {
-  failing: "Failing",
-  behind: "Behind",
-  suspended: "Suspended",
-  paused: "Paused",
-  undelivered: "Dead letters",
-  healthy: "Healthy",
-};
+const CONDITION_CHOICES: Readonly<Record<TargetSummary["condition"], string>> = statusChoices([
+  "failing",
+  "behind",
+  "suspended",
+  "paused",
+  "undelivered",
+  "healthy",
+]);
 
 /** Fan-out targets, worst first, with actions that affect one target each. */
 export async function targetsPage(context: PageContext): Promise<Page> {
@@ -75,16 +76,16 @@ async function results(context: PageContext): Promise<Content> {
 
 function targetItem(context: PageContext, summary: TargetSummary): Html {
   const { receiverKey: receiver, target, condition, oldestOwedSince, lastError, pause, suspendedUntil } = summary;
-  const count = (value: number, label: string, status?: string): Content =>
-    value > 0 && link(`${formatCount(value)} ${label}`, "deliveries", { receiver, target, status });
+  const count = (value: number, status: string): Content =>
+    value > 0 && link(`${formatCount(value)} ${status}`, "deliveries", { receiver, target, status });
   const counts = [
-    count(summary.owed, "owed", "owed"),
+    count(summary.owed, "owed"),
     oldestOwedSince && muted(`oldest ${formatDuration(context.nowMs - +oldestOwedSince)}`),
-    count(summary.failing, "retrying", "failed"),
-    count(summary.scheduled, "scheduled", "scheduled"),
-    count(summary.dead, "dead", "dead"),
-    count(summary.orphaned, "orphaned", "orphaned"),
-    count(summary.cancelled, "cancelled", "cancelled"),
+    count(summary.failing, "failed"),
+    count(summary.scheduled, "scheduled"),
+    count(summary.dead, "dead"),
+    count(summary.orphaned, "orphaned"),
+    count(summary.cancelled, "cancelled"),
     link("All deliveries", "deliveries", { receiver, target }),
   ];
   const paused = pause && [

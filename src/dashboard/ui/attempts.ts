@@ -6,7 +6,7 @@ import { foldStack } from "../../operations/inspect/stack_frames.ts";
 import type { PageContext } from "../request.ts";
 import { type Content, type Html, muted, note, time, type Tone } from "./components.ts";
 import { formatDuration, plural } from "./format.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
+import { type CommandArgument, owedCommand } from "../../util/command_line.ts";
 
 const MAX_PAYLOAD_LENGTH = 50_000;
 
@@ -34,13 +34,18 @@ export function step(tone: Tone, content: Content): Html {
   return html`<li class="${tone}">${content}</li>`;
 }
 
-/** A payload as indented JSON, or the reason it is withheld. */
-export function payloadText(payload: ShownPayload): Content {
+/**
+ * A payload as indented JSON, or the reason it is withheld.
+ *
+ * @param owner how `owed show` names its event or message
+ */
+export function payloadText(payload: ShownPayload, owner: CommandArgument): Content {
   if ("withheld" in payload) return note(`Withheld: ${payload.withheld}.`);
   const text = JSON.stringify(payload.value ?? null, null, 2);
   return [
     html`<pre>${text.slice(0, MAX_PAYLOAD_LENGTH)}</pre>`,
-    text.length > MAX_PAYLOAD_LENGTH && note(`Truncated; "${relayCommand("show")} --payload" prints all of it.`),
+    text.length > MAX_PAYLOAD_LENGTH &&
+    note(`Truncated; "${owedCommand("show", owner, "--payload")}" prints all of it.`),
   ];
 }
 

@@ -33,8 +33,8 @@ export function backlogStats(context: PageContext, receivers: readonly ReceiverS
       first ? oldestAge(context, first) : "None",
       first ? [first.receiverKey, " · ", deliveryLink(first.oldest!.deliveryId!, "See why")] : "No delivery is due",
     ),
-    stat("Owed", countLink(sum("owed"), "owed", receiver), `${formatCount(sum("running"))} running`),
-    stat("Retrying", countLink(sum("failing"), "failed", receiver, "warn"), "after a failure"),
+    stat("Owed", countLink(sum("owed"), "owed", receiver), `${formatCount(sum("running"))} claimed`),
+    stat("Failed", countLink(sum("failing"), "failed", receiver, "warn"), "will be retried"),
     stat(
       "Dead",
       countLink(sum("dead"), "dead", receiver, "bad"),

@@ -6,10 +6,10 @@ import { card, type Content, empty, type Html, link, missingMember, muted, note,
 import { formatCount, formatDuration, plural } from "./format.ts";
 
 const SERIES = [
-  ["succeeded", "good", "succeeded"],
-  ["failed", "warn", "retrying"],
-  ["dead", "bad", "dead"],
-  ["cancelled", "quiet", "cancelled"],
+  ["succeeded", "good"],
+  ["failed", "warn"],
+  ["dead", "bad"],
+  ["cancelled", "quiet"],
 ] as const;
 
 interface Segment {
@@ -92,10 +92,10 @@ export function sparkline(activity: Activity, receiverKey: string): Html {
 
 function volumeOf(bucket: Bucket): Segment[] {
   return SERIES.filter(([status]) => bucket[status] > 0)
-    .map(([status, tone, label]) => ({
+    .map(([status, tone]) => ({
       tone,
       value: bucket[status],
-      label: `${formatCount(bucket[status])} ${label}`,
+      label: `${formatCount(bucket[status])} ${status}`,
     }));
 }
 

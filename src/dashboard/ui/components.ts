@@ -14,32 +14,42 @@ export type Content = Html | string | number | null | undefined | false | readon
 /** A colour class of the stylesheet. */
 export type Tone = "good" | "info" | "warn" | "bad" | "held" | "quiet";
 
-const STATUSES: Readonly<Record<string, readonly [Tone, string]>> = {
-  succeeded: ["good", "Succeeded"],
-  processed: ["good", "Processed"],
-  scheduled: ["quiet", "Scheduled"],
-  pending: ["info", "Waiting"],
-  claimed: ["info", "Running"],
-  failed: ["warn", "Retrying"],
-  parked: ["warn", "Retrying"],
-  dead: ["bad", "Dead"],
-  orphaned: ["bad", "Orphaned"],
-  running: ["good", "Running"],
-  lost: ["bad", "Lost"],
-  suspended: ["held", "Suspended"],
+const TONES: Readonly<Record<string, Tone>> = {
+  succeeded: "good",
+  processed: "good",
+  scheduled: "quiet",
+  pending: "info",
+  claimed: "info",
+  failed: "warn",
+  parked: "warn",
+  dead: "bad",
+  orphaned: "bad",
+  running: "good",
+  lost: "bad",
+  suspended: "held",
   ...{
-    healthy: ["good", "Healthy"],
-    behind: ["warn", "Behind"],
-    failing: ["warn", "Failing"],
-    undelivered: ["bad", "Dead letters"],
-    paused: ["held", "Paused"],
-  } satisfies Record<Condition, [Tone, string]>,
+    healthy: "good",
+    behind: "warn",
+    failing: "warn",
+    undelivered: "bad",
+    paused: "held",
+  } satisfies Record<Condition, Tone>,
 };
+
+/** A status or condition is shown under the name that the API, the command line and the manual use. */
+export function statusLabel(status: string): string {
+  return status[0]!.toUpperCase() + status.slice(1);
+}
+
+/** Statuses or conditions as the choices of a filter. */
+export function statusChoices<Status extends string>(statuses: readonly Status[]): Record<Status, string> {
+  return Object.fromEntries(statuses.map((status) => [status, statusLabel(status)])) as Record<Status, string>;
+}
 
 /** Labels a delivery's or message's status, or a receiver's condition. */
 export function badge(status: string, subject?: string): Html {
-  const [tone, label] = STATUSES[status] ?? ["quiet", status[0]!.toUpperCase() + status.slice(1)];
-  return html`<span class="badge ${tone}">${subject ? `${subject}: ${label.toLowerCase()}` : label}</span>`;
+  const label = subject ? `${subject}: ${status}` : statusLabel(status);
+  return html`<span class="badge ${TONES[status] ?? "quiet"}">${label}</span>`;
 }
 
 export function link(label: Content, page: string, fields: Fields = {}): Html {

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import { errorDetail } from "../../retry/error_detail.ts";
-import { type Mask, type Masked, maskOf, privateValuesOf, withMask } from "../../retry/private_values.ts";
+import { type Mask, type Masked, maskOf, storedPrivateValues, withMask } from "../../retry/private_values.ts";
 import type { NewFailure } from "../../storage/failures.ts";
 import type { Settlement } from "../../storage/settlement.ts";
 import type { Attempt } from "../attempt.ts";
@@ -30,17 +30,8 @@ export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settl
 
 function maskFor(core: Core, attempt: Attempt): Mask {
   const attempts = attempt.batch?.running.includes(attempt) ? attempt.batch.running : [attempt];
-  if (!masks.has(attempts)) masks.set(attempts, maskOf(attempts.flatMap((one) => privateValuesIn(core, one))));
-  return masks.get(attempts)!;
-}
-
-function privateValuesIn({ registry }: Core, { delivery: { event } }: Attempt): string[] {
-  const definition = registry.events.get(event.name);
-  if (!definition?.private.length) return [];
-  try {
-    return privateValuesOf(definition, JSON.parse(event.payload), event.version);
-  } catch {
-    // The error for a payload that is not JSON quotes none of it.
-    return [];
+  if (!masks.has(attempts)) {
+    masks.set(attempts, maskOf(attempts.flatMap((one) => storedPrivateValues(core.registry, one.delivery.event))));
   }
+  return masks.get(attempts)!;
 }

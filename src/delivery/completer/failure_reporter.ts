@@ -1,15 +1,16 @@
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import { type Attempt, retryContextOf } from "../attempt.ts";
-import { errorClass, formatErrorDetail, withCause } from "../../retry/error_text.ts";
+import { errorClass, withCause } from "../../retry/error_text.ts";
+import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isDestinationUnavailable, type RetryContext } from "../../retry/decide_settlement.ts";
 import type { Core } from "../../core.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const log = logger(["delivery"]);
 
@@ -71,9 +72,10 @@ export async function reportFailure(
   }
   const why = NOT_RUN[outcome!.kind];
   if (why !== undefined) {
-    log[status === "dead" ? "warn" : status === null ? "debug" : "info"](
-      "receiver {receiver} was not run for delivery {delivery}: {why}; the row is {status}",
-      { ...names, why, status: status ?? "owed" },
+    const next = status === null ? "will be tried again" : status === "dead" ? IS_DEAD : "is {status}";
+    log[status === "dead" ? "error" : status === null ? "debug" : "info"](
+      `receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery} ${next}`,
+      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, names.delivery) } },
     );
     return status === "dead" ? await callOnFailure(attempt, status, stored!) : undefined;
   }
@@ -81,33 +83,34 @@ export async function reportFailure(
   if (status !== "failed" && status !== "dead") return;
   const retry = retryContextOf(core, attempt);
   warnOfWait(attempt, retry, warnedOfDeferral);
-  const thrown = thrownBy(outcome!);
   const settlement = attempt.settlement!;
-  const failure = "failure" in settlement && settlement.failure;
-  const detail = core.settings.logErrorDetails && failure && formatErrorDetail(failure.error);
-  // The scheduler logs one warning for the whole outage.
-  const level = isDestinationUnavailable(outcome!, retry) ? "debug" : "warn";
-  const message =
-    "receiver {receiver} failed delivery {delivery} on attempt {attempt} with {error}; the row is {status}";
-  log[level](detail ? `${message}\n{detail}` : message, {
-    ...names,
-    attempt: attempt.number,
-    error: errorType(thrown),
-    status,
-    hint: hintFor(status, names.delivery),
-    ...detail && { detail },
+  const isUncounted = settlement.kind === "deferredUntil";
+  const next = status === "dead" ? IS_DEAD : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
+  logFailure(log, core.settings.logErrorDetails, {
+    // The scheduler logs one warning for a whole outage.
+    level: status === "dead" ? "error" : isDestinationUnavailable(outcome!, retry) ? "debug" : "warn",
+    template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +
+      `({error}); delivery {delivery} ${next}`,
+    properties: {
+      ...names,
+      attempt: attempt.number,
+      maxAttempts: retry.maxAttempts,
+      error: errorType(thrownBy(outcome!)),
+      status,
+      ..."delayMs" in settlement && { retrySeconds: roundedSeconds(settlement.delayMs) },
+      hint: hintFor(status, names.delivery),
+    },
+    thrown: "failure" in settlement ? settlement.failure?.error : undefined,
   });
   await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
 }
 
 function hintFor(status: "failed" | "dead", delivery: string): string {
-  const owed = (command: string): string => `"${relayCommand(command, "owed")}"`;
-  const show = `See the error with ${owed(`show ${delivery}`)}, or log it with the setting logErrorDetails`;
+  const show = `See the full error with "${owedCommand("show", delivery)}"`;
+  if (status === "failed") return show;
   // Repeats are not all printed, so this line may stand for many dead deliveries.
-  return status === "failed"
-    ? `It will be retried. ${show}`
-    : `It will not be retried. ${show}. List all dead deliveries with ${owed("dead")}, and after a fix run ` +
-      owed("requeue");
+  return `${show}. After a fix, run "${owedCommand("requeue", ["--delivery-id", delivery])}". ` +
+    `List all dead deliveries with "${owedCommand("dead")}"`;
 }
 
 function thrownBy(outcome: Outcome): unknown {

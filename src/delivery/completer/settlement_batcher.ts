@@ -3,6 +3,7 @@ import { errorType, logger, LogThrottle } from "../../util/log.ts";
 import { retryDelayMs, type WriteOutage } from "../../util/write_outage.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../../storage/settlement.ts";
 import { rejectionScope } from "../../storage/shared/errors.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 const log = logger(["delivery"]);
 const MAX_GROUP = 1000;
@@ -150,8 +151,8 @@ export class SettlementBatcher {
     if (rejectionScope(error) === "statement") this.#failure.abort(error);
     log[this.#logThrottle.level("rejected", "error")](
       "the database rejected {count} outcomes ({error}), starting with delivery {delivery}; their leases will lapse. " +
-        'Run "relay check", and look for triggers or constraints added to the outbox\'s tables',
-      { count: group.length, error: errorType(error), delivery: group[0]!.fence.id },
+        "Run {command} and look for triggers or constraints added to the outbox's tables",
+      { count: group.length, error: errorType(error), delivery: group[0]!.fence.id, command: owedCommand("check") },
     );
     return group.map(() => undefined);
   }

@@ -6,10 +6,10 @@ import type { Instant } from "../../util/instant.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
 import { dueTargets } from "../inspect/due_targets.ts";
-import { activeIn, describePause, type Pause, pausedUntilMs } from "../pause.ts";
+import { activeIn, describePause, type Pause, pausedUntilMs, resumeCommandFor } from "../pause.ts";
 import { describeWait, type LiveRelay, type LiveWorker, liveWorkers } from "../monitor/workers.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
-import { relayCommand } from "../../util/outbox_name.ts";
+import { owedCommand, shellWord } from "../../util/command_line.ts";
 
 /** Far longer than a poll interval. A relay that is merely busy holds claims in the lane. */
 const OVERDUE_MS = 60_000;
@@ -109,23 +109,23 @@ async function claimableSinceMs(
 }
 
 function pauseFinding(pause: Pause): Finding {
-  // A target may be a customer's text, and the hint may be pasted into a shell.
-  const target = pause.target === undefined ? "" : ` --target='${pause.target.replaceAll("'", `'\\''`)}'`;
   return {
     id: "W004",
     level: "info",
     what: describePause(pause),
-    hint: `To end the pause, run \`${relayCommand("resume")} --${pause.scope} ${pause.name}${target}\``,
+    hint: `To end the pause, run \`${resumeCommandFor(pause)}\``,
   };
 }
 
 function deadFinding({ dead, receivers }: HealthRecord): Finding {
-  const counts = receivers.filter((one) => one.dead > 0).map((one) => `"${one.receiverKey}" (${one.dead})`);
+  const some = receivers.filter((one) => one.dead > 0);
+  const counts = some.map((one) => `"${one.receiverKey}" (${one.dead})`);
   return {
     id: "W005",
     level: "info",
     what: `${deliveriesAre(dead)} dead, for ${counts.join(", ")}`,
-    hint: `See the errors with \`${relayCommand("dead")}\`, fix their cause, then run \`${relayCommand("requeue")}\``,
+    hint: `See the errors with \`${owedCommand("dead")}\`, fix their cause, then run ` +
+      `\`${owedCommand("requeue", ...some.map(({ receiverKey }) => ["--receiver", receiverKey] as const))}\``,
   };
 }
 
@@ -169,7 +169,7 @@ async function overdueFindings(
 }
 
 function unservedFinding(lane: string, overdue: readonly Overdue[]): Finding {
-  const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${lane}, or --all-lanes)`;
+  const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${shellWord(lane)}, or --all-lanes)`;
   const longest = formatDuration(Math.max(...overdue.map(({ ms }) => ms)));
   const keys = overdue.map(({ key }) => `"${key}"`).join(", ");
   return {
@@ -186,6 +186,6 @@ function suspendedFinding({ key, ms }: Overdue, level: Finding["level"]): Findin
     level,
     what: `receiver "${key}" has had due deliveries for ${formatDuration(ms)}, and is suspended after a deferral or ` +
       `an outage of the destination`,
-    hint: `See the errors with \`${relayCommand("failed")}\`, and repair the destination`,
+    hint: `See the errors with \`${owedCommand("failed")}\`, and repair the destination`,
   };
 }

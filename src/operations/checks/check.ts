@@ -8,6 +8,7 @@ import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
 import { backlogFindings } from "./backlog.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -60,13 +61,13 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
   signal?.throwIfAborted();
   if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
   const policies = faultFindings("P002", await storage.operations.rowSecurity(needs));
-  const migrations = await missingMigrations(core.storage);
+  const migrations = await withOutboxName(core.name, () => missingMigrations(storage));
   // Row-level security can hide the migration records too.
   if (migrations.length > 0) return sorted([...policies, ...migrations]);
   signal?.throwIfAborted();
   const access = [...rights.map(privilegeFinding), ...policies];
   try {
-    return sorted([...access, ...await stateFindings(core, now, signal)]);
+    return sorted([...access, ...await withOutboxName(core.name, () => stateFindings(core, now, signal))]);
   } catch (error) {
     // A policy can raise an error in every query of its table.
     const isRestricted = policies.some(({ level }) => level !== "info");
@@ -92,7 +93,7 @@ async function stateFindings(
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
-    ...await withOutboxName(core.name, () => backlogFindings(core, now)),
+    ...await backlogFindings(core, now),
   ];
 }
 
@@ -122,7 +123,7 @@ async function missingMigrations(storage: Outbox["storage"]): Promise<Finding[]>
       id: "M001",
       level: "error",
       what: `migration ${version} "${name}" is missing`,
-      hint: "Run `relay migrate`; no other checks were run",
+      hint: `Run \`${owedCommand("migrate")}\`; no other checks were run`,
     }));
   } catch (error) {
     if (error instanceof DatabaseUnreachable || !(error instanceof MigrationsDiffer)) throw error;

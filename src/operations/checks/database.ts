@@ -1,5 +1,6 @@
 import type { DeadRows, HeldSnapshot, Inspection } from "../../storage/operations.ts";
 import { type Finding, formatDuration } from "./finding.ts";
+import { owedCommand } from "../../util/command_line.ts";
 
 /** Warning thresholds. */
 const LIMITS = {
@@ -42,7 +43,7 @@ export function databaseFindings(
     id: "S001",
     level: "error",
     what: `the ${part} is missing, though the migration that makes it was applied`,
-    hint: "Recreate it from `relay migrate --print`; the schema was changed manually",
+    hint: `Recreate it from \`${owedCommand("migrate", "--print")}\`; the schema was changed manually`,
   }));
   for (const index of invalidIndexes) {
     findings.push({

@@ -8,6 +8,7 @@ import { dateOf, type Instant } from "../../util/instant.ts";
 import { limitedTargets } from "./due_targets.ts";
 import { activeIn, affects, describePause, pausedUntilMs } from "../pause.ts";
 import { describeWait, type LiveRelay, liveRelays, suspendedUntil } from "../monitor/workers.ts";
+import { shellWord } from "../../util/command_line.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
@@ -171,7 +172,7 @@ function unclaimed(core: Core, row: DeliveryRecord, pauses: PauseSnapshot, laneA
   if (idleMs < Math.max(UNSERVED_AFTER_MS, 3 * core.settings.pollMs)) {
     return { reason: "queued", message: `queued for a relay that serves lane "${lane}"` };
   }
-  const message = `no relay is serving lane "${lane}"; run one with --lane ${lane}. If one is running, ` +
+  const message = `no relay is serving lane "${lane}"; run one with --lane ${shellWord(lane)}. If one is running, ` +
     "its log shows whether it is busy or waiting for a destination";
   return { reason: "unserved", message };
 }

@@ -11,6 +11,15 @@ export class Logs {
       .map((record) => record.message.map(String).join(""));
   }
 
+  /** The warnings and errors, each after its level. A retry's delay is random, so it reads `N`. */
+  problems(category?: string): string[] {
+    return this.records
+      .filter((record) => ["warning", "error"].includes(record.level))
+      .filter((record) => category === undefined || record.category[1] === category)
+      .map(({ level, message }) => `${level}: ${message.map(String).join("")}`)
+      .map((line) => line.replace(/retried in [\d.]+ s/, "retried in N s"));
+  }
+
   /** Everything that any sink could print. */
   get everything(): string {
     return this.records.map((record) => `${record.message.map(String).join("")} ${shown(record.properties)}`).join(

@@ -153,8 +153,9 @@ export const aroundCases: Cases = {
     const row = await given.row();
     assert.deepEqual([row.status, row.attempts, row.lastError], ["failed", 1, "RangeError: no tenant"]);
     assert.deepEqual(failures, ["failed RangeError: no tenant"]);
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver mail failed delivery ${row.id} on attempt 1 with RangeError; the row is failed`,
+    assert.deepEqual(given.logs.problems(), [
+      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RangeError); ` +
+      `delivery ${row.id} will be retried in N s`,
     ]);
     assert.deepEqual(given.logs.lines("error"), []);
   },

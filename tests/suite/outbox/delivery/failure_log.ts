@@ -29,10 +29,11 @@ export const failureLogCases: Cases = {
     await deliverPending(outbox, { now: later({ hours: 1 }) });
     await deliverPending(outbox, { now: later({ hours: 2 }) });
     const { id } = await given.row("shop.email");
-    const end = "with SmtpServerDisconnected; the row is";
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver shop.email failed delivery ${id} on attempt 1 ${end} failed`,
-      `receiver shop.email failed delivery ${id} on attempt 2 ${end} dead`,
+    assert.deepEqual(given.logs.problems(), [
+      `warning: receiver shop.email failed to handle event orders.placed on attempt 1 of 2 (SmtpServerDisconnected); ` +
+      `delivery ${id} will be retried in N s`,
+      `error: receiver shop.email failed to handle event orders.placed on attempt 2 of 2 (SmtpServerDisconnected); ` +
+      `delivery ${id} is dead and will not be retried`,
     ]);
     const [record] = given.logs.records.filter((one) => one.level === "warning");
     assert.deepEqual(record!.category, ["owed", "delivery"]);
@@ -50,8 +51,9 @@ export const failureLogCases: Cases = {
     await given.fire(given.outbox([onOrder("stock")]), order(Number.MAX_SAFE_INTEGER));
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });
     await deliverPending(given.outbox([receiver(Stricter, "stock", () => {})]));
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver stock failed delivery ${(await given.row()).id} on attempt 1 with PayloadUndecodable; the row is dead`,
+    assert.deepEqual(given.logs.problems(), [
+      `error: receiver stock failed to handle event orders.placed on attempt 1 of 5 (PayloadUndecodable); ` +
+      `delivery ${(await given.row()).id} is dead and will not be retried`,
     ]);
     assert.ok(!given.logs.everything.includes(String(Number.MAX_SAFE_INTEGER)));
   },
@@ -103,8 +105,14 @@ export const failureLogCases: Cases = {
     const outbox = given.outbox([failing("mail", { giveUpAfter: { hours: 1 } }, throttled)]);
     await given.fire(outbox, order());
     for (const minutes of [1, 30, 62, 90]) await deliverPending(outbox, { now: later({ minutes }) });
-    const line = `receiver mail failed delivery ${(await given.row()).id} on attempt 1 with RetryAfter; the row is`;
-    assert.deepEqual(given.logs.lines("warning", "delivery"), [`${line} failed`, `${line} failed`, `${line} dead`]);
+    const line = "receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); " +
+      `delivery ${(await given.row()).id}`;
+    const deferred = `warning: ${line} will be retried in N s, and this attempt does not count`;
+    assert.deepEqual(given.logs.problems("delivery"), [
+      deferred,
+      deferred,
+      `error: ${line} is dead and will not be retried`,
+    ]);
   },
 
   "identifies permanent failures and timeouts": async (given) => {
@@ -115,9 +123,11 @@ export const failureLogCases: Cases = {
     await given.fire(outbox, order());
     await deliverPending(outbox);
     const [gone, slow] = (await given.rows()).map((row) => row.id);
-    assert.deepEqual(given.logs.lines("warning", "delivery"), [
-      `receiver gone failed delivery ${gone} on attempt 1 with PermanentFailure; the row is dead`,
-      `receiver slow failed delivery ${slow} on attempt 1 with ${ReceiverTimeout.name}; the row is failed`,
+    assert.deepEqual(given.logs.problems("delivery"), [
+      `error: receiver gone failed to handle event orders.placed on attempt 1 of 5 (PermanentFailure); ` +
+      `delivery ${gone} is dead and will not be retried`,
+      `warning: receiver slow failed to handle event orders.placed on attempt 1 of 5 (${ReceiverTimeout.name}); ` +
+      `delivery ${slow} will be retried in N s`,
     ]);
   },
 
@@ -140,17 +150,18 @@ export const failureLogCases: Cases = {
     await given.fire(newer, Newer({ orderId: 3 }));
     assert.deepEqual(await deliverPending(outbox), {});
     const rows = await given.rows();
-    const notRun = (level: "warning" | "info" | "debug") =>
+    const notRun = (level: "error" | "info" | "debug") =>
       given.logs.lines(level, "delivery").filter((line) => line.includes("was not run"));
     const line = (id: string) =>
-      `receiver stock was not run for delivery ${id}: the event is of a newer release; the row`;
-    assert.deepEqual(notRun("warning"), [`${line(stock!)} is dead`]);
+      `receiver stock was not run for event orders.placed: the event is of a newer release; delivery ${id}`;
+    assert.deepEqual(notRun("error"), [`${line(stock!)} is dead and will not be retried`]);
     assert.deepEqual(notRun("info"), [
-      `receiver gone was not run for delivery ${gone}: no process has listed it recently; the row is orphaned`,
+      `receiver gone was not run for event orders.placed: no process has listed it recently; ` +
+      `delivery ${gone} is orphaned`,
     ]);
     assert.deepEqual(notRun("debug"), [
       `delivery ${stock} was not run: it is settled, not due, or held by another`,
-      `${line(rows[2]!.id)} is owed`,
+      `${line(rows[2]!.id)} will be tried again`,
     ]);
     assert.deepEqual(rows.map(({ attempts }) => attempts), [0, 0, 0]);
   },
@@ -167,14 +178,15 @@ export const failureLogCases: Cases = {
     await given.fire(outbox, order(1), order(2));
     await drainOutbox(outbox);
     const failures = (await given.rows()).map((row) => row.attempts - (row.status === "succeeded" ? 1 : 0));
-    const lines = given.logs.lines("warning", "delivery");
+    const lines = given.logs.problems("delivery");
     assert.equal(lines.length, failures.reduce((sum, count) => sum + count, 0));
     assert.equal(lines.length, 12);
     for (const { id, receiverKey, status } of await given.rows()) {
       const own = lines.filter((line) => line.includes(`delivery ${id} `));
-      const last = status === "dead" ? "dead" : "failed";
-      assert.ok(own.every((line, i) => line.endsWith(i === own.length - 1 ? last : "failed")), own.join("\n"));
-      assert.ok(own.every((line) => line.startsWith(`receiver ${receiverKey} failed`)));
+      for (const [index, line] of own.entries()) {
+        const level = status === "dead" && index === own.length - 1 ? "error" : "warning";
+        assert.ok(line.startsWith(`${level}: receiver ${receiverKey} failed`), line);
+      }
     }
   },
 

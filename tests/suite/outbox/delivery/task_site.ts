@@ -136,9 +136,11 @@ export const taskSiteCases: Cases = {
     assert.deepEqual(await deliverPending(outbox, { now: later({ minutes: 20 }) }), {});
     assert.equal(await deliverTask(outbox, queue.messages[1]!), "dead");
     assert.deepEqual(failures.map(({ attempt, status }) => [attempt, status]), [[1, "failed"], [2, "dead"]]);
-    assert.deepEqual(given.logs.lines("warning", "delivery"), [
-      `receiver mail failed delivery ${row.id} on attempt 1 with Error; the row is failed`,
-      `receiver mail failed delivery ${row.id} on attempt 2 with Error; the row is dead`,
+    assert.deepEqual(given.logs.problems("delivery"), [
+      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 2 (Error); ` +
+      `delivery ${row.id} will be retried in N s`,
+      `error: receiver mail failed to handle event orders.placed on attempt 2 of 2 (Error); ` +
+      `delivery ${row.id} is dead and will not be retried`,
     ]);
   },
 

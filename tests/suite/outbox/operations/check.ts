@@ -63,7 +63,7 @@ export const checkCases: Cases = {
       missing.map(named),
       database.storage.migrations.map(({ version, name }) => `M001 error migration ${version} "${name}" is missing`),
     );
-    assert.match(missing[0]!.hint, /relay migrate/);
+    assert.match(missing[0]!.hint, /owed migrate/);
   },
 
   "reports a database migrated by another release": async (given) => {

@@ -272,7 +272,10 @@ export const relayCases: Cases = {
     assert.ok(error instanceof MigrationsMissing);
     const names = database.storage.migrations.map(({ version, name }) => `${version} "${name}"`);
     const missing = names.length === 1 ? `migration ${names[0]} is` : `migrations ${names.join(", ")} are`;
-    assert.match(error.message, new RegExp(`database at \\S+: ${missing} missing; run "owed migrate"`));
+    assert.match(
+      error.message,
+      new RegExp(`database at \\S+: ${missing} missing; run "owed migrate PATH/TO/outbox.ts"`),
+    );
   },
 
   "stops completely if onReady fails": async (given) => {

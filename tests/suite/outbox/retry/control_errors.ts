@@ -69,8 +69,9 @@ export const thrownCases: Cases = {
     assert.deepEqual([row.status, row.attempts, row.lastError], ["dead", 1, "PermanentFailure: 410 Gone"]);
     assert.notEqual(row.completedAt, null);
     assert.deepEqual(told.map(({ attempt, status, error }) => [attempt, status, error]), [[1, "dead", row.lastError]]);
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver partner failed delivery ${row.id} on attempt 1 with PermanentFailure; the row is dead`,
+    assert.deepEqual(given.logs.problems(), [
+      `error: receiver partner failed to handle event orders.placed on attempt 1 of 5 (PermanentFailure); ` +
+      `delivery ${row.id} is dead and will not be retried`,
     ]);
     assert.deepEqual(await drainOutbox(outbox, { now: later({ hours: 100 }) }), {});
   },
@@ -176,7 +177,8 @@ export const thrownCases: Cases = {
     const { id } = await given.row();
     assert.deepEqual(given.logs.lines("warning"), [
       `receiver partner asked to retry delivery ${id} after 172800 s; capped at maxRetryAfter, 86400 s`,
-      `receiver partner failed delivery ${id} on attempt 1 with RetryAfter; the row is failed`,
+      `receiver partner failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `delivery ${id} will be retried in 86400 s`,
     ]);
   },
 
@@ -245,7 +247,10 @@ export const thrownCases: Cases = {
     for (const [name, error] of Object.entries(errors)) {
       await given.fire(given.outbox([failing("notify", { mode: "on-commit" }, error)]), order());
       const lines = given.logs.lines("error");
-      assert.equal(lines.at(-1), `on-commit receiver notify failed with ${name}; it will not be retried`);
+      assert.equal(
+        lines.at(-1),
+        `on-commit receiver notify failed to handle event orders.placed (${name}); it will not be retried`,
+      );
     }
     assert.equal(given.logs.lines("error").length, 3);
     assert.deepEqual([(await given.events()).length, await given.rows(), given.logs.lines("warning")], [3, [], []]);

@@ -70,8 +70,9 @@ export const deferralCases: Cases = {
       status: "failed",
       error: "RetryAfter: daily quota",
     }]);
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver mail failed delivery ${row.id} on attempt 1 with RetryAfter; the row is failed`,
+    assert.deepEqual(given.logs.problems(), [
+      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `delivery ${row.id} will be retried in N s, and this attempt does not count`,
     ]);
   },
 
@@ -184,8 +185,9 @@ export const deferralCases: Cases = {
         "RetryAfter: daily quota",
     );
     assert.deepEqual(told.map(({ status, attempt, error }) => [status, attempt, error]), [["dead", 1, row.lastError]]);
-    assert.deepEqual(given.logs.lines("warning"), [
-      `receiver mail failed delivery ${row.id} on attempt 1 with RetryAfter; the row is dead`,
+    assert.deepEqual(given.logs.problems(), [
+      `error: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `delivery ${row.id} is dead and will not be retried`,
     ]);
   },
 

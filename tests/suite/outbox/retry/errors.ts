@@ -23,8 +23,12 @@ for (const [title, thrown] of Object.entries(hostileErrors)) {
       assert.ok(lastError !== null && lastError !== "");
       assert.ok(lastError.length <= 2000 && lastError.isWellFormed() && !lastError.includes("\0"));
     }
-    const lines = given.logs.lines("warning", "delivery");
-    assert.equal(lines.length, 3);
+    const lines = given.logs.problems("delivery");
+    assert.deepEqual(lines.map((line) => /^(\w+): receiver (\w+) failed/.exec(line)?.slice(1).join(" ")).sort(), [
+      "error last",
+      "warning async",
+      "warning sync",
+    ]);
     assert.ok(lines.every((line) => line.length < 1000), "a line in the log is short");
   };
 }

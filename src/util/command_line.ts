@@ -1,0 +1,67 @@
+// Builds the commands that logs, errors, findings and pages suggest, so that each runs as printed.
+import { CONTROL_CHARACTERS } from "./escape.ts";
+import { currentOutboxName } from "./outbox_name.ts";
+
+/** Stands for the application's module where it is unknown. The CLI recognises it, and says what to put there. */
+export const MODULE_PLACEHOLDER = "PATH/TO/outbox.ts";
+
+/** How a command that is run in this folder and environment reaches this process's outboxes. */
+export interface Invocation {
+  /** The APP argument; null if the command needs none. */
+  readonly module: string | null;
+  /** False if this process reads the tables without an application. */
+  readonly hasDeclarations: boolean;
+  readonly envFiles: readonly string[];
+}
+
+/** The commands that cannot work from the tables alone. */
+const NEED_DECLARATIONS = ["run", "replay", "backfill", "unblock", "quiet", "check", "catalogue"];
+
+let invocation: Invocation = { module: MODULE_PLACEHOLDER, hasDeclarations: true, envFiles: [] };
+
+/** Records how the CLI was started. Inside an application nothing calls this, so commands show the placeholder. */
+export function setInvocation(known: Invocation): void {
+  invocation = known;
+}
+
+/** A word, or an option and its value. An option whose value is undefined is left out. */
+export type CommandArgument = string | readonly [option: `--${string}`, value: string | number | undefined];
+
+/**
+ * A command line for the current outbox, quoted for a shell: `owed show ./outbox.ts 7 --outbox eu`. In a log record,
+ * pass it as a property, because a path may contain braces.
+ *
+ * @param command a command's name, followed by its subcommand if it has one
+ */
+export function owedCommand(command: string, ...args: readonly CommandArgument[]): string {
+  const { module, hasDeclarations, envFiles } = invocation;
+  const app = !hasDeclarations && NEED_DECLARATIONS.includes(command) ? MODULE_PLACEHOLDER : module;
+  const all: CommandArgument[] = [
+    ...app === null ? [] : [app],
+    ...args,
+    ["--outbox", currentOutboxName()],
+    ...envFiles.map((path): CommandArgument => ["--env-file", path]),
+  ];
+  return ["owed", command, ...all.flatMap(wordsOf)].join(" ");
+}
+
+function wordsOf(argument: CommandArgument): string[] {
+  if (typeof argument === "string") return [shellWord(argument)];
+  const [option, value] = argument;
+  if (value === undefined) return [];
+  const word = shellWord(String(value));
+  // As a word of its own, such a value would be read as an option.
+  return /^-./s.test(String(value)) ? [`${option}=${word}`] : [option, word];
+}
+
+/** Quotes text as one word of a POSIX shell, unless it needs no quotes. */
+export function shellWord(text: string): string {
+  if (/^[\p{L}\p{N}_@%+:,./-]+$/u.test(text)) return text;
+  // Output escapes control characters, so they are written as escapes that the shell reads back.
+  const quoted = text.replaceAll("'", `'\\''`).replaceAll(CONTROL_CHARACTERS, (control) => `'$'${octalOf(control)}''`);
+  return `'${quoted}'`;
+}
+
+function octalOf(character: string): string {
+  return Array.from(new TextEncoder().encode(character), (byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
+}
