@@ -3,6 +3,7 @@
  *
  * 1. Attach a Postgres database to the app. Deploy sets DATABASE_URL, to a separate database for each branch.
  * 2. Set the app's pre-deploy command to `deno run -A examples/deno_cron.ts migrate`.
+ * 3. To scrape /metrics, set METRICS_TOKEN and send it as a bearer token.
  *
  * To run it locally, set DATABASE_URL, migrate, and run `deno run -A --unstable-cron examples/deno_cron.ts`.
  */
@@ -10,10 +11,13 @@
 import { deliverPending, pruneEvents } from "@owed/outbox";
 import { createHealthApp } from "@owed/outbox/http";
 import { postgresStorage } from "@owed/outbox/postgres";
+import { Hono } from "hono";
+import { bearerAuth } from "hono/bearer-auth";
+import postgres from "postgres";
 import { outbox as shop } from "./shop/outbox.ts";
 import { createTables } from "./shop/schema.ts";
 
-const outbox = shop(postgresStorage(Deno.env.get("DATABASE_URL")));
+const outbox = shop(postgresStorage(Deno.env.get("DATABASE_URL"), { driver: postgres }));
 
 if (Deno.args[0] === "migrate") {
   await outbox.storage.migrate();
@@ -30,4 +34,8 @@ Deno.cron("deliver and prune", "* * * * *", async () => {
   await pruneEvents(outbox, { signal });
 });
 
-Deno.serve(createHealthApp(outbox).fetch);
+const app = new Hono();
+// The app's URL is public. Until METRICS_TOKEN is set, nobody can read the metrics.
+app.use("/metrics", bearerAuth({ token: Deno.env.get("METRICS_TOKEN") || crypto.randomUUID() }));
+app.route("/", createHealthApp(outbox));
+Deno.serve(app.fetch);

@@ -28,6 +28,4 @@ jobs:
       - name: Check the code and dry-run the publication
         run: deno task check
       - if: github.event_name == 'push'
-        # JSR's npm layer keeps one version per package, so both imports of postgres.js must name the same one.
-        # `npm pkg set` would also drop @libsql/client from the dependencies, because it is listed as optional too.
-        run: jq '.dependencies.postgres = "^4.3.0"' package.json >edited && mv edited package.json && deno publish --allow-dirty
+        run: deno run -A tools/publish.ts

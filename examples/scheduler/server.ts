@@ -7,6 +7,7 @@ import { createClient } from "@libsql/client";
 import { createHealthApp } from "@owed/outbox/http";
 import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
 import { Hono } from "hono";
+import { bearerAuth } from "hono/bearer-auth";
 import process from "node:process";
 import { outbox as shop } from "../shop/outbox.ts";
 
@@ -16,6 +17,8 @@ const outbox = shop(libsqlStorage(queuedClient(createClient({ url, timeout: 5000
 
 const app = new Hono();
 app.get("/", (c) => c.text("the shop"));
+// This server is public. Until METRICS_TOKEN is set, nobody can read the metrics.
+app.use("/outbox/metrics", bearerAuth({ token: process.env.METRICS_TOKEN || crypto.randomUUID() }));
 // Leaves time to respond on a platform with a 30-second request limit.
 app.route("/outbox", createHealthApp(outbox, { token, deadline: { seconds: 25 } }));
 

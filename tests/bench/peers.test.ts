@@ -3,10 +3,11 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { contestantsOf, peersOptionsOf } from "../../bench/peers/options.ts";
 import { withSections } from "../../bench/peers/publish.ts";
-import { detailsOf, type Measurement, ratiosOf, summaryOf } from "../../bench/peers/report.ts";
+import { detailsOf, HEADLINES, type Measurement, ratiosOf, summaryOf } from "../../bench/peers/report.ts";
 import { workloads } from "../../bench/peers/workloads.ts";
 import type { Template } from "../../bench/harness/resources.ts";
 import { runBenchmark } from "../../bench/harness/rounds.ts";
+import { readText } from "../architecture/source_files.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { thisRuntime } from "../support/processes.ts";
 
@@ -66,24 +67,38 @@ describe("the peer benchmark", () => {
     assert.deepEqual(await workload.run({ resources, runtime: thisRuntime }, "owed", 4), { "connection-limit": 1 });
   });
 
-  it("summarises ratios within rounds, so that above 1 is always in owed's favour", () => {
+  it("summarises the headline figures as ratios within rounds, so that higher is always better", () => {
     const [table, legend] = summaryOf([
       ...measured("drain", "drain", { owed: [50, 20, 200], "owed-pg": [1, 1, 1], pgboss: [100, 10, 50] }),
       ...measured("latency", "latency", { owed: [4, 4, 4], pgboss: [1, 2, 3] }),
-      ...measured("latency", "latency-p99", { owed: [9, 9, 9], pgboss: [9, 9, 9] }),
+      ...measured("latency", "latency-p95", { owed: [9, 9, 9], pgboss: [9, 9, 9] }),
     ]).split("\n\n");
     assert.deepEqual(table!.split("\n"), [
-      "| Figure | Deno: pg-boss |",
+      "| Speed of | Deno: pg-boss |",
       "| --- | ---: |",
-      "| No-op handler, jobs/s | 2.00x (0.50–4.00) |",
-      "| Commit to handler start, median ms (lower is better) | 0.50x (0.25–0.75) |",
+      "| Delivering to a no-op handler | 2.00x (0.50–4.00) |",
+      "| Starting a handler after the commit | 0.50x (0.25–0.75) |",
     ]);
-    assert.match(legend!, /median of the ratios within 3 interleaved rounds, with their range/);
+    assert.match(legend!, /higher is better.*median of 3 rounds, with their range/);
+  });
+
+  it("shows the same ratios in the README as in the full tables", () => {
+    const ratiosIn = (page: string, label: string) =>
+      readText(page).split("\n").filter((line) => line.startsWith(`| ${label} `))
+        .map((line) => line.match(/[\d.]+x \(.+?\)/g) ?? []);
+    for (const [figure, headline] of Object.entries(HEADLINES)) {
+      const label = workloads.find(({ labels }) => labels?.[figure])!.labels![figure]!;
+      // The full tables go on to the ratios of owed on `pg`.
+      const published = ratiosIn("bench/README.md", label).flatMap((ratios) => ratios.slice(0, 2));
+      assert.equal(published.length, 4, label);
+      assert.deepEqual(ratiosIn("README.md", headline), [published]);
+    }
   });
 
   it("details both drivers, blocked peers and absent peers", () => {
     const [heading, medians, ratios] = detailsOf([
       ...measured("drain", "drain", { owed: [3000], "owed-pg": [1000], graphile: [2000] }),
+      ...measured("latency", "latency-p99", { owed: [9], graphile: [9] }),
       ...measured("hung", "hung", { owed: [4], graphile: [Infinity] }),
     ]).split("\n\n");
     const hung = "Longest wait beside a hung receiver, ms (lower is better)";

@@ -25,7 +25,7 @@ const printed: readonly Printed[] = pages.flatMap(({ page, text }) =>
         const [, line, output] = /^((?:.*\\\n)*.*)\n([\s\S]*)$/.exec(part)!;
         // In a pipeline, the last command produces the output.
         const [last] = line!.split(" | ").slice(-1);
-        return /^[[{]/.test(output!) && last!.startsWith("relay ")
+        return /^[[{]/.test(output!) && last!.startsWith("owed ")
           ? [{ page, line: last!, json: JSON.parse(output!) }]
           : [];
       })
@@ -98,7 +98,7 @@ describe("documented JSON output", () => {
   });
   after(() => given[Symbol.asyncDispose]());
 
-  const named = (line: string) => commandNames.find((name) => line.startsWith(`relay ${name} `)) ?? "run";
+  const named = (line: string) => commandNames.find((name) => line.startsWith(`owed ${name} `)) ?? "run";
 
   it("exists for every command that prints JSON", () => {
     const without = Object.keys(ran).filter((name) => !printed.some(({ line }) => named(line) === name));

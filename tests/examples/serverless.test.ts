@@ -50,9 +50,9 @@ async function statuses(outbox: Outbox, eventId: string): Promise<string[]> {
 
 const delivered = ["stock.reserve succeeded", "receipts.email succeeded", "audit.trail succeeded"];
 
-it("the Deno Deploy example migrates, registers its cron before the server, and delivers", async () => {
+it("the Deno Deploy example migrates, registers its cron before the server, delivers, and guards its metrics", async () => {
   await using database = await freshDatabase();
-  const env = { ...process.env, DATABASE_URL: database.url.replace("postgres:", "postgresql:") };
+  const env = { ...process.env, DATABASE_URL: database.url.replace("postgres:", "postgresql:"), METRICS_TOKEN: "" };
   const run = (file: string, ...args: string[]) =>
     promisify(execFile)(runtimePath("deno"), ["run", "-A", new URL(file, import.meta.url).pathname, ...args], { env });
   await run("../../examples/deno_cron.ts", "migrate");
@@ -60,15 +60,18 @@ it("the Deno Deploy example migrates, registers its cron before the server, and 
   // The next deployment migrates again.
   await createTables(outbox);
   const eventId = await placed(outbox);
-  await run("cron_host.ts");
+  const responses = async () => JSON.parse((await run("cron_host.ts")).stdout.trim().split("\n").at(-1)!);
+  assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 401 });
   assert.deepEqual(await statuses(outbox, eventId), delivered);
+  env.METRICS_TOKEN = "scraper";
+  assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 200 });
 });
 
-it("the script for a scheduler calls the server until nothing is due", async () => {
+it("the script for a scheduler calls the server until nothing is due, and the metrics need their own token", async () => {
   await using file = temporaryFile();
   await using outbox = await opened(file.url);
   const eventId = await placed(outbox);
-  const app = await loaded({ DATABASE_URL: file.url, OWED_DELIVER_TOKEN: token });
+  const app = await loaded({ DATABASE_URL: file.url, OWED_DELIVER_TOKEN: token, METRICS_TOKEN: "scraper" });
   const server = await serveApp(app, "127.0.0.1", 0);
   try {
     const script = new URL("../../examples/scheduler/deliver.sh", import.meta.url).pathname;
@@ -79,6 +82,10 @@ it("the script for a scheduler calls the server until nothing is due", async () 
     assert.deepEqual(await statuses(outbox, eventId), delivered);
     const wrong = { ...env, OWED_DELIVER_TOKEN: "wrong-wrong-wrong-wrong" };
     await assert.rejects(promisify(execFile)("sh", [script], { env: wrong }), /401/);
+    const scrape = async (headers = {}) => (await app.request("/outbox/metrics", { headers })).status;
+    assert.equal(await scrape(), 401);
+    assert.equal(await scrape({ authorization: `Bearer ${token}` }), 401);
+    assert.equal(await scrape({ authorization: "Bearer scraper" }), 200);
   } finally {
     await server.close();
   }

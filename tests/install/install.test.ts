@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import postgres from "postgres";
@@ -11,19 +11,21 @@ import { freePort } from "../support/free_port.ts";
 import { type Runtime, startExecutable } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { readsEnvFiles } from "./env_files.ts";
+import { definesTheAlias } from "./guide.ts";
 import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
 import { env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
 
-const { version, devDependencies } = JSON.parse(readText("package.json"));
+const { version, devDependencies, peerDependencies } = JSON.parse(readText("package.json"));
 const COMMON = [
   "@libsql/client",
   "@types/node@24",
   `@opentelemetry/sdk-trace-base@${devDependencies["@opentelemetry/sdk-trace-base"]}`,
 ];
-const OLDEST_PEERS = ["hono", "@logtape/logtape", "@opentelemetry/api"].map((name) =>
-  `${name}@${devDependencies[name].replace("^", "")}`
+const OLDEST_PEERS = Object.entries<string>(peerDependencies).map(([name, range]) =>
+  `${name}@${range.match(/[\d.]+/)}`
 );
 const RECENT_PEERS = ["hono@5", "@logtape/logtape@2", "@opentelemetry/api@1.9.0"];
+const isHono = (name: string) => name.startsWith("hono@");
 const SOURCES = ["readme.ts", "outbox.ts", "peers.ts", "entry_points.ts"];
 
 const OWED_DASHBOARD_TOKEN = crypto.randomUUID();
@@ -111,6 +113,8 @@ describe("installing", { concurrency: 2 }, () => {
     before(() => run(app, "npm", "install", gitUrl, ...COMMON, ...RECENT_PEERS));
     for (const runtime of ["deno", "bun", "node"] as const) worksUnder(runtime, app);
     passesTsc(app, "--module nodenext");
+    definesTheAlias(app, "Node");
+    definesTheAlias(app, "Deno with a package.json");
   });
 
   describe("a tarball with npm", { concurrency: 1 }, () => {
@@ -165,7 +169,7 @@ describe("installing", { concurrency: 2 }, () => {
   describe("the package as JSR serves it to npm", { concurrency: 1 }, () => {
     const app = newApplication("jsr");
     before(async () => {
-      const dependencies = { "@owed/outbox": `file:${await packAsJsr(await publish())}`, hono: "5", postgres: "3" };
+      const dependencies = { "@owed/outbox": `file:${await packAsJsr(await publish())}`, hono: "4", postgres: "3" };
       const manifest = { type: "module", dependencies, overrides: { hono: "$hono" } };
       writeFileSync(join(app, "package.json"), JSON.stringify(manifest));
       await run(app, "npm", "install", ...COMMON);
@@ -178,9 +182,9 @@ describe("installing", { concurrency: 2 }, () => {
 
     it("does not install mysql2", () => assert.ok(!existsSync(join(app, "node_modules/mysql2"))));
 
-    it("uses the application's Hono 5 with the documented override", async () => {
+    it("uses the application's Hono 4 with the documented override", async () => {
       const copies: { version: string }[] = JSON.parse(await run(app, "npm", "query", "#hono"));
-      assert.deepEqual(copies.map(({ version }) => parseInt(version)), [5]);
+      assert.deepEqual(copies.map(({ version }) => parseInt(version)), [4]);
     });
   });
 
@@ -205,25 +209,29 @@ describe("installing", { concurrency: 2 }, () => {
       assert.rejects(runPublishWorkflow(clone, "v0.0.1"), /Command failed: .*test "\$GITHUB_REF_NAME"/));
   });
 
-  describe("a clone in a Deno workspace", { concurrency: 1 }, () => {
+  describe("a clone in a Deno workspace whose other member has the oldest Hono", { concurrency: 1 }, () => {
     const app = newApplication("deno-workspace");
     before(async () => {
       rmSync(join(app, "package.json"));
-      writeFileSync(join(app, "deno.json"), '{ "workspace": ["./owed"] }');
+      writeFileSync(join(app, "deno.json"), '{ "workspace": ["./owed", "./api"] }');
+      // The root's imports would apply to the clone, whatever range the clone asks for. A member's do not.
+      mkdirSync(join(app, "api"));
+      const hono = `npm:${OLDEST_PEERS.find(isHono)}`;
+      writeFileSync(join(app, "api/deno.json"), JSON.stringify({ imports: { hono } }));
+      renameSync(join(app, "peers.ts"), join(app, "api/peers.ts"));
+      writeFileSync(join(app, "peers.ts"), 'import "./api/peers.ts";');
       await run(app, "git", "clone", clone, "owed");
-      await run(app, "deno", "add", ...[...COMMON, ...RECENT_PEERS].map((name) => `npm:${name}`));
+      const packages = [...COMMON, ...RECENT_PEERS].filter((name) => !isHono(name));
+      await run(app, "deno", "add", ...packages.map((name) => `npm:${name}`));
     });
     worksUnder("deno", app, ["deno", "run", "-A", "@owed/outbox/relay"]);
+    it("passes deno check", async () => assert.equal(await run(app, "deno", "check", "peers.ts"), ""));
   });
 
   describe("a git URL with Bun", { concurrency: 1 }, () => {
     const app = newApplication("bun-git");
-    before(() => run(app, "bun", "add", gitUrl, "postgres@3", ...COMMON, ...RECENT_PEERS));
+    before(() => run(app, "bun", "add", gitUrl, "postgres@4", ...COMMON, ...RECENT_PEERS));
     worksUnder("bun", app);
-
-    it("provides the owed executable", async () => {
-      assert.match(await run(app, "bun", "run", "--bun", "owed", "--help"), /migrate/);
-    });
 
     it("leaks no connections with the documented hot-reload setup", async () => {
       await using database = await freshDatabase();
@@ -233,7 +241,7 @@ describe("installing", { concurrency: 2 }, () => {
       const save = (load: string) =>
         writeFileSync(
           join(app, "hot.ts"),
-          code.replace("process.env.DATABASE_URL!", JSON.stringify(`${database.url}?application_name=${load}`)),
+          code.replace("process.env.DATABASE_URL", JSON.stringify(`${database.url}?application_name=${load}`)),
         );
       await using cleanup = new AsyncDisposableStack();
       const sql = cleanup.adopt(postgres(database.url, { max: 1 }), (sql) => sql.end());

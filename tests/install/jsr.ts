@@ -51,7 +51,7 @@ export async function runPublishWorkflow(repository: string, tag: string): Promi
       // CI runs that task anyway. It takes minutes, checks the types, and changes no file.
       if (script === undefined || script === "deno task check") continue;
       // Authentication and provenance would need GitHub.
-      const local = script.replace("deno publish", "$& --token=test --no-provenance --no-check --allow-slow-types");
+      const local = script.replace("tools/publish.ts", "$& --token=test --no-provenance --no-check --allow-slow-types");
       await run(checkout, "env", `JSR_URL=${registry.url}`, `GITHUB_REF_NAME=${tag}`, "bash", "-e", "-c", local);
     }
   } finally {

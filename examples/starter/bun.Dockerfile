@@ -1,0 +1,9 @@
+FROM oven/bun:1.4.5
+WORKDIR /app
+COPY . .
+RUN bun install --frozen-lockfile --production
+ENV HOST=0.0.0.0 OWED_HOST=0.0.0.0
+# A numeric ID lets Kubernetes verify runAsNonRoot.
+USER 10001:10001
+ENTRYPOINT ["bun"]
+CMD ["server.ts"]

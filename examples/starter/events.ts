@@ -1,0 +1,3 @@
+import { event } from "@owed/outbox";
+
+export const OrderPlaced = event<{ id: number; email: string; cents: number }>("orders.placed");

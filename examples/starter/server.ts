@@ -1,0 +1,13 @@
+import process from "node:process";
+import { serve } from "@hono/node-server";
+import { createApp } from "./app.ts";
+import { outbox } from "./outbox.ts";
+
+// Hono's node:http adapter runs under both Deno and Bun.
+const server = serve(
+  { fetch: createApp(outbox).fetch, hostname: process.env.HOST ?? "127.0.0.1", port: Number(process.env.PORT ?? 3000) },
+  ({ address, port }) => console.log(`Listening on http://${address}:${port}`),
+);
+
+// Finish the requests in progress, then close the pools. Nothing is left open, so the process ends.
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => server.close(() => outbox.close()));

@@ -1,0 +1,247 @@
+/**
+ * Follows the README of examples/starter outside the checkout, on a real Postgres. The projects have the settings of
+ * `deno init` and `bun init`, and the registry's current packages. JSR and Docker are stand-ins.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { readText } from "../architecture/source_files.ts";
+import { freshDatabase } from "../support/databases.ts";
+import { freePort } from "../support/free_port.ts";
+import { waitFor } from "../support/wait_for.ts";
+import { buildImage } from "./dockerfile.ts";
+import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
+import { freshClone, run, workspace } from "./project.ts";
+import { Terminal, timeoutMs } from "./terminal.ts";
+
+type Runtime = "deno" | "bun";
+type Source = "git" | "JSR";
+
+const ORDERS = 20;
+/** Bun ends a test after five seconds, which a loaded machine can exceed. */
+const PATIENCE = { deno: "", bun: `--timeout ${timeoutMs}` };
+
+const clone = await freshClone();
+let publishing: Promise<string> | undefined;
+const publish = () => publishing ??= runPublishWorkflow(clone, `v${JSON.parse(readText("deno.json")).version}`);
+
+/** The commands under a heading of the README: those of plain `sh` blocks, and those marked with the runtime. */
+function commandsOf(heading: string, runtime: Runtime): string[] {
+  const section = readText("examples/starter/README.md").split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
+  const blocks = [...section!.matchAll(new RegExp(`^\`\`\`sh(?: ${runtime})?\\n([^]*?)\\n\`\`\`$`, "gm"))];
+  return blocks.flatMap(([, block]) => block!.split("\n"));
+}
+
+/** Gives the copied starter the settings that `deno init` writes. */
+async function initDeno(cwd: string, source: Source): Promise<void> {
+  const file = join(cwd, "deno.json");
+  const starter = JSON.parse(readFileSync(file, "utf8"));
+  assert.equal(starter.compilerOptions, undefined);
+  if (source === "JSR") delete starter.workspace;
+  rmSync(file);
+  await run(cwd, "deno", "init");
+  // The sample program's test imports @std/assert, which needs the real JSR.
+  for (const sample of ["main.ts", "main_test.ts"]) rmSync(join(cwd, sample));
+  const { imports: _, ...settings } = JSON.parse(readFileSync(file, "utf8"));
+  writeFileSync(file, JSON.stringify({ ...settings, ...starter }));
+}
+
+/** Returns a terminal in the new project, with the README's aliases. */
+async function install(runtime: Runtime, source: Source, repository: string, cleanup: DisposableStack) {
+  const parent = join(workspace, `${runtime}-${source}`);
+  mkdirSync(parent);
+  await run(parent, "git", "clone", clone, repository);
+  const [copy, enter, ...commands] = commandsOf("Install", runtime)
+    .map((command) => command.replace("/path/to/owed", repository));
+  const cwd = (await new Terminal(parent).run(`${copy}\n${enter}\npwd`)).trim();
+  if (runtime === "deno") await initDeno(cwd, source);
+
+  let terminal = new Terminal(cwd, [commands.pop()!]);
+  let script = commands.join("\n");
+  if (source === "JSR" && runtime === "deno") {
+    const registry = cleanup.adopt(await serveAsJsr(await publish()), (registry) => registry.close());
+    // A cache of its own keeps the upload out of the shared one.
+    terminal = terminal.with({ JSR_URL: registry.url, DENO_DIR: join(parent, "cache") });
+    script = script.replace(/^git clone .*/, "deno add jsr:@owed/outbox");
+  } else if (source === "JSR") {
+    script = script.replace(/git\+file:\S+/, `@owed/outbox@${await packAsJsr(await publish())}`);
+  }
+  await terminal.run(script);
+  return terminal;
+}
+
+async function get(port: number, path: string): Promise<{ status: number; text: string }> {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`);
+  return { status: response.status, text: await response.text() };
+}
+
+async function placeOrder(port: number): Promise<void> {
+  const body = JSON.stringify({ email: "ada@example.com", cents: 4200 });
+  const response = await fetch(`http://127.0.0.1:${port}/orders`, { method: "POST", body });
+  assert.equal(response.status, 201, await response.text());
+}
+
+async function waitForPoints(port: number, points: number): Promise<void> {
+  const current = async () => JSON.parse((await get(port, "/points/ada@example.com")).text).points;
+  await waitFor(async () => await current() >= points, { what: `${points} points`, timeoutMs, everyMs: 100 });
+  assert.equal(await current(), points);
+}
+
+async function succeededDeliveries(probePorts: readonly number[]): Promise<number> {
+  const pages = await Promise.all(probePorts.map((port) => get(port, "/metrics")));
+  const counters = pages.flatMap(({ text }) => [...text.matchAll(/^owed_deliveries_total\{.*"succeeded"\} (\d+)$/gm)]);
+  return counters.reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
+/** A mail service that answers 503 to the first request with each idempotency key, and accepts the later ones. */
+async function startMailService() {
+  const keys = new Set<unknown>();
+  const port = await freePort();
+  const server = createServer(({ headers }, response) => {
+    response.writeHead(keys.has(headers["idempotency-key"]) ? 202 : 503).end();
+    keys.add(headers["idempotency-key"]);
+  }).listen(port, "127.0.0.1");
+  await once(server, "listening");
+  return { url: `http://127.0.0.1:${port}/`, keys, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+}
+
+async function deliversAndRepairs(project: Terminal, runtime: Runtime): Promise<void> {
+  await using database = await freshDatabase();
+  const port = await freePort();
+  const terminal = project.with({ DATABASE_URL: database.url, PORT: port });
+  const commands = (heading: string) => commandsOf(heading, runtime).map((line) => line.replace(":3000", `:${port}`));
+  const [_export, migrate, serve, startRelay, order, readPoints] = commands("Run");
+  const [startFailingRelay, ...documentedRepair] = commands("Repair a failure");
+
+  await terminal.run(migrate!);
+  await using server = terminal.start(serve!);
+  await using relay = terminal.start(startRelay!);
+  await server.line("Listening");
+  await terminal.run(order!);
+  await relay.line("receipt for order 1");
+  await waitForPoints(port, 42);
+  assert.equal(await terminal.run(readPoints!), '{"points":42}');
+  await relay.stop();
+
+  await using failing = terminal.start(startFailingRelay!);
+  await terminal.run(order!);
+  const { level, properties } = JSON.parse(await failing.line("is dead"));
+  assert.equal(level, "ERROR");
+  await waitForPoints(port, 84);
+  await failing.stop();
+
+  const [show, requeue, listDead] = properties.hint.match(/(?<=")owed [^"]+/g);
+  assert.deepEqual([show, requeue], documentedRepair);
+  await using repaired = terminal.start(startRelay!);
+  assert.match(await terminal.run(show), /The mail service answered 404/);
+  assert.match(await terminal.run(listDead), /email\.receipt/);
+  await terminal.run(requeue);
+  await repaired.line("receipt for order 2");
+  await Promise.all([repaired.stop(), server.stop()]);
+}
+
+async function runsTwoRelays(project: Terminal): Promise<void> {
+  await using database = await freshDatabase();
+  await using mail = await startMailService();
+  const [port, firstProbes, secondProbes] = [await freePort(), await freePort(), await freePort()];
+  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, MAIL_URL: mail.url });
+  // Like the server, this relay never calls process.exit, so a timer or socket that is left keeps it running.
+  const withoutExit = readFileSync(join(project.cwd, "relay.ts"), "utf8").split("process.exit(");
+  assert.equal(withoutExit.length, 2);
+  writeFileSync(join(project.cwd, "relay_without_exit.ts"), withoutExit.join("process.exitCode = ("));
+
+  await terminal.run("run migrate.ts");
+  await using server = terminal.start("run server.ts");
+  await using first = terminal.start(`OWED_PORT=${firstProbes} owed`);
+  await using second = terminal.start(`OWED_PORT=${secondProbes} run relay_without_exit.ts`);
+  await Promise.all([server.line("Listening"), first.line("the relay is ready"), second.line("the relay is ready")]);
+
+  await Promise.all(Array.from({ length: ORDERS }, () => placeOrder(port)));
+  await waitFor(async () => await succeededDeliveries([firstProbes, secondProbes]) === 2 * ORDERS, {
+    what: "the relays' metrics to count every delivery",
+    timeoutMs,
+    everyMs: 200,
+  });
+  assert.equal(mail.keys.size, ORDERS);
+  await waitForPoints(port, 42 * ORDERS);
+
+  for (const probes of [port, firstProbes, secondProbes]) {
+    assert.equal((await get(probes, "/livez")).status, 200);
+    await waitFor(async () => (await get(probes, "/readyz")).status === 200, { what: "readiness", timeoutMs });
+  }
+  assert.equal((await get(port, "/metrics")).status, 404);
+
+  // The second relay then has to deliver, so it has used its pools and timers when it stops.
+  await first.stop();
+  await placeOrder(port);
+  await waitForPoints(port, 42 * (ORDERS + 1));
+  await Promise.all([second.stop(), server.stop()]);
+}
+
+async function runsDockerfile(project: Terminal, runtime: Runtime, repository: string): Promise<void> {
+  const commands = commandsOf("Deploy", runtime).map((command) => command.replace("/path/to/owed", repository));
+  const build = commands.findIndex((command) => command.startsWith("docker build"));
+  await project.run(commands.slice(0, build).join("\n"));
+  // A real build sees only its context.
+  rmSync(repository, { recursive: true });
+  const image = await buildImage(project.cwd, /-f (\S+)/.exec(commands[build]!)![1]!);
+  const [version] = /\d+\.\d+\.\d+/.exec(await project.run(`${runtime} --version`))!;
+  assert.equal(image.base.split(":")[1], version, "The base image should have the tested runtime");
+
+  await using database = await freshDatabase();
+  const [port, probes] = [await freePort(), await freePort()];
+  const container = new Terminal(image.cwd)
+    .with({ ...image.env, DATABASE_URL: database.url, PORT: port, OWED_PORT: probes });
+  const [migrate, serve, startRelay] = commands.slice(build + 1)
+    .map((command) => image.command(command.split(" shop")[1]!.match(/\S+/g) ?? []).join(" "));
+  await container.run(migrate!);
+  await using server = container.start(serve!);
+  await using relay = container.start(startRelay!);
+  await Promise.all([server.line(`http://0.0.0.0:${port}`), relay.line(`http://0.0.0.0:${probes}`)]);
+  await placeOrder(port);
+  await relay.line("receipt for order 1");
+  await waitForPoints(port, 42);
+  await Promise.all([relay.stop(), server.stop()]);
+}
+
+describe("the starter", { concurrency: 2 }, () => {
+  for (const source of ["git", "JSR"] as const) {
+    for (const runtime of ["deno", "bun"] as const) {
+      describe(`under ${runtime}, with owed from ${source}`, { concurrency: 1 }, () => {
+        const repository = join(workspace, `clone-${runtime}-${source}`);
+        const cleanup = new DisposableStack();
+        let project: Terminal;
+        before(async () => project = await install(runtime, source, repository, cleanup));
+        after(() => cleanup.dispose());
+
+        const [check, test] = commandsOf("Test", runtime);
+        // The stand-in for JSR's npm layer generates no declarations.
+        if (source === "git" || runtime === "deno") it("type-checks", async () => void await project.run(check!));
+
+        it("passes its tests without a database server", async () => {
+          assert.match(await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`), /\b3 pass/);
+        });
+
+        if (source === "git") {
+          it("passes the testing guide's example for postgres.js", async () => {
+            const [, name, code] = /^```ts file=(\S+)\n([^]*?)^```$/m.exec(readText("docs/guides/testing.md"))!;
+            writeFileSync(join(project.cwd, name!), code!);
+            await project.run(runtime === "deno" ? `${check} ${name}` : check!);
+            assert.match(await project.run(`${test} ${PATIENCE[runtime]} ${name} 2>&1`), /\b1 pass/);
+          });
+        }
+
+        it("delivers an order, and repairs a failure with the commands in the log", () =>
+          deliversAndRepairs(project, runtime));
+
+        it("runs two relays, keeps its metrics private, and leaves nothing open", () => runsTwoRelays(project));
+
+        if (source === "git") it("runs its Dockerfile's steps", () => runsDockerfile(project, runtime, repository));
+      });
+    }
+  }
+});

@@ -1,0 +1,34 @@
+/**
+ * Runs `deno publish` with this script's arguments, on a copy of the package whose manifest suits JSR.
+ * @module
+ */
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("../", import.meta.url));
+const readJson = (name: string) => JSON.parse(readFileSync(join(root, name), "utf8"));
+
+const manifest = readJson("package.json");
+// JSR's npm layer keeps one version per package, so both imports of postgres.js must name the same one.
+manifest.dependencies.postgres = manifest.dependencies.postgres4.replace("npm:postgres@", "");
+// JSR has no peer dependencies, and accepts neither "*" nor "||", so it gets the newest supported Hono.
+manifest.devDependencies.hono = manifest.peerDependencies.hono.split(" || ").at(-1);
+
+const copy = mkdtempSync(join(tmpdir(), "owed-publish-"));
+try {
+  for (const name of [...readJson("deno.json").publish.include, "deno.lock"]) {
+    cpSync(join(root, name), join(copy, name), { recursive: true });
+  }
+  writeFileSync(join(copy, "package.json"), JSON.stringify(manifest));
+  const { status } = spawnSync(process.execPath, ["publish", ...process.argv.slice(2)], {
+    cwd: copy,
+    stdio: "inherit",
+  });
+  process.exitCode = status ?? 1;
+} finally {
+  rmSync(copy, { recursive: true, force: true });
+}
