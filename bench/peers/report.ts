@@ -12,6 +12,7 @@ export interface Measurement extends Pick<Result, "benchmark" | "n" | "contestan
 
 /** The measurements of one figure. */
 interface Row {
+  readonly figure: string;
   readonly label: string;
   readonly isCost: boolean;
   readonly measurements: readonly Measurement[];
@@ -25,6 +26,18 @@ const TITLES: Readonly<Record<string, string>> = {
   pgboss: "pg-boss",
   deno: "Deno",
   bun: "Bun",
+};
+
+/**
+ * The figures in the main README, and their labels there. Each label names an activity and no unit, because a cell is
+ * a multiple of the peer's speed whether a rate or a time was measured.
+ */
+export const HEADLINES: Readonly<Record<string, string>> = {
+  fire: "Writing a row and firing",
+  drain: "Delivering to a no-op handler",
+  hotkey: "Delivering in order, on one key",
+  "drain-writes": "Delivering with an exactly-once write",
+  latency: "Starting a handler after the commit",
 };
 
 /** The name of a contestant or runtime in a report. */
@@ -41,7 +54,7 @@ export function ratiosOf(results: readonly Result[]): string[] {
   });
 }
 
-/** A Markdown table of owed's ratios to each peer under each runtime, and how to read it. */
+/** A Markdown table of owed's headline ratios to each peer under each runtime, and how to read it. */
 export function summaryOf(all: readonly Measurement[]): string {
   const columns = distinct(all, "runtime").flatMap((runtime) =>
     distinct(all, "contestant").filter((name) => !isOwed(name)).map((peer): Column => [
@@ -49,12 +62,17 @@ export function summaryOf(all: readonly Measurement[]): string {
       (row) => advantageOf(row, runtime, "owed", peer),
     ])
   );
-  return `${tableOf(all, columns)}\n\n${legendOf(all)}`;
+  const rows = rowsOf(all).filter(({ figure }) => figure in HEADLINES)
+    .map((row): Row => ({ ...row, label: HEADLINES[row.figure]! }));
+  const legend = `Each figure is owed's speed as a multiple of the peer's, so **higher is better**, and below 1 owed ` +
+    `is slower. It is the median of ${roundsOf(all)} rounds, with their range. A range that includes 1 is a tie.`;
+  return `${tableOf("Speed of", rows, columns)}\n\n${legend}`;
 }
 
 /** For each runtime, a Markdown table of medians, and one of the ratios of each variant of owed to each peer. */
 export function detailsOf(all: readonly Measurement[]): string {
   const names = distinct(all, "contestant");
+  const rows = rowsOf(all);
   return distinct(all, "runtime").flatMap((runtime) => {
     const medians = names.map((name): Column => [titleOf(name), (row) => medianOf(valuesOf(row, runtime, name))]);
     const ratios = names.filter(isOwed).flatMap((owed) =>
@@ -67,34 +85,39 @@ export function detailsOf(all: readonly Measurement[]): string {
     const size: Column = ["Jobs", ({ measurements }) => measurements[0]!.n.toLocaleString("en")];
     return [
       `### ${titleOf(runtime)}`,
-      tableOf(all, [workload, size, ...medians]),
-      ...ratios.length === 0 ? [] : [tableOf(all, ratios), legendOf(all)],
+      tableOf("Figure", rows, [workload, size, ...medians]),
+      ...ratios.length === 0 ? [] : [tableOf("Figure", rows, ratios), legendOf(all)],
     ];
   }).join("\n\n");
 }
 
 function legendOf(all: readonly Measurement[]): string {
-  const rounds = Math.min(...all.map(({ values }) => values.length));
+  const rounds = roundsOf(all);
   return `Above 1, owed is ahead; below 1, it is behind. A ratio is owed's rate divided by the peer's or, where lower is ` +
     `better, the peer's figure divided by owed's. It is the median of the ratios within ${rounds} interleaved rounds, ` +
     `with their range in brackets, so it need not equal the ratio of two medians.`;
 }
 
-function tableOf(all: readonly Measurement[], columns: readonly Column[]): string {
-  const rows = [...Map.groupBy(all, ({ figure }) => figure)].map(([figure, measurements]): Row => {
+function roundsOf(all: readonly Measurement[]): number {
+  return Math.min(...all.map(({ values }) => values.length));
+}
+
+/** A row for each figure that its workload reports. */
+function rowsOf(all: readonly Measurement[]): Row[] {
+  return [...Map.groupBy(all, ({ figure }) => figure)].flatMap(([figure, measurements]): Row[] => {
     const { labels, costs = [] } = workloads.find(({ name }) => name === measurements[0]!.benchmark)!;
-    return {
-      label: labels === undefined ? figure : labels[figure] ?? "",
-      isCost: costs.includes(figure),
-      measurements,
-    };
-  }).filter(({ label }) => label !== "");
+    const label = labels === undefined ? figure : labels[figure];
+    if (label === undefined) return [];
+    const isCost = costs.includes(figure);
+    return [{ figure, label: isCost ? `${label} (lower is better)` : label, isCost, measurements }];
+  });
+}
+
+function tableOf(heading: string, rows: readonly Row[], columns: readonly Column[]): string {
   return [
-    ["Figure", ...columns.map(([title]) => title)],
+    [heading, ...columns.map(([title]) => title)],
     ["---", ...columns.map(() => "---:")],
-    ...rows.map((
-      row,
-    ) => [row.label + (row.isCost ? " (lower is better)" : ""), ...columns.map(([, cellOf]) => cellOf(row))]),
+    ...rows.map((row) => [row.label, ...columns.map(([, cellOf]) => cellOf(row))]),
   ].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }
 
