@@ -98,12 +98,15 @@ export class ClaimCursors {
     this.#nextFullScanAt = tookMs < SLOW_MS ? now : now + Math.min(FULL_SCAN_RATIO * tookMs, this.#scanIntervalMs);
   }
 
-  /** Schedules the next full scan. A failed scan's duration is meaningless, so the next stays in the background. */
+  /**
+   * Schedules the next full scan. A scan that failed may have spent its time waiting for a lost connection, so its
+   * duration does not delay the next one, which stays in the background.
+   */
   endBackgroundScan(began: number, now: number, hasFailed = false): void {
     const tookMs = now - began;
+    const cooldownMs = hasFailed ? 0 : Math.min((BACKGROUND_SCAN_RATIO - 1) * tookMs, MAX_BACKGROUND_INTERVAL_MS);
     this.#scansInBackground = hasFailed || tookMs > BACKGROUND_THRESHOLD_MS;
-    this.#nextFullScanAt = now +
-      Math.max(this.#scanIntervalMs, Math.min((BACKGROUND_SCAN_RATIO - 1) * tookMs, MAX_BACKGROUND_INTERVAL_MS));
+    this.#nextFullScanAt = now + Math.max(this.#scanIntervalMs, cooldownMs);
   }
 
   /** Milliseconds until the next full scan; null if the last claim was one. */

@@ -63,6 +63,16 @@ describe("claim cursors", () => {
     assert.deepEqual([agesOf(cursors), cursors.nextFullScanMs(121_001)], [{}, null], "It is quick again");
   });
 
+  it("repeat a failed background scan at the next poll, however long it took to fail", () => {
+    for (const failedAt of [6_001, 406_000]) {
+      const cursors = after(1_000, 2, rows(["a", 60], ["a", 50]));
+      assert.equal(cursors.beginBackgroundScan(6_000), true);
+      cursors.endBackgroundScan(6_000, failedAt, true);
+      assert.equal(cursors.beginBackgroundScan(failedAt + 4_999), false);
+      assert.equal(cursors.beginBackgroundScan(failedAt + 5_000), true);
+    }
+  });
+
   it("rewind to a row found during a claim that started past it", () => {
     const cursors = after(30, 2, rows(["a", 60], ["a", 50]));
     cursors.begin(31);
