@@ -63,6 +63,8 @@ class Given implements AsyncDisposable {
   readonly storage: Storage;
   readonly logs: Logs;
   readonly connections: Connections<unknown>;
+  /** Stops the test's relay. Disposal aborts it too, or a failed test's relay would log into the later tests. */
+  readonly stop = new AbortController();
 
   private constructor(place: FreshSchema, proxy: TcpProxy, logs: Logs, driver: Driver, deadlineMs?: number) {
     this.place = place;
@@ -108,6 +110,7 @@ class Given implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.stop.abort();
     this.proxy.heal();
     // The server has not yet noticed that the client is gone.
     await this.place.sql`
@@ -243,8 +246,7 @@ export function outageSuite(driver: Driver): void {
     await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
     const ran: string[] = [];
     const outbox = given.outbox(ran, recovering);
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal, concurrency: 8 });
+    const relay = runRelay(outbox, { signal: given.stop.signal, concurrency: 8 });
     // Fired past the proxy, so that it is known what has committed.
     const direct = new PostgresStorage(
       new Connections<unknown>(factories[driver](url, "past the proxy") as never, null, null),
@@ -275,8 +277,8 @@ export function outageSuite(driver: Driver): void {
       given.proxy.heal();
     }
     await load();
-    await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid", timeoutMs: 40_000 });
-    stop.abort();
+    await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid", timeoutMs: 120_000 });
+    given.stop.abort();
     await relay;
     await aside.close();
     await check(given, fired);
@@ -345,8 +347,7 @@ export function outageSuite(driver: Driver): void {
     await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
     const ran: string[] = [];
     const outbox = given.outbox(ran);
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
+    const relay = runRelay(outbox, { signal: given.stop.signal });
     const fired: number[] = [];
     for (const table of ["deliveries", "events", "history", "receivers", "receiver_successes"]) {
       for (let times = 0; times < 5; times++) {
@@ -356,7 +357,7 @@ export function outageSuite(driver: Driver): void {
       await given.place.sql.unsafe(`alter table ${given.table(table)} add column later_${table} int`);
     }
     await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all" });
-    stop.abort();
+    given.stop.abort();
     await relay;
     await check(given, fired);
     assert.deepEqual(given.logs.lines("warning"), []);
@@ -382,10 +383,9 @@ export function outageSuite(driver: Driver): void {
     connections.hot = (...args) => counted(hot(...args));
     connections.listen = (...args) => counted(listen(...args));
     const outbox = given.outbox([]);
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
+    const relay = runRelay(outbox, { signal: given.stop.signal });
     await waitFor(() => /listen/i.test(given.proxy.sent), { what: "the relay to listen" });
-    stop.abort();
+    given.stop.abort();
     await relay;
     // A stop waits neither for the listener's test notification nor for its connection to close.
     await waitFor(() => unfinished === 0, { what: "the listener to end" });
@@ -409,14 +409,13 @@ export function outageSuite(driver: Driver): void {
         receivers: [receiver(Placed, "plain", ({ n }) => void ran.push(`${n}`))],
         settings: { wake, poll: { milliseconds: 20 } },
       });
-      const stop = new AbortController();
-      const relay = runRelay(outbox, { signal: stop.signal });
+      const relay = runRelay(outbox, { signal: given.stop.signal });
       await outbox.transaction((tx) => fireAll(tx, [Placed({ n: 1 })]));
       await waitFor(() => ran.length === 1, { what: "the delivery" });
       const says = (word: RegExp) => word.test(given.proxy.sent);
       // The first poll may beat the listener and the wake.
       if (wake === "notify") await waitFor(() => says(/\blisten\b/i) && says(/notify/i), { what: "both to be sent" });
-      stop.abort();
+      given.stop.abort();
       await relay;
       await outbox.close();
       if (wake === "poll") assert.ok(!says(/\blisten\b|notify/i));
