@@ -16,6 +16,7 @@ import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import {
   batchParameters,
   fenceParameters,
+  ifHeld,
   settle,
   settleLocked,
   settleTogether,
@@ -103,10 +104,11 @@ async function open<Tx>(
   const ownOf = (session: Row): OwnedTransaction<Tx> | null =>
     within === null ? { begun: on as Begun<Tx>, pool: pool!, session, requestedAt } : null;
   if (first !== undefined) {
-    const [session] = (on as Begun<Tx>).firstRows ?? await on.run(...first).catch(async (error) => {
+    const rows = (on as Begun<Tx>).firstRows ?? await on.run(...first).catch(async (error) => {
       await outer.leave(false).catch(() => {});
       throw error;
     });
+    const session = ifHeld(rows);
     if (session !== undefined) {
       plans.observe(session);
       return new OpenAcknowledgement(backend, fences, within, outer, null, ownOf(session), isKept);
@@ -120,7 +122,7 @@ async function open<Tx>(
     hold<Joined<Tx>>((body) => on.savepoint(body)),
   ]);
   if (lock.status === "fulfilled" && inner.status === "fulfilled") {
-    const [row] = lock.value;
+    const row = ifHeld(lock.value);
     if (row !== undefined) {
       plans.observe(row);
       return new OpenAcknowledgement(backend, fences, within, outer, inner.value, ownOf(row));

@@ -18,7 +18,7 @@ import type { Connections } from "./connection/connections.ts";
 import { storable } from "./connection/encoding.ts";
 import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { PostgresRunner } from "./runner.ts";
-import { fenceParameters } from "./settle.ts";
+import { fenceParameters, ifHeld } from "./settle.ts";
 import type { Statements } from "./statements/statements.ts";
 import { RESTORE_ROLE, switchRole } from "./statements/fragments.ts";
 import { asPostgres } from "./transaction.ts";
@@ -80,7 +80,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
     const parameters = [...fenceParameters(fence), String(Math.ceil(timeoutMs))];
-    const [row] = await this.#runner.beforeHandler(tx)(this.#statements.openMessage, parameters);
+    const row = ifHeld(await this.#runner.beforeHandler(tx)(this.#statements.openMessage, parameters));
     asPostgres(tx).tracker?.timeouts.set(row?.[1], row?.[2]);
     if (row !== undefined) this.#roles.set(tx, String(row[0]));
     return row !== undefined;

@@ -187,6 +187,12 @@ export function fenceParameters(fence: Fence): Parameter[] {
   return [fence.id, fence.claimedBy, stamp(fence.claimedAt)];
 }
 
+/** The other columns of a statement that begins with `allHeld`, or undefined if a claim was lost. */
+export function ifHeld([row]: readonly Row[]): Row | undefined {
+  const [allHeld, ...columns] = row!;
+  return allHeld === "true" ? columns : undefined;
+}
+
 function fenceOf({ id, claimedBy, claimedAt }: Fence): { i: string; w: string; c: string } {
   return { i: id, w: claimedBy, c: stamp(claimedAt) };
 }

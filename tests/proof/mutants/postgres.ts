@@ -200,12 +200,6 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: an open acknowledgement keeps the row locked",
-      `${FENCE} for no key update) held`,
-      `${FENCE}) held`,
-      cases("acknowledge"),
-    ],
-    [
-      "Postgres: an acknowledgement in a caller's transaction keeps the row locked",
       `where ${FENCE} for no key update\``,
       `where ${FENCE}\``,
       cases("acknowledge"),
@@ -218,8 +212,8 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: a batch needs every one of its claims",
-      "\nfrom (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`",
-      "\nfrom (select count(*) as n from (${lockedBatch}) locked) held where n <= $2::int`",
+      '${allHeld("$2::int")}, ${limitedSession(3)}',
+      '${allHeld("least(count(*), $2::int)")}, ${limitedSession(3)}',
       cases("acknowledgeAll"),
     ],
     [

@@ -1,23 +1,10 @@
 import assert from "node:assert/strict";
-import type { ClaimedMessage, KeptMessage, Parking } from "../../../src/storage/inbox.ts";
+import type { ClaimedMessage, Parking } from "../../../src/storage/inbox.ts";
 import type { Cases, Given } from "./given.ts";
-import { range } from "./samples.ts";
+import { aMessage, range } from "./samples.ts";
 
 const CLAIM = { consumer: "billing", worker: "w", leaseMs: 60_000, limit: 10, outside: false };
 const NOW: Parking = { attempts: 1, maxAttempts: 5, wait: { ms: 0 }, error: "Error: no luck" };
-
-function aMessage(messageId: string, fields: Partial<KeptMessage> = {}): KeptMessage {
-  return {
-    consumer: "billing",
-    messageId,
-    topic: "order.placed",
-    version: 1,
-    key: null,
-    body: new TextEncoder().encode("{}"),
-    headers: {},
-    ...fields,
-  };
-}
 
 /** What a claim finds, with the ids of its messages in order. */
 async function claimed(given: Given, now = given.now, more: Partial<typeof CLAIM> = {}): Promise<ClaimedMessage[]> {

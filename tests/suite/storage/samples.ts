@@ -1,3 +1,4 @@
+import type { KeptMessage } from "../../../src/storage/inbox.ts";
 import type { Instant } from "../../../src/util/instant.ts";
 import type { NewDelivery, NewEvent } from "../../../src/storage/records.ts";
 import type { Settlement } from "../../../src/storage/settlement.ts";
@@ -37,6 +38,19 @@ export function aDelivery(event: { readonly id: string }, fields: Partial<NewDel
     orderKey: null,
     dueAt: null,
     dueInMs: null,
+    ...fields,
+  };
+}
+
+export function aMessage(messageId: string, fields: Partial<KeptMessage> = {}): KeptMessage {
+  return {
+    consumer: "billing",
+    messageId,
+    topic: "order.placed",
+    version: 1,
+    key: null,
+    body: new TextEncoder().encode("{}"),
+    headers: {},
     ...fields,
   };
 }

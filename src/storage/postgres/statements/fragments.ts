@@ -193,6 +193,17 @@ export function receiversIn(parameter: number): string {
 }
 
 /**
+ * The first column of a statement that locks claimed rows: whether it found the expected number. Read it with `ifHeld`.
+ *
+ * The aggregate gives the statement exactly one row, so that it sets its {@linkcode timeouts} even if a claim is lost.
+ * The transaction may hold locks then too: on the rest of a batch, or on a row that changed while the statement waited
+ * for it. Without the timeouts, a client that vanished before its rollback would keep those locks.
+ */
+export function allHeld(expectedCount: string): string {
+  return `(count(*) = ${expectedCount})::text as all_held`;
+}
+
+/**
  * Limits this transaction's idle time and statements to a parameter's milliseconds. Selects three columns, of which the
  * first two are the timeouts that end the session.
  */

@@ -1,6 +1,6 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, type Schema, stalled, timeouts } from "./fragments.ts";
+import { allHeld, clock, fence, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 
 /** Message parameters: $1 consumer, $2 id, $3 topic, $4 version, $5 key. */
@@ -129,7 +129,7 @@ from u order by u.available_at, u.id`,
     openMessage: lookup(
       "open_message",
       `
-select current_setting('role'), ${timeouts(4)} from (
+select ${allHeld("1")}, current_setting('role'), ${timeouts(4)} from (
   select 1 from ${inbox} d where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}
   for no key update) held`,
     ),

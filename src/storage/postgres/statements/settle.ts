@@ -1,7 +1,17 @@
 import type { Statement } from "../drivers/client.ts";
 import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
-import { clock, fence, isAbsent, LOW_ROW_ESTIMATE, probe, type Schema, stalled, timeouts } from "./fragments.ts";
+import {
+  allHeld,
+  clock,
+  fence,
+  isAbsent,
+  LOW_ROW_ESTIMATE,
+  probe,
+  type Schema,
+  stalled,
+  timeouts,
+} from "./fragments.ts";
 import { appendFailure } from "./failures.ts";
 
 /** Columns copied to `history`. */
@@ -79,7 +89,7 @@ with won as (
   delete from ${owed}.deliveries d where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}
     and d.leased_until > statement_timestamp() and d.lapses = 0
   returning ${isKept ? "d.*" : "d.id"})${isKept ? `,${kept("clock_timestamp()")}` : ""}
-select ${limitedSession(4)} from ${isKept ? "kept" : "won"}`;
+select ${allHeld("1")}, ${limitedSession(4)} from ${isKept ? "kept" : "won"}`;
 
   // $1 JSON [{i: id, w: claimed by, c: claimed at, st: status, n: attempts, ms: delay, du: due, err, f: ends it,
   // x: forgotten, h: history entry}], $2 now.
@@ -103,6 +113,10 @@ rest as (
     failures = ${appendFailure("d.failures", "f.h", stamp)}
   from f where f.st is distinct from 'succeeded' and ${probe("f.i")} returning d.id)
 select ${answer} from (select i from s except (select id from won union all select id from rest)) missed`;
+
+  const lockedRow = `
+  select 1 from ${owed}.deliveries d
+  where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")} for no key update`;
 
   // Locks in id order, so that overlapping batches cannot deadlock.
   const lockedBatch = `
@@ -164,32 +178,24 @@ insert into ${owed}.history (${HISTORY_COLUMNS}, attempts, succeeded_at) select 
     // Returns the pid and transaction start, for terminating the session.
     openAcknowledgement: acknowledging(
       "open_acknowledgement",
-      `
-select ${limitedSession(4)}
-from (
-  select 1 from ${owed}.deliveries d
-  where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")} for no key update) held`,
+      `select ${allHeld("1")}, ${limitedSession(4)} from (${lockedRow}) locked`,
     ),
 
-    // $1 JSON as for `succeed`, $2 how many, $3 milliseconds. The same for a batch: no row comes back unless all are held.
+    // $1 JSON as for `succeed`, $2 how many, $3 milliseconds. The same for a batch.
     openBatch: acknowledging(
       "open_batch",
-      `
-select ${limitedSession(3)}
-from (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`,
+      `select ${allHeld("$2::int")}, ${limitedSession(3)} from (${lockedBatch}) locked`,
     ),
 
     // The same locks in a caller's transaction, whose settings must not change.
     lockFence: acknowledging(
       "lock_fence",
-      `
-select ${fileIfLarge} from ${owed}.deliveries d
-where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")} for no key update`,
+      `select ${allHeld("1")}, ${fileIfLarge} from (${lockedRow}) locked`,
     ),
 
     lockBatch: acknowledging(
       "lock_batch",
-      `select ${fileIfLarge} from (select count(*) as n from (${lockedBatch}) locked) held where n = $2::int`,
+      `select ${allHeld("$2::int")}, ${fileIfLarge} from (${lockedBatch}) locked`,
     ),
 
     // Pipelined with COMMIT. Raises division by zero (22012) unless it moved the row, which prevents the commit.

@@ -1,0 +1,94 @@
+import { describe, it } from "node:test";
+import { Pool } from "pg";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { aMessage, succeeded } from "../../suite/storage/samples.ts";
+import { postgresUrls } from "../../support/databases.ts";
+import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { tcpProxy } from "../../support/tcp_proxy.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { type DriverName, drivers, GivenSchema } from "./given.ts";
+
+const timeoutMs = 100;
+
+function openStorage(driver: DriverName, url: string, schema: string): Storage {
+  return driver === "pg"
+    ? postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })
+    : postgresStorage((options) => postgresJsVersions[driver](url, options), { schema });
+}
+
+interface Opening {
+  readonly table: string;
+  /** Stores claimed rows in the table, and returns the call that locks them for a handler. */
+  prepare(given: GivenSchema): Promise<(storage: Storage) => Promise<unknown>>;
+}
+
+const openings: Record<string, Opening> = {
+  "a delivery whose success is written first": {
+    table: "deliveries",
+    async prepare(given) {
+      await given.fire();
+      const { fence } = (await given.claim())[0]!;
+      return (storage) => storage.acknowledge(fence, { timeoutMs, success: succeeded });
+    },
+  },
+  "a delivery": {
+    table: "deliveries",
+    async prepare(given) {
+      await given.fire();
+      const { fence } = (await given.claim())[0]!;
+      return (storage) => storage.acknowledge(fence, { timeoutMs });
+    },
+  },
+  "a batch": {
+    table: "deliveries",
+    async prepare(given) {
+      await given.fire(2);
+      const fences = (await given.claim()).map(({ fence }) => fence);
+      return (storage) => storage.acknowledgeAll(fences, { timeoutMs });
+    },
+  },
+  "a message": {
+    table: "inbox",
+    async prepare(given) {
+      const lease = { worker: "w", leaseMs: 60_000, maxAttempts: 5 };
+      const fence = await given.storage.transaction((tx) => given.storage.inbox.hold(tx, aMessage("a"), lease));
+      return (storage) => storage.transaction((tx) => storage.inbox.open(tx, fence!, timeoutMs));
+    },
+  },
+};
+
+// Postgres keeps the lock on a row that a statement waited for, even if the row no longer matches.
+for (const { version, url } of postgresUrls()) {
+  for (const driver of drivers) {
+    describe(`a client that vanishes while it locks a lost claim, ${driver}, Postgres ${version}`, () => {
+      for (const [subject, { table, prepare }] of Object.entries(openings)) {
+        it(`has its session ended by the server, which frees ${subject}`, async () => {
+          await using stack = new AsyncDisposableStack();
+          const given = stack.use(await GivenSchema.migrated(url, driver));
+          const proxy = stack.use(await tcpProxy(url));
+          const vanishing = openStorage(driver, proxy.url, given.place.schema);
+          stack.defer(() => vanishing.close());
+          const open = await prepare(given);
+          const rows = given.table(table);
+
+          const pid = await given.place.sql.begin(async (tx) => {
+            await tx.unsafe(`update ${rows} set claimed_by = 'another' where id = (select max(id) from ${rows})`);
+            const [holder] = await tx`select pg_backend_pid() as pid`;
+            open(vanishing).catch(() => {});
+            const blocked = `select pid from pg_stat_activity where ${holder!.pid} = any(pg_blocking_pids(pid))`;
+            const { pid } = await waitFor(async () => (await given.query(blocked))[0], { what: "the lock request" });
+            proxy.mute();
+            return pid;
+          });
+
+          const sessions = () => given.query(`select from pg_stat_activity where pid = ${pid}`);
+          await waitFor(async () => (await sessions()).length === 0, { what: "the server to end the session" });
+          await waitFor(() => given.query(`select from ${rows} for update nowait`).catch(() => false), {
+            what: "the rows to be free",
+          });
+        });
+      }
+    });
+  }
+}
