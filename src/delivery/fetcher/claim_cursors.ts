@@ -34,6 +34,8 @@ export class ClaimCursors {
   #nextFullScanAt = -Infinity;
   #isFullScan = true;
   #scansInBackground = false;
+  /** The pause that the duration of the last successful background scan calls for. */
+  #cooldownMs = 0;
 
   /** @param scanIntervalMs the longest interval between foreground full scans */
   constructor(scanIntervalMs: number) {
@@ -99,14 +101,14 @@ export class ClaimCursors {
   }
 
   /**
-   * Schedules the next full scan. A scan that failed may have spent its time waiting for a lost connection, so its
-   * duration does not delay the next one, which stays in the background.
+   * Schedules the next full scan. A scan that failed may have spent its time waiting for a lost connection, so the
+   * next one keeps the previous interval and stays in the background.
    */
   endBackgroundScan(began: number, now: number, hasFailed = false): void {
     const tookMs = now - began;
-    const cooldownMs = hasFailed ? 0 : Math.min((BACKGROUND_SCAN_RATIO - 1) * tookMs, MAX_BACKGROUND_INTERVAL_MS);
+    if (!hasFailed) this.#cooldownMs = Math.min((BACKGROUND_SCAN_RATIO - 1) * tookMs, MAX_BACKGROUND_INTERVAL_MS);
     this.#scansInBackground = hasFailed || tookMs > BACKGROUND_THRESHOLD_MS;
-    this.#nextFullScanAt = now + Math.max(this.#scanIntervalMs, cooldownMs);
+    this.#nextFullScanAt = now + Math.max(this.#scanIntervalMs, this.#cooldownMs);
   }
 
   /** Milliseconds until the next full scan; null if the last claim was one. */

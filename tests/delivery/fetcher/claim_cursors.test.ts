@@ -73,6 +73,14 @@ describe("claim cursors", () => {
     }
   });
 
+  it("keep the interval of slow scans after one fails", () => {
+    const cursors = after(1_000, 2, rows(["a", 60], ["a", 50]));
+    cursors.endBackgroundScan(6_000, 8_000);
+    cursors.endBackgroundScan(16_000, 19_000, true);
+    cursors.begin(19_000);
+    assert.equal(cursors.nextFullScanMs(19_000), 8_000);
+  });
+
   it("rewind to a row found during a claim that started past it", () => {
     const cursors = after(30, 2, rows(["a", 60], ["a", 50]));
     cursors.begin(31);
