@@ -2,6 +2,7 @@ import { WorkFailed } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type ClaimedMessage, type InboxClaim, type InboxMessage, LockConflict, type StorageInbox } from "../inbox.ts";
 import type { Fence } from "../settlement.ts";
+import { IDLE_LIMIT_MS } from "../shared/deadline.ts";
 import { claimedMessageOf, messageArguments, SqlInbox } from "../sql/inbox.ts";
 import type { Runner } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
@@ -41,8 +42,10 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
     return await insertMessage(session, this.#connections.tables, messageArguments(message), row).catch(asConflict);
   }
 
-  override hold(...args: Parameters<StorageInbox["hold"]>): Promise<Fence | null> {
-    return super.hold(...args).catch(asConflict);
+  override async hold(...args: Parameters<StorageInbox["hold"]>): Promise<Fence | null> {
+    const [tx] = args;
+    await MysqlTransaction.of(tx).limitTo(IDLE_LIMIT_MS);
+    return await super.hold(...args).catch(asConflict);
   }
 
   override rank(...args: Parameters<StorageInbox["rank"]>): Promise<boolean> {

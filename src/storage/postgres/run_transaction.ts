@@ -1,4 +1,4 @@
-import { CommitUnanswered, NoAnswer } from "../shared/deadline.ts";
+import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../shared/deadline.ts";
 import type { GuardState } from "../shared/guard.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -9,7 +9,7 @@ import { StatementTracker } from "./connection/statement_tracker.ts";
 import { databaseError } from "../shared/errors.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
 import { codeOf, isConnectionLoss } from "./drivers/errors.ts";
-import { statementLimit } from "./statements/fragments.ts";
+import { idleLimit, statementLimit } from "./statements/fragments.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
@@ -81,9 +81,13 @@ export async function runWrite<R>(
 ): Promise<R> {
   try {
     return await connections.transaction(async (begun) => {
+      const statementMs = Math.max(1, Math.floor(connections.longTimeoutMs * 3 / 4));
+      const limits: Statement = {
+        name: "owed_write_limits",
+        text: `select ${statementLimit(statementMs)} as statement_limit, ${idleLimit(IDLE_LIMIT_MS)} as idle_limit`,
+      };
       // Pipelined with the work's first statement.
-      const limit = statementLimit(Math.max(1, Math.floor(connections.longTimeoutMs * 3 / 4)));
-      const [, result] = await Promise.all([begun.run(limit, [], false), work(begun)]);
+      const [, result] = await Promise.all([begun.run(limits, [], false), work(begun)]);
       return result;
     });
   } catch (error) {

@@ -10,6 +10,9 @@ export const PING_TIMEOUT_MS = 5_000;
 /** Multiplies the deadline of statements that may wait for a lock or process many rows. */
 export const SLOW_STATEMENT_FACTOR = 10;
 
+/** How long the server keeps the locks of a process that freezes or vanishes inside one of our short transactions. */
+export const IDLE_LIMIT_MS = 15_000;
+
 /** Timeout for one migration step. Indexing a large table is slow. */
 export const MIGRATION_DEADLINE_MS = 3_600_000;
 

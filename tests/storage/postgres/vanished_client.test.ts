@@ -1,6 +1,12 @@
+import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
+import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
+import { migrationsOf } from "../../../src/storage/postgres/migrations/migrations.ts";
+import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { runWrite } from "../../../src/storage/postgres/run_transaction.ts";
+import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { aMessage, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
@@ -10,6 +16,8 @@ import { waitFor } from "../../support/wait_for.ts";
 import { type DriverName, drivers, GivenSchema } from "./given.ts";
 
 const timeoutMs = 100;
+const lease = { worker: "w", leaseMs: 60_000, maxAttempts: 5 };
+const IDLE_LIMIT = "current_setting('idle_in_transaction_session_timeout')";
 
 function openStorage(driver: DriverName, url: string, schema: string): Storage {
   return driver === "pg"
@@ -51,7 +59,6 @@ const openings: Record<string, Opening> = {
   "a message": {
     table: "inbox",
     async prepare(given) {
-      const lease = { worker: "w", leaseMs: 60_000, maxAttempts: 5 };
       const fence = await given.storage.transaction((tx) => given.storage.inbox.hold(tx, aMessage("a"), lease));
       return (storage) => storage.transaction((tx) => storage.inbox.open(tx, fence!, timeoutMs));
     },
@@ -91,4 +98,39 @@ for (const { version, url } of postgresUrls()) {
       }
     });
   }
+}
+
+for (const { version, url } of postgresUrls()) {
+  describe(`the idle limit of transactions without a handler, Postgres ${version}`, () => {
+    it("is 15 seconds while a message is being claimed", async () => {
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
+      await given.storage.transaction(async (tx) => {
+        await given.storage.inbox.hold(tx, aMessage("a"), lease);
+        await given.say(tx.client, `insert into ${given.table("notes")} select ${IDLE_LIMIT}`);
+      });
+      assert.deepEqual(await given.notes(), ["15s"]);
+    });
+
+    it("is 15 seconds in an operator's write, unless the session's is shorter, and ends with it", async () => {
+      for (const [own, expected] of [["0", "15s"], ["1h", "15s"], ["14s", "14s"]]) {
+        await using given = await GivenSchema.migrated(url, "postgres.js 4", 1);
+        await given.say(given.client, `set idle_in_transaction_session_timeout = '${own}'`);
+        const connections = new Connections<unknown>(given.client as never, null, null);
+        const read = { name: "read", text: `select ${IDLE_LIMIT}` };
+        assert.equal((await runWrite(connections, "read", (on) => on.run(read, [], false)))[0]![0], expected);
+        assert.equal((await connections.cold("read", read, []))[0]![0], own);
+      }
+    });
+
+    it("is a minute in a migration", async () => {
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
+      const { schema } = given.place;
+      const applied = migrationsOf(schema);
+      const sql = `insert into ${given.table("notes")} select ${IDLE_LIMIT}`;
+      const steps = [...applied, { version: applied.length + 1, name: "note", sql, checksum: "any" }];
+      const migrator = new Migrator(schema, statementsOf(schema), undefined, steps);
+      await migrator.apply(new Connections<unknown>(given.client as never, null, null));
+      assert.deepEqual(await given.notes(), ["1min"]);
+    });
+  });
 }

@@ -2,6 +2,7 @@ import { MigrationsMissing } from "../../../errors.ts";
 import { realSleep } from "../../../util/clock.ts";
 import {
   DEADLINE_MS,
+  IDLE_LIMIT_MS,
   MIGRATION_DEADLINE_MS,
   NoAnswer,
   PING_TIMEOUT_MS,
@@ -55,9 +56,6 @@ const WRITABLE = "select 1 from dual where not (@@read_only or @@innodb_read_onl
 /** At the connection limit, how often a request looks for an idle connection, and how often it asks for a new one. */
 const IDLE_POLL_MS = 20;
 const RECONNECT_MS = 1000;
-
-/** How long the server keeps the locks of a process that freezes inside one of our short transactions. */
-const IDLE_LIMIT_MS = 15_000;
 
 const DEADLOCK_ATTEMPTS = 3;
 

@@ -23,10 +23,14 @@ import { lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
 import { buildIndexesConcurrently, concurrentIndexesOf } from "./concurrent_indexes.ts";
 import { BASELINE, migrationsOf, type Step } from "./migrations.ts";
+import { idleLimit } from "../statements/fragments.ts";
 import type { Statements } from "../statements/statements.ts";
 
 /** Margin beyond the server's timeout after which the connection counts as unresponsive. */
 const RESPONSE_MARGIN_MS = 10_000;
+
+/** How long a migration's table locks, which block every `fire`, may outlive a client that has vanished. */
+const MIGRATION_IDLE_LIMIT_MS = 60_000;
 
 /** SQLSTATEs `lock_not_available` and `deadlock_detected`. Altering several tables can deadlock with a prune. */
 const LOCKED: readonly unknown[] = ["55P03", "40P01"];
@@ -105,6 +109,7 @@ export class Migrator {
   async #applyIn(tx: Joined<unknown>, isFirst: boolean): Promise<Migration[]> {
     await execute(tx, `set local lock_timeout = ${Math.min(LOCK_ATTEMPT_MS, this.lockTimeoutMs)}`);
     await execute(tx, `set local client_min_messages = 'warning'`);
+    await execute(tx, `select ${idleLimit(MIGRATION_IDLE_LIMIT_MS)}`);
     await this.#lock(tx, isFirst);
     const known = await tx.run(
       named("schema", "select 1 from pg_namespace where nspname = $1::text"),

@@ -84,16 +84,6 @@ export function isWhole(event: string): string {
   return `coalesce(${event}.retention_seconds, 0) >= 0`;
 }
 
-/** Sets the transaction's statement timeout, unless a shorter one is set (0 means none). */
-export function statementLimit(ms: number): Statement {
-  const set = "current_setting('statement_timeout')";
-  return {
-    name: "owed_statement_limit",
-    text: `select set_config('statement_timeout', case when ${set}::interval > interval '0'
-  and ${set}::interval < interval '${ms} milliseconds' then ${set} else '${ms}' end, true)`,
-  };
-}
-
 /**
  * Switches to the transaction's initial role. The handler may have set a role, for row-level security, that cannot
  * access our tables. Has no parameters, which saves a round trip when unprepared.
@@ -193,11 +183,12 @@ export function receiversIn(parameter: number): string {
 }
 
 /**
- * The first column of a statement that locks claimed rows: whether it found the expected number. Read it with `ifHeld`.
+ * The first column of a statement that locks claimed rows: whether it found the expected number of rows. Read it
+ * with `ifHeld`.
  *
- * The aggregate gives the statement exactly one row, so that it sets its {@linkcode timeouts} even if a claim is lost.
- * The transaction may hold locks then too: on the rest of a batch, or on a row that changed while the statement waited
- * for it. Without the timeouts, a client that vanished before its rollback would keep those locks.
+ * The aggregate gives the statement exactly one row, so that any {@linkcode timeouts} among its columns are set even if
+ * a claim is lost. The transaction may hold locks then too: on the rest of a batch, or on a row that changed while the
+ * statement waited for it. Without the timeouts, a client that vanished before its rollback would keep those locks.
  */
 export function allHeld(expectedCount: string): string {
   return `(count(*) = ${expectedCount})::text as all_held`;
@@ -208,15 +199,26 @@ export function allHeld(expectedCount: string): string {
  * first two are the timeouts that end the session.
  */
 export function timeouts(parameter: number): string {
-  return `${limited("idle_in_transaction_session_timeout", parameter)}, current_setting('transaction_timeout', true),
-  ${limited("statement_timeout", parameter)}`;
+  const ms = `$${parameter}::text`;
+  return `${limited("idle_in_transaction_session_timeout", ms)}, current_setting('transaction_timeout', true),
+  ${limited("statement_timeout", ms)}`;
 }
 
-/** Sets a timeout for this transaction, unless a shorter one is set (0 means none). */
-function limited(name: string, parameter: number): string {
+/** A column that limits this transaction's idle time, after which the server ends the session and frees its locks. */
+export function idleLimit(ms: number): string {
+  return limited("idle_in_transaction_session_timeout", `'${ms}'`);
+}
+
+/** A column that limits each later statement of this transaction. */
+export function statementLimit(ms: number): string {
+  return limited("statement_timeout", `'${ms}'`);
+}
+
+/** Sets a timeout for this transaction, unless a shorter one is set (0 means none). `ms` is a text expression. */
+function limited(name: string, ms: string): string {
   const set = `current_setting('${name}')`;
   return `set_config('${name}', case when ${set}::interval > interval '0'
-    and ${set}::interval < $${parameter}::text::float8 * interval '1 millisecond' then ${set} else $${parameter}::text end, true)`;
+    and ${set}::interval < ${ms}::float8 * interval '1 millisecond' then ${set} else ${ms} end, true)`;
 }
 
 /**

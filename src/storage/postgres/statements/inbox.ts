@@ -1,6 +1,7 @@
+import { IDLE_LIMIT_MS } from "../../shared/deadline.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { encodeInstant } from "../rows.ts";
-import { allHeld, clock, fence, type Schema, stalled, timeouts } from "./fragments.ts";
+import { allHeld, clock, fence, idleLimit, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 
 /** Message parameters: $1 consumer, $2 id, $3 topic, $4 version, $5 key. */
@@ -49,7 +50,8 @@ insert into ${inbox} as d (consumer, message_id, topic, version, key, body, head
   claimed_at, leased_until, max_attempts, status, failures)
 values (${MESSAGE}, ${body(6)}, $7::text::json, ${clock(11)}, ${clock(11)}, $8::text, ${clock(11)}, ${clock(11)} + ${
         ms(9)
-      }, $10::int, 'claimed', null) ${once} returning d.id::text, ${encodeInstant("d.claimed_at")}`,
+      }, $10::int, 'claimed', null) ${once}
+returning d.id::text, ${encodeInstant("d.claimed_at")}, ${idleLimit(IDLE_LIMIT_MS)} as idle_limit`,
     ),
 
     // $1 consumer, $2 key, $3 rank, $4 message id, $5 now. The row lock serializes a key's messages, so each compares
