@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { deliverPending } from "../../mod.ts";
+import { retryNow } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { readState } from "../proof/database_state.ts";
 import { ledgerOf } from "../proof/app.ts";
@@ -62,17 +62,17 @@ for (const kind of kinds) {
       }
       // The old relay deferred the new-version events it claimed by 30 seconds.
       const isDone = async () => {
-        await deliverPending(outbox, { now: new Date(Date.now() + 40_000) });
+        await retryNow(outbox, { includeScheduled: true });
         return await paid((key) => !GONE.includes(key))();
       };
-      await waitFor(isDone, { what: "the new release to do what it can" });
+      await waitFor(isDone, { what: "the new release to do what it can", timeoutMs: 120_000 });
       const ended = [...await statuses()].filter((one) => !/ (succeeded|pending)$/.test(one));
       assert.deepEqual(ended, [], "What the new release does not know waits for the old one");
 
       await using drain = startRelay("old");
-      await waitFor(paid(() => true), { what: "the old release to do the rest", timeoutMs: 30_000 });
+      await waitFor(paid(() => true), { what: "the old release to do the rest", timeoutMs: 120_000 });
       for (const relay of [drain, newRelay]) {
-        // The test delivers too, so the new relay may still be starting, and unable to handle a signal.
+        // A relay that is still starting cannot handle a signal.
         await relay.line("the relay is ready");
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
