@@ -35,7 +35,7 @@ Deno.cron("deliver and prune", "* * * * *", async () => {
 });
 
 const app = new Hono();
-// The app's URL is public. Until METRICS_TOKEN is set, nobody can read the metrics.
+// The app's URL is public. Until METRICS_TOKEN is set, every request for the metrics is refused.
 app.use("/metrics", bearerAuth({ token: Deno.env.get("METRICS_TOKEN") || crypto.randomUUID() }));
 app.route("/", createHealthApp(outbox));
 Deno.serve(app.fetch);

@@ -17,7 +17,7 @@ const outbox = shop(libsqlStorage(queuedClient(createClient({ url, timeout: 5000
 
 const app = new Hono();
 app.get("/", (c) => c.text("the shop"));
-// This server is public. Until METRICS_TOKEN is set, nobody can read the metrics.
+// This server is public. Until METRICS_TOKEN is set, every request for the metrics is refused.
 app.use("/outbox/metrics", bearerAuth({ token: process.env.METRICS_TOKEN || crypto.randomUUID() }));
 // Leaves time to respond on a platform with a 30-second request limit.
 app.route("/outbox", createHealthApp(outbox, { token, deadline: { seconds: 25 } }));
