@@ -8,7 +8,7 @@ import { argv } from "node:process";
 import postgres from "postgres";
 import { createOutbox, event, fire, receiver } from "../mod.ts";
 import { uuidv7 } from "../src/util/uuid.ts";
-import { BUILT_IN, openOrm, prepareOrms } from "../tests/adapters/fixture.ts";
+import { BUILT_IN, openOrm, prepareOrms } from "../tests/suite/adapters/fixture.ts";
 import { startPostgres } from "../tests/support/postgres_server.ts";
 import { inParallel } from "./harness/parallel.ts";
 import { median } from "./harness/statistics.ts";

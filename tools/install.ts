@@ -15,7 +15,7 @@ const here = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 export const bunPath: string = here("./node_modules/.bin/bun");
 
 /** Installs the packages of `tools/`, or of a folder relative to it, unless they are up to date. */
-export function installTools(folder: "" | "../bench/peers" | "../tests/adapters/orms" = ""): void {
+export function installTools(folder: "" | "../bench/peers" | "../tests/suite/adapters/orms" = ""): void {
   const [lock, installed] = ["package-lock.json", "node_modules/.installed-lock.json"].map((name) =>
     here(`./${folder}/${name}`)
   ) as [string, string];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readText } from "../architecture/source_files.ts";
+import { readText } from "../support/source_files.ts";
 import { run } from "../install/project.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { node22Path } from "../support/node.ts";

@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
-import { packageOf, readText } from "../architecture/source_files.ts";
-import { type Example, examples } from "../docs/examples.ts";
+import { packageOf, readText } from "../support/source_files.ts";
+import { type Example, examples } from "../support/doc_examples.ts";
 import { commandsOf, definesTheAlias } from "./guide.ts";
 import { freshClone, root, run, workspace } from "./project.ts";
 

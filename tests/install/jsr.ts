@@ -14,7 +14,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { transform } from "esbuild";
-import { readText } from "../architecture/source_files.ts";
+import { readText } from "../support/source_files.ts";
 import { installPackage } from "../support/debian.ts";
 import { run, workspace } from "./project.ts";
 

@@ -7,8 +7,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } fro
 import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { readText } from "../architecture/source_files.ts";
-import { type Example, examples } from "../docs/examples.ts";
+import { readText } from "../support/source_files.ts";
+import { type Example, examples } from "../support/doc_examples.ts";
 import { runtimePath } from "../support/processes.ts";
 
 export const root: string = fileURLToPath(new URL("../../", import.meta.url));

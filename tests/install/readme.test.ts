@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { readText } from "../architecture/source_files.ts";
+import { readText } from "../support/source_files.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { freePort } from "../support/free_port.ts";
 import { startExecutable } from "../support/processes.ts";

@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { readText } from "../architecture/source_files.ts";
+import { readText } from "../support/source_files.ts";
 import { type StartedProcess, startExecutable } from "../support/processes.ts";
 import { env, freshClone, run, workspace } from "./project.ts";
 

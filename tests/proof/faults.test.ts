@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Kind } from "../e2e/deployment.ts";
+import type { Kind } from "../processes/e2e/deployment.ts";
 import { thisRuntime } from "../support/processes.ts";
 import { explore } from "./faults/explore.ts";
 import { Explorer, type Injection } from "./faults/explorer.ts";

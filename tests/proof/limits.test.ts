@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fireAll } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
-import { exitOf, kinds } from "../e2e/deployment.ts";
+import { exitOf, kinds } from "../processes/e2e/deployment.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";

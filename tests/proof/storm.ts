@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "../../src/cli/exit_codes.ts";
 import { DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
-import { exitOf } from "../e2e/deployment.ts";
+import { exitOf } from "../processes/e2e/deployment.ts";
 import { type Runtime, type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { readState } from "./database_state.ts";

@@ -47,7 +47,7 @@ export const DRIVER_SENSITIVE = {
 
 const TOPICS = new Set<string>(Object.values(DRIVER_SENSITIVE).flat());
 
-/** Whether a harness runs a topic. `test:matrix` runs every topic on every harness. */
+/** Whether a harness runs a topic. The runner's `--all` runs every topic on every harness. */
 export function runsTopic({ isSecondary }: StorageHarness, topic: string): boolean {
   return !isSecondary || TOPICS.has(topic) || env.OWED_TEST_REPEATS !== undefined;
 }

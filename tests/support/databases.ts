@@ -16,13 +16,10 @@ export interface PostgresUrl {
 export function postgresUrls(): PostgresUrl[] {
   const listed = env.OWED_TEST_POSTGRES_SERVERS;
   if (listed) return JSON.parse(listed);
-  throw new Error(
-    "This test needs Postgres: run it with `deno task test <file>`, and list it outside `core` in " +
-      "tests/support/selection.ts",
-  );
+  throw new Error("This test needs Postgres: put it in tests/postgres, and run it with `deno task test <file>`");
 }
 
-/** The servers for secondary drivers and connection modes: the newest, or all of them under `test:matrix`. */
+/** The servers for secondary drivers and connection modes: the newest, or all of them with `--all`. */
 export function postgresUrlsOfOtherDrivers(): PostgresUrl[] {
   const servers = postgresUrls();
   return env.OWED_TEST_REPEATS ? servers : servers.slice(-1);

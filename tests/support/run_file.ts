@@ -18,6 +18,8 @@ export interface TestJob {
   readonly file: string;
   readonly env: Record<string, string>;
   readonly timeoutMinutes: number;
+  /** A regular expression for the titles of the tests to run. The file may have none that match. */
+  readonly titles?: string;
   /** Tells apart the runs of one file on several servers. */
   readonly server?: string;
 }
@@ -33,17 +35,24 @@ export interface FileResult {
 
 /** Aborting the signal kills the process. */
 export async function runFile(
-  { runtime, file, env, timeoutMinutes }: TestJob,
+  { runtime, file, env, timeoutMinutes, titles }: TestJob,
   signal: AbortSignal,
 ): Promise<FileResult> {
   await using report = temporaryFile("junit.xml");
   // Not a pipe, which a process left behind by a test would keep open.
   const logPath = `${report.path}.log`;
   const log = openSync(logPath, "a");
-  const [command, ...args] = testCommand(runtime, report.path);
+  const [command, ...args] = testCommand(runtime, report.path, titles);
   const startedAt = performance.now();
   const child = spawn(command, [...args, `./${file}`], {
-    env: { ...process.env, ...env, OWED_TEST_DENO: Deno.execPath(), OWED_TEST_BUN: bunPath, NO_COLOR: "1" },
+    env: {
+      ...process.env,
+      ...env,
+      OWED_TEST_DENO: Deno.execPath(),
+      OWED_TEST_BUN: bunPath,
+      OWED_TEST_TITLES: titles ?? "",
+      NO_COLOR: "1",
+    },
     stdio: ["ignore", log, log],
   });
   const failures: string[] = [];
@@ -64,7 +73,7 @@ export async function runFile(
   const inState = (state: string) => cases.filter((test) => test.state === state);
   failures.push(...inState("failed").map(({ name, error }) => `${name}: ${error}`));
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
-  if (failures.length === 0 && cases.length === 0) failures.push("ran no test");
+  if (failures.length === 0 && cases.length === 0 && titles === undefined) failures.push("ran no test");
   return {
     passed: inState("passed").length,
     skipped: inState("skipped").length,
@@ -74,7 +83,7 @@ export async function runFile(
   };
 }
 
-function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
+function testCommand(runtime: Runtime, report: string, titles: string | undefined): [string, ...string[]] {
   switch (runtime) {
     case "deno":
       return [
@@ -84,10 +93,17 @@ function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
         "-A",
         "--preload=tests/support/deno_guard.ts",
         `--junit-path=${report}`,
+        ...titles === undefined ? [] : ["--import-map=tests/support/title_filter.json"],
       ];
     case "bun":
       // The timeout only names a test that hangs. Deno and Node have none.
-      return [bunPath, "test", "--timeout=300000", "--reporter=junit", `--reporter-outfile=${report}`];
+      return [
+        bunPath,
+        "test",
+        "--timeout=300000",
+        ...["--reporter=junit", `--reporter-outfile=${report}`],
+        ...titles === undefined ? [] : [`--test-name-pattern=${titles}`, "--pass-with-no-tests"],
+      ];
     case "node":
       return [
         nodePath(),
@@ -95,6 +111,7 @@ function testCommand(runtime: Runtime, report: string): [string, ...string[]] {
         "--test",
         ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
         ...["--test-reporter=junit", `--test-reporter-destination=${report}`],
+        ...titles === undefined ? [] : [`--test-name-pattern=${titles}`],
       ];
   }
 }

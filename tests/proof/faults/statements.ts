@@ -17,7 +17,7 @@ import { reopenStatements } from "../../../src/storage/sqlite/statements/reopen.
 import { settleStatements } from "../../../src/storage/sqlite/statements/settle.ts";
 import { tablesOf } from "../../../src/storage/sqlite/statements/fragments.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
-import type { Kind } from "../../e2e/deployment.ts";
+import type { Kind } from "../../processes/e2e/deployment.ts";
 import { textsOf } from "../../support/statement_texts.ts";
 
 /** Identifies a backend's statements by their SQL text. */

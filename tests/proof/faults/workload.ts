@@ -23,7 +23,7 @@ import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { isConnectionLoss } from "../../../src/storage/postgres/drivers/errors.ts";
-import { execute } from "../../e2e/app.ts";
+import { execute } from "../../processes/e2e/app.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { ledgerOf } from "../app.ts";
 import type { Expectations } from "../checker.ts";

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const SLOTS = "tests/delivery/executor/transaction_slots.test.ts";
-const POOLS = "tests/storage/postgres/pools.test.ts";
+const SLOTS = "tests/core/delivery/executor/transaction_slots.test.ts";
+const POOLS = "tests/postgres/storage/pools.test.ts";
 
 /** Mutants of the code that shares connections. */
 export const connectionMutants: readonly Mutant[] = [
@@ -15,7 +15,7 @@ export const connectionMutants: readonly Mutant[] = [
     ["Connections: a slot is released once", "if (isReleased) return;", "", "keeps its capacity"],
     ["Connections: receivers wait outside the write queue", "singleWriter ? 1 : Infinity", "Infinity", "on libSQL"],
   ]),
-  ...mutantsOf("src/storage/shared/pool_identity.ts", "tests/storage/postgres/shared_pool.test.ts", [
+  ...mutantsOf("src/storage/shared/pool_identity.ts", "tests/postgres/storage/shared_pool.test.ts", [
     ["Connections: the budget belongs to the pool", "pools.get(storage.capabilities) ?? ", "", "share a pool"],
   ]),
   ...mutantsOf("src/delivery/executor/attempt_timeouts.ts", SLOTS, [
@@ -29,7 +29,7 @@ export const connectionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/connection/limited_client.ts", POOLS, [
     ["Connections: work that has begun is not retried", "!hasBegun && ", "", "does not repeat work"],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/pg.ts", "tests/storage/postgres/begin.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/pg.ts", "tests/postgres/storage/begin.test.ts", [
     [
       "Connections: an acknowledgement is in the message of its BEGIN",
       "const text = `${BEGIN}; ",
@@ -37,7 +37,7 @@ export const connectionMutants: readonly Mutant[] = [
       "nothing is acknowledged",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/connection_state.ts", "tests/storage/postgres/closed_socket.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/connection_state.ts", "tests/postgres/storage/closed_socket.test.ts", [
     [
       "Connections: no rollback on a closed socket",
       "while (closing !== undefined) await closing;",

@@ -1,8 +1,8 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const POSTGRES = "tests/outbox/postgresjs.test.ts";
-const SQLITE = "tests/outbox/libsql_file.test.ts";
-const LOCKS = "tests/storage/postgres/erasure_locks.test.ts";
+const POSTGRES = "tests/postgres/outbox/postgresjs.test.ts";
+const SQLITE = "tests/core/outbox/libsql_file.test.ts";
+const LOCKS = "tests/postgres/storage/erasure_locks.test.ts";
 const RUNNING = "a running delivery keeps its key";
 const LAPSED = "revoked once it lapses";
 const REOPENED = "an erased event is never owed again";

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const POSTGRES = "tests/outbox/pg.test.ts";
-const SQLITE = "tests/outbox/libsql_file.test.ts";
+const POSTGRES = "tests/postgres/outbox/pg.test.ts";
+const SQLITE = "tests/core/outbox/libsql_file.test.ts";
 const RACE = "loses the race for a limit";
 const LAPSED = "keeps its global slot";
 const VERSIONS = "writes limit records by their versions";
@@ -23,10 +23,10 @@ export const limitMutants: readonly Mutant[] = [
     ["SQLite: a limit's write checks the version", " where version = ?2", "", RACE],
     ["SQLite: a lapsed delivery keeps its slot", "d.leased_until is not null", "d.leased_until > ${nowOr(2)}", LAPSED],
   ]),
-  ...mutantsOf("src/storage/postgres/statements/limits.ts", "tests/storage/postgres_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/statements/limits.ts", "tests/postgres/storage/conformance.test.ts", [
     ["Postgres: a target's limit checks the version", "where l.version = ((", "where true or l.version = ((", VERSIONS],
   ]),
-  ...mutantsOf("src/storage/sqlite/statements/limits.ts", "tests/storage/libsql_conformance.test.ts", [
+  ...mutantsOf("src/storage/sqlite/statements/limits.ts", "tests/core/storage/libsql_conformance.test.ts", [
     ["SQLite: a target's limit checks the version", "where l.version is null", "where true", VERSIONS],
   ]),
   ...mutantsOf("src/delivery/limits/allowance.ts", SQLITE, [

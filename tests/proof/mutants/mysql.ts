@@ -1,9 +1,9 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const RACES = "tests/proof/mysql_races.test.ts";
-const FENCES = "tests/proof/mysql_fences.test.ts";
-const SUITE = "tests/storage/mysql_conformance.test.ts";
-const OUTBOX = "tests/outbox/mysql.test.ts";
+const RACES = "tests/mysql/proof/races.test.ts";
+const FENCES = "tests/mysql/proof/fences.test.ts";
+const SUITE = "tests/mysql/storage/conformance.test.ts";
+const OUTBOX = "tests/mysql/outbox.test.ts";
 
 /** The fences, locks and rechecks of MySQL's claims, settlements and limits. */
 export const mysqlMutants: readonly Mutant[] = [

@@ -1,12 +1,12 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const RACES = "tests/proof/mysql_races.test.ts";
-const FENCES = "tests/proof/mysql_fences.test.ts";
-const SUITE = "tests/storage/mysql_conformance.test.ts";
-const OUTBOX = "tests/outbox/mysql.test.ts";
-const ERASURE = "tests/storage/mysql/erasure_locks.test.ts";
-const INBOX = "tests/storage/mysql/inbox.test.ts";
-const MIGRATING = "tests/storage/mysql/migrating.test.ts";
+const RACES = "tests/mysql/proof/races.test.ts";
+const FENCES = "tests/mysql/proof/fences.test.ts";
+const SUITE = "tests/mysql/storage/conformance.test.ts";
+const OUTBOX = "tests/mysql/outbox.test.ts";
+const ERASURE = "tests/mysql/storage/erasure_locks.test.ts";
+const INBOX = "tests/mysql/storage/inbox.test.ts";
+const MIGRATING = "tests/mysql/storage/migrating.test.ts";
 
 /** The locks and rechecks of MySQL's operations, pruning, erasure and inbox. */
 export const mysqlOperationMutants: readonly Mutant[] = [

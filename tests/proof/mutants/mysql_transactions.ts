@@ -1,10 +1,10 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const RACES = "tests/proof/mysql_races.test.ts";
-const FENCES = "tests/proof/mysql_fences.test.ts";
-const SUITE = "tests/storage/mysql_conformance.test.ts";
-const POOLED = "tests/storage/mysql/pooled_state.test.ts";
-const TRANSACTIONS = "tests/storage/mysql/transactions.test.ts";
+const RACES = "tests/mysql/proof/races.test.ts";
+const FENCES = "tests/mysql/proof/fences.test.ts";
+const SUITE = "tests/mysql/storage/conformance.test.ts";
+const POOLED = "tests/mysql/storage/pooled_state.test.ts";
+const TRANSACTIONS = "tests/mysql/storage/transactions.test.ts";
 
 /** What keeps an event or acknowledgement from committing without its change on MySQL. */
 export const mysqlTransactionMutants: readonly Mutant[] = [

@@ -1,13 +1,13 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const SQLITE = "tests/outbox/libsql_file.test.ts";
+const SQLITE = "tests/core/outbox/libsql_file.test.ts";
 const RACE = "a pause that loses a race";
 const ENTRY_POINTS = "no entry point claims";
 const CLAIMED = "rows claimed before a pause";
 
 /** The checks that enforce pauses. */
 export const pauseMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/outbox/pg.test.ts", [
+  ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/postgres/outbox/pg.test.ts", [
     ["Postgres: a pause's write checks the version", "where p.version = $3::text::bigint", "", RACE],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/relay.ts", SQLITE, [
@@ -23,7 +23,7 @@ export const pauseMutants: readonly Mutant[] = [
     ["a paused row does not start", "refusalOf(this.#admission, state, attempt.delivery.target)", "false", CLAIMED],
     ["old pauses are reread before a start", "this.#dependencies.pauses.refreshForStart()", "undefined", CLAIMED],
   ]),
-  ...mutantsOf("src/delivery/pauses/pause_cache.ts", "tests/delivery/pauses.test.ts", [
+  ...mutantsOf("src/delivery/pauses/pause_cache.ts", "tests/core/delivery/pauses.test.ts", [
     ["an older read of the pauses is ignored", "if (read < this.#latestRead) return;", "", "a slow read"],
   ]),
 ];

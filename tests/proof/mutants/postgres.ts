@@ -1,10 +1,10 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const STATEMENTS = "src/storage/postgres/statements";
-const SUITE = "tests/storage/postgres_drivers_conformance.test.ts";
-const EVENT_LOCKS = "tests/storage/postgres/event_locks.test.ts";
-const OUTBOX = "tests/outbox/pg.test.ts";
-const CONSUMING = "tests/consuming/pg.test.ts";
+const SUITE = "tests/postgres/storage/pg_conformance.test.ts";
+const EVENT_LOCKS = "tests/postgres/storage/event_locks.test.ts";
+const OUTBOX = "tests/postgres/outbox/pg.test.ts";
+const CONSUMING = "tests/postgres/consuming/pg.test.ts";
 const ONCE = "is processed once";
 /** A title pattern for a storage method's cases on one driver. */
 const cases = (methods: string) => `with pg ${methods} `;
@@ -22,7 +22,7 @@ export const postgresMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf(
     "src/storage/postgres/drivers/postgresjs3_queries.ts",
-    "tests/storage/postgres/dropped_statements.test.ts",
+    "tests/postgres/storage/dropped_statements.test.ts",
     [
       [
         "postgres.js 3: no statement is resent after its transaction ends",
@@ -38,7 +38,7 @@ export const postgresMutants: readonly Mutant[] = [
       ],
     ],
   ),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs3_queries.ts", "tests/storage/postgres/unawaited.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/postgresjs3_queries.ts", "tests/postgres/storage/unawaited.test.ts", [
     [
       "postgres.js 3: a COMMIT that rolled back rejects",
       '  if (start === "commit") rejectIfRolledBack(query);',
@@ -46,7 +46,7 @@ export const postgresMutants: readonly Mutant[] = [
       "undoes everything when it fails",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/run_transaction.ts", "tests/storage/postgres/deferred.test.ts", [
+  ...mutantsOf("src/storage/postgres/run_transaction.ts", "tests/postgres/storage/deferred.test.ts", [
     [
       "Postgres: a transaction waits for all its statements",
       "    await tracker.awaitDeferred();\n",
@@ -58,7 +58,7 @@ export const postgresMutants: readonly Mutant[] = [
       "        tracker.requireRun();\n",
       "",
       "never ran",
-      "tests/storage/postgres/unawaited.test.ts",
+      "tests/postgres/storage/unawaited.test.ts",
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/claim.ts`, SUITE, [
@@ -269,14 +269,14 @@ export const postgresMutants: readonly Mutant[] = [
       "s.silent > ((select $1::text::jsonb) ->> d.receiver_key)::float8 * interval '1 millisecond'",
       "$1::text is not null",
       "the delivery can be reclaimed",
-      "tests/storage/postgres/stalled.test.ts",
+      "tests/postgres/storage/stalled.test.ts",
     ],
     [
       "Postgres: a session is terminated only if it blocks a row",
       "    and d.xmax = any(array(select l.transactionid",
       "    and s.pid = any(array(select l.pid",
       "is left alone",
-      "tests/storage/postgres/stalled.test.ts",
+      "tests/postgres/storage/stalled.test.ts",
     ],
     [
       "Postgres: a released claim is invalid",
@@ -297,7 +297,7 @@ export const postgresMutants: readonly Mutant[] = [
       "order by e.id for no key update)",
       "order by e.id)",
       "waits for an erasure",
-      "tests/firing/from_sql/intake.test.ts",
+      "tests/postgres/firing/from_sql/intake.test.ts",
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
@@ -360,7 +360,7 @@ export const postgresMutants: readonly Mutant[] = [
       'as n from l where ${isPrunable(arm, "l.id", 3)})',
       "as n from l where ${isOver[arm](\"l.id\")} and $3::text is distinct from '')",
       "rechecks for a blocked key",
-      "tests/storage/postgres/pruning.test.ts",
+      "tests/postgres/storage/pruning.test.ts",
     ],
     [
       "Postgres: pruning rechecks its candidates before deleting",
@@ -412,7 +412,7 @@ export const postgresMutants: readonly Mutant[] = [
       "join held h using (receiver_key, turn)",
       "join held h using (receiver_key)",
       "has overtaken",
-      "tests/storage/postgres/ordered_turns.test.ts",
+      "tests/postgres/storage/ordered_turns.test.ts",
     ],
     [
       "Postgres: an ordered claim never waits for the lock",
@@ -494,7 +494,7 @@ export const postgresMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf(
     "src/storage/postgres/connection/pending_transactions.ts",
-    "tests/storage/postgres/pending_transactions.test.ts",
+    "tests/postgres/storage/pending_transactions.test.ts",
     [
       [
         "Postgres: a transaction retried on another pool does not run twice",
@@ -504,7 +504,7 @@ export const postgresMutants: readonly Mutant[] = [
       ],
     ],
   ),
-  ...mutantsOf("src/storage/postgres/sequences.ts", "tests/storage/postgres/sequences.test.ts", [
+  ...mutantsOf("src/storage/postgres/sequences.ts", "tests/postgres/storage/sequences.test.ts", [
     ["Postgres: a sequence's repair excludes inserts", "in exclusive mode", "in access share mode", "waits for a fire"],
   ]),
 ];

@@ -1,6 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const FORMS = "tests/dashboard/confirm.test.ts";
+const FORMS = "tests/core/dashboard/libsql.test.ts";
 const REPLAYED = "fired or replayed after the preview";
 
 /** The checks that keep a confirmed action to its preview. */
@@ -15,7 +15,7 @@ export const previewMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/recover/unblock.ts", FORMS, [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
-  ...mutantsOf("src/storage/sql/prune.ts", "tests/operations/preview.test.ts", [
+  ...mutantsOf("src/storage/sql/prune.ts", "tests/core/dashboard/libsql.test.ts", [
     ["a confirmed prune keeps other events", " || only?.(id) === false", "", "events that expire later"],
   ]),
 ];

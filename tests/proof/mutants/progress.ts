@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const TEST = "tests/proof/progress.test.ts";
-const UNIT_TEST = "tests/delivery/admission/policy.test.ts";
+const UNIT_TEST = "tests/core/delivery/admission/policy.test.ts";
 
 /** The admission rules that keep due deliveries moving. */
 export const progressMutants: readonly Mutant[] = [
@@ -78,7 +78,7 @@ export const progressMutants: readonly Mutant[] = [
       "byClaimOrder(delivery, suspect.delivery) < 0",
       "true",
       "a crash suspect runs before",
-      "tests/outbox/libsql_file.test.ts",
+      "tests/core/outbox/libsql_file.test.ts",
     ],
     ["a crash suspect keeps its place in a rate limit", "periodMs / 2", "Infinity", "a crash suspect"],
   ]),

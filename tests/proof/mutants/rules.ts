@@ -1,8 +1,8 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const OUTBOX = "tests/outbox/libsql_file.test.ts";
-const CONSUMING = "tests/consuming/libsql_file.test.ts";
-const CRASHES = "tests/e2e/crashing.test.ts";
+const OUTBOX = "tests/core/outbox/libsql_file.test.ts";
+const CONSUMING = "tests/core/consuming/libsql_file.test.ts";
+const CRASHES = "tests/processes/e2e/crashing.test.ts";
 
 /** Guards above the storage layer, which renew, end and confirm claims. */
 export const ruleMutants: readonly Mutant[] = [
@@ -40,7 +40,7 @@ export const ruleMutants: readonly Mutant[] = [
       "a hand-over without a reply",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/guard.ts", "tests/storage/guard.test.ts", [
+  ...mutantsOf("src/storage/shared/guard.ts", "tests/core/storage/guard.test.ts", [
     [
       "only the outbox ends its transactions",
       "        if (RUNNERS.has(property)) inspect(args[0], state);\n",
@@ -48,7 +48,7 @@ export const ruleMutants: readonly Mutant[] = [
       "rejects transaction control statements",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/settle.ts", "tests/storage/libsql_conformance.test.ts", [
+  ...mutantsOf("src/storage/shared/settle.ts", "tests/core/storage/libsql_conformance.test.ts", [
     [
       "a batch names each row under its own claim",
       "if (last?.claimedAt !== claimedAt || last.claimedBy !== claimedBy) {",
@@ -56,7 +56,7 @@ export const ruleMutants: readonly Mutant[] = [
       "settle",
     ],
   ]),
-  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/outbox/pg.test.ts", [
+  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/postgres/outbox/pg.test.ts", [
     [
       "an ordered receiver's own transaction cannot claim its key",
       "const writesSuccessFirst = !receiver?.policy.ordered &&",
@@ -101,7 +101,7 @@ export const ruleMutants: readonly Mutant[] = [
       "a receiver that kills its process every time ends dead",
     ],
   ]),
-  ...mutantsOf("src/retry/decide_settlement.ts", "tests/retry/decide_settlement.test.ts", [
+  ...mutantsOf("src/retry/decide_settlement.ts", "tests/core/retry/decide_settlement.test.ts", [
     [
       "the attempt limit is enforced",
       "if (context.attempt >= context.maxAttempts) return",
@@ -109,15 +109,19 @@ export const ruleMutants: readonly Mutant[] = [
       ".",
     ],
   ]),
-  ...mutantsOf("src/delivery/completer/settlement_batcher.ts", "tests/delivery/completer/settlement_batcher.test.ts", [
+  ...mutantsOf(
+    "src/delivery/completer/settlement_batcher.ts",
+    "tests/core/delivery/completer/settlement_batcher.test.ts",
     [
-      "an outcome whose row is locked is sent again",
-      'if (answer === "busy" && !this.#givenUp) busy.push(one);',
-      'if (answer === "busy" && this.#givenUp) busy.push(one);',
-      ".",
+      [
+        "an outcome whose row is locked is sent again",
+        'if (answer === "busy" && !this.#givenUp) busy.push(one);',
+        'if (answer === "busy" && this.#givenUp) busy.push(one);',
+        ".",
+      ],
     ],
-  ]),
-  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/delivery/lease_renewer.test.ts", [
+  ),
+  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/core/delivery/lease_renewer.test.ts", [
     [
       "a lease that was not renewed is lost",
       "      else this.#lost(lease);\n",
@@ -151,7 +155,7 @@ export const ruleMutants: readonly Mutant[] = [
       "++markCount",
       "markCount",
       "every join",
-      "tests/firing/early_end.test.ts",
+      "tests/postgres/firing/early_end.test.ts",
     ],
   ]),
   ...mutantsOf("src/firing/open_joins.ts", OUTBOX, [
@@ -160,7 +164,7 @@ export const ruleMutants: readonly Mutant[] = [
       "    latestOfTask.enterWith(new Map(running).set(this, id));\n",
       "",
       "retry loop",
-      "tests/compatibility/behaviour/joining.test.ts",
+      "tests/postgres/compatibility/joining.test.ts",
     ],
   ]),
   ...mutantsOf("src/firing/joining.ts", OUTBOX, [
@@ -169,7 +173,7 @@ export const ruleMutants: readonly Mutant[] = [
       "    if (endedEarly()) throw new TransactionEndedEarly();\n",
       "",
       ".",
-      "tests/firing/early_end.test.ts",
+      "tests/postgres/firing/early_end.test.ts",
     ],
     [
       "a failed joining triggers follow-up work only for committed events",
@@ -190,7 +194,7 @@ export const ruleMutants: readonly Mutant[] = [
       "(committed) => run(core, committed)",
       "() => run(core, fired)",
       ".",
-      "tests/firing/driver_savepoints.test.ts",
+      "tests/postgres/firing/driver_savepoints.test.ts",
     ],
   ]),
   ...mutantsOf("src/firing/transaction.ts", OUTBOX, [
@@ -208,7 +212,7 @@ export const ruleMutants: readonly Mutant[] = [
       "savepoints",
     ],
   ]),
-  ...mutantsOf("src/firing/tracker.ts", "tests/firing/tracker.test.ts", [
+  ...mutantsOf("src/firing/tracker.ts", "tests/core/firing/tracker.test.ts", [
     ["an unhandled failure fails the transaction", "if (!running.observed) throw reason;", "void reason;", "."],
   ]),
   ...mutantsOf("src/consuming/receive.ts", CONSUMING, [
@@ -259,7 +263,7 @@ export const ruleMutants: readonly Mutant[] = [
       "if (failures.length === 0) return;",
       "if (failures.length < 1_000) return;",
       ".",
-      "tests/publishing/confirms.test.ts",
+      "tests/core/publishing/confirms.test.ts",
     ],
   ]),
   ...mutantsOf("src/storage/shared/settle.ts", OUTBOX, [
@@ -268,7 +272,7 @@ export const ruleMutants: readonly Mutant[] = [
       "other.fence.claimedAt < item.fence.claimedAt) latest.set",
       "other.fence.claimedAt > item.fence.claimedAt) latest.set",
       "in a file (renew|settle) ",
-      "tests/storage/libsql_conformance.test.ts",
+      "tests/core/storage/libsql_conformance.test.ts",
     ],
   ]),
   ...mutantsOf("src/storage/shared/claimed.ts", OUTBOX, [
@@ -277,10 +281,10 @@ export const ruleMutants: readonly Mutant[] = [
       "acknowledged.map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }))",
       "acknowledged.slice(0, 0).map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }))",
       "in a file acknowledge ",
-      "tests/storage/libsql_conformance.test.ts",
+      "tests/core/storage/libsql_conformance.test.ts",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/acknowledgement.ts", "tests/storage/postgres_drivers_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/acknowledgement.ts", "tests/postgres/storage/pg_conformance.test.ts", [
     [
       "Postgres: a lost claim opens no transaction",
       "    if (row !== undefined) {\n      plans.observe(row);\n      return new Open",
@@ -288,7 +292,7 @@ export const ruleMutants: readonly Mutant[] = [
       "with pg acknowledge ",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/storage/postgres_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/postgres/storage/conformance.test.ts", [
     [
       "postgres.js 4: the lock on a delivery is outside of its receiver's savepoint",
       "return await query.values().then((rows) => rows as Row[]);",
@@ -296,7 +300,7 @@ export const ruleMutants: readonly Mutant[] = [
       "by URL acknowledge ",
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/acknowledgement.ts", "tests/storage/libsql_conformance.test.ts", [
+  ...mutantsOf("src/storage/sqlite/acknowledgement.ts", "tests/core/storage/libsql_conformance.test.ts", [
     [
       "SQLite: a batch needs every one of its claims",
       "return rows!.length === fences.length;",
@@ -310,7 +314,7 @@ export const ruleMutants: readonly Mutant[] = [
       "in a file acknowledgeAll ",
     ],
   ]),
-  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/delivery/executor/batch.test.ts", [
+  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/core/delivery/executor/batch.test.ts", [
     [
       "a batch that lost a claim opens no transaction",
       "this.attempts.some(({ interruption }) => interruption)",
@@ -318,7 +322,7 @@ export const ruleMutants: readonly Mutant[] = [
       ".",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/migrations/migrator.ts", "tests/storage/postgres_drivers_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/migrations/migrator.ts", "tests/postgres/storage/pg_conformance.test.ts", [
     [
       "Postgres: one process migrates at a time",
       "    await this.#lock(tx, isFirst);\n",
@@ -326,7 +330,7 @@ export const ruleMutants: readonly Mutant[] = [
       "with pg migrate ",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/append.ts", "tests/storage/postgres/pruning.test.ts", [
+  ...mutantsOf("src/storage/postgres/append.ts", "tests/postgres/storage/pruning.test.ts", [
     [
       "Postgres: a fire is retried if its dedupe key is freed",
       "if (neither.size === 0) return",
@@ -334,7 +338,7 @@ export const ruleMutants: readonly Mutant[] = [
       "dedupe key",
     ],
   ]),
-  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/delivery/lease_renewer.test.ts", [
+  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/core/delivery/lease_renewer.test.ts", [
     [
       "enqueuing a task waits for a renewal in flight",
       "    await this.#renewing;\n",
@@ -342,7 +346,7 @@ export const ruleMutants: readonly Mutant[] = [
       "task queue",
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/connection/database.ts", "tests/storage/sqlite/leases.test.ts", [
+  ...mutantsOf("src/storage/sqlite/connection/database.ts", "tests/core/storage/sqlite/leases.test.ts", [
     [
       "SQLite: a long transaction extends the leases whose renewal it blocked",
       "if (heldMs > LONG_TRANSACTION_MS)",
@@ -350,7 +354,7 @@ export const ruleMutants: readonly Mutant[] = [
       "other processes",
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/connection/lease_tracker.ts", "tests/storage/sqlite/leases.test.ts", [
+  ...mutantsOf("src/storage/sqlite/connection/lease_tracker.ts", "tests/core/storage/sqlite/leases.test.ts", [
     [
       "SQLite: a commit renews its process's leases",
       "} else if (now - held.renewedAt >= held.leaseMs / 3) {",
@@ -364,7 +368,7 @@ export const ruleMutants: readonly Mutant[] = [
       ".",
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/connection/write_queue.ts", "tests/storage/sqlite/queue.test.ts", [
+  ...mutantsOf("src/storage/sqlite/connection/write_queue.ts", "tests/core/storage/sqlite/queue.test.ts", [
     [
       "SQLite: one transaction of a process at a time",
       "if (this.#held) await new Promise<void>",

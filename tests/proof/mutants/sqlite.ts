@@ -1,21 +1,21 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const STATEMENTS = "src/storage/sqlite/statements";
-const SUITE = "tests/storage/libsql_conformance.test.ts";
+const SUITE = "tests/core/storage/libsql_conformance.test.ts";
 
-const CONSUMING = "tests/consuming/libsql_file.test.ts";
+const CONSUMING = "tests/core/consuming/libsql_file.test.ts";
 const ONCE = "is processed once";
 /** A title pattern for a storage method's cases. */
 const cases = (methods: string) => `in a file ${methods} `;
 
 /** The fences and guards of SQLite's statements. */
 export const sqliteMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/sqlite/drivers/builtin_transaction.ts", "tests/storage/builtin_sqlite.test.ts", [
+  ...mutantsOf("src/storage/sqlite/drivers/builtin_transaction.ts", "tests/core/storage/builtin_sqlite.test.ts", [
     ["built-in SQLite: statements end with their transaction", "this.#guard(result, state)", "result", "kept from"],
     ["built-in SQLite: nothing runs after a rollback", "if (!this.isOpen) throw transactionEnded();", "", "rolls back"],
     ["built-in SQLite: a veto blocks later writes", "this.#onRollback?.();", "", "caught veto"],
   ]),
-  ...mutantsOf("src/storage/sqlite/drivers/libsql_local.ts", "tests/storage/sqlite/application_writes.test.ts", [
+  ...mutantsOf("src/storage/sqlite/drivers/libsql_local.ts", "tests/core/storage/sqlite/application_writes.test.ts", [
     [
       "libSQL driver: a batch never yields under the lock",
       "#isSynchronous = true",
@@ -24,7 +24,7 @@ export const sqliteMutants: readonly Mutant[] = [
     ],
     ["libSQL driver: a failed batch is not committed", '"release owed_done; commit"', '"commit"', "failed batch"],
   ]),
-  ...mutantsOf("src/storage/sqlite/drivers/libsql_remote.ts", "tests/storage/sqlite/server_limits.test.ts", [
+  ...mutantsOf("src/storage/sqlite/drivers/libsql_remote.ts", "tests/core/storage/sqlite/server_limits.test.ts", [
     ["libSQL driver: requests are sent one at a time", "this.#previous = result.catch(() => {});", "", "has ended"],
     ["libSQL driver: a joined transaction is checked first", "if (!this.#isJoined) return", "return", "has ended"],
   ]),
@@ -52,7 +52,7 @@ export const sqliteMutants: readonly Mutant[] = [
       "leased_until = ${nowOr(2)} + ?4\n    where ${wanted}`",
       "leased_until = ?6 + ?4\n    where ${wanted}`",
       "start when the lock is acquired",
-      "tests/storage/sqlite/leases.test.ts",
+      "tests/core/storage/sqlite/leases.test.ts",
     ],
     [
       "SQLite: takeovers of a row have distinct timestamps",
@@ -202,7 +202,7 @@ export const sqliteMutants: readonly Mutant[] = [
       'json_each(?1) w where ${isPrunable(arm, "w.value", 2)})`',
       'json_each(?1) w where ${isOver[arm]("w.value")} and ?2 is not 0)`',
       "rechecks for a blocked key",
-      "tests/storage/sqlite/prune.test.ts",
+      "tests/core/storage/sqlite/prune.test.ts",
     ],
     [
       "SQLite: pruning rechecks its candidates before deleting",

@@ -1,0 +1,280 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { Hono } from "hono";
+import type { Browser, Page } from "playwright-core";
+import { deliverPending, fire, fireAll, type Outbox, receiver, runRelay } from "../../mod.ts";
+import { createDashboard } from "../../src/dashboard/mod.ts";
+import { serveApp } from "../../src/http/serve.ts";
+import { waitFor } from "../support/wait_for.ts";
+import { launchChromium } from "../support/chromium.ts";
+import { DISTANT_BACKOFF, openShop, Placed, TOKEN } from "../suite/dashboard/fixture.ts";
+
+/** A line of an accessibility tree for a control that has no name. */
+const UNNAMED_CONTROL = /^\s*- (button|link|checkbox|textbox|combobox|searchbox)(?! ")/m;
+
+/** A live page backs off after a slow refresh, so a loaded machine may need more than the default 30 seconds. */
+const AFTER_REFRESH = { timeout: 90_000 };
+
+/** Serves the dashboard behind a proxy that rewrites both host and path. */
+async function serveBehindProxy(outbox: Outbox) {
+  const dashboard = createDashboard(outbox, { token: TOKEN });
+  const proxy = new Hono().all("/ops/outbox", async ({ req }) => {
+    const init = { method: req.method, headers: req.header(), body: req.method === "POST" ? await req.text() : null };
+    return await dashboard(new Request(`http://localhost/${new URL(req.url).search}`, init));
+  });
+  const server = await serveApp(proxy, "127.0.0.1", 0);
+  return { url: `${server.url}/ops/outbox`, [Symbol.asyncDispose]: () => server.close() };
+}
+
+async function signIn(page: Page, url: string): Promise<void> {
+  await page.goto(url);
+  await page.getByLabel("Name").fill("on call");
+  await page.getByLabel("Token").fill(TOKEN);
+  await page.keyboard.press("Enter");
+  await page.getByRole("navigation").waitFor();
+  await page.waitForLoadState();
+}
+
+function controlsOf(page: Page) {
+  return {
+    follow: (name: string) => page.getByRole("link", { name, exact: true }).click(),
+    press: (name: string) => page.getByRole("button", { name, exact: true }).click(),
+    see: (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor(AFTER_REFRESH),
+    seeStat: (name: string, value: string) =>
+      page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(AFTER_REFRESH),
+  };
+}
+
+describe("the dashboard in Chromium", () => {
+  let browser: Browser;
+  before(async () => void (browser = await launchChromium()));
+  after(() => browser?.close());
+
+  it("takes an operator through an incident", async () => {
+    let isDown = true;
+    const sent: string[] = [];
+    const mail = receiver(Placed, "mail", ({ id }) => {
+      if (isDown) throw new TypeError("fetch failed", { cause: new Error("<b>certificate</b> has expired") });
+      sent.push(id);
+    }, { maxAttempts: 2, backoff: { base: { milliseconds: 1 } } });
+    await using shop = await openShop("postgres", [mail]);
+    const place = (...ids: string[]) => fireAll(shop.outbox, ids.map((id) => Placed({ id })));
+    const relay = runRelay(shop.outbox);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    const { follow, press, see, seeStat } = controlsOf(page);
+    await signIn(page, server.url);
+    const problems: string[] = [];
+    page.on("pageerror", (error) => problems.push(error.message));
+    page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
+    await see("No receiver needs attention");
+
+    await place("a", "b", "c");
+    await seeStat("Dead", "3");
+    await follow("Failures");
+    await see("TypeError: fetch failed");
+    await follow("Inspect");
+    await see(/Attempt 2 failed/);
+    await see("Caused by: Error: <b>certificate</b> has expired");
+
+    await follow("mail");
+    await follow("Pause");
+    await page.getByLabel("Reason").fill("renewing the certificate");
+    await press("Pause 1 receiver");
+    await see(/paused by on call .*renewing the certificate/);
+    await place("d", "e");
+
+    isDown = false;
+    await follow("Requeue");
+    await press("Requeue 3 deliveries");
+    await see("Requeued 3 deliveries.");
+    await seeStat("Owed", "5");
+    await follow("See why");
+    await see(/Waiting: receiver "mail" is paused/);
+    assert.equal(sent.length, 0);
+
+    await follow("Overview");
+    await follow("Resume");
+    await press("Resume 1 receiver");
+    await seeStat("Owed", "0");
+    await see("Healthy");
+    assert.deepEqual(sent.sort(), ["a", "b", "c", "d", "e"]);
+    assert.deepEqual(problems, []);
+
+    await press("Sign out");
+    await page.getByLabel("Token").waitFor();
+    await shop.outbox.close();
+    assert.equal((await relay).succeeded, 5);
+  });
+
+  it("repairs one customer of 500 without touching the others", async () => {
+    const customers = Array.from({ length: 500 }, (_, n) => `customer-${n}`);
+    const broken = "customer-317";
+    let isDown = true;
+    const received: string[] = [];
+    const hooks = receiver(Placed, "hooks", ({ id }, { target }) => {
+      if (target === broken && isDown) throw new Error("HTTP 502");
+      if (target === broken) received.push(id);
+      // Leaves another customer a retry, which an action on the whole receiver would bring forward.
+      if (target === "customer-31" && id === "a") throw new Error("timed out");
+    }, { targets: () => customers, backoff: DISTANT_BACKOFF });
+    await using shop = await openShop("postgres", [hooks]);
+    const rows = () => shop.outbox.storage.findDeliveries({});
+    const others = async () => (await rows()).filter(({ target }) => target !== broken);
+    const attempted = (count: number) =>
+      waitFor(async () => (await rows()).filter(({ attempts }) => attempts > 0).length === count, {
+        what: `${count} deliveries to be attempted`,
+        everyMs: 100,
+        timeoutMs: 60_000,
+      });
+    const relay = runRelay(shop.outbox);
+    await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);
+    await attempted(1000);
+    const beforePause = await others();
+
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    const { follow, press, see } = controlsOf(page);
+    const customer = page.getByRole("article").first();
+    const act = (name: string) => customer.getByRole("link", { name, exact: true }).click();
+    await signIn(page, server.url);
+    await see("1 receiver needs attention");
+    await follow("Targets");
+    await see("2 targets, worst first");
+    assert.match(await customer.innerText(), /Failing\s+customer-317\s.*2 failed.*HTTP 502/s);
+
+    await act("Pause");
+    await page.getByLabel("Reason").fill("their gateway is down");
+    await press("Pause 1 target");
+    await see(/Paused by on call .*their gateway is down/);
+    assert.deepEqual(await others(), beforePause);
+    await fire(shop.outbox, Placed({ id: "c" }));
+    await attempted(1499);
+    const beforeResume = await others();
+
+    isDown = false;
+    assert.deepEqual(received, []);
+    await act("Resume");
+    await press("Resume 1 target");
+    await attempted(1500);
+    assert.deepEqual(received, ["c"]);
+    await act("Retry now");
+    await press("Retry 2 deliveries");
+    await see("Brought forward 2 deliveries.");
+    await waitFor(async () => (await rows()).filter(({ status }) => status === "succeeded").length === 1499, {
+      what: "the retries to succeed",
+      everyMs: 100,
+    });
+    assert.deepEqual(received.toSorted(), ["a", "b", "c"]);
+    assert.deepEqual(await others(), beforeResume);
+    assert.deepEqual(beforeResume.slice(0, 998), beforePause);
+    await shop.outbox.close();
+    await relay;
+  });
+
+  it("keeps a selection and a half-typed filter while live", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
+    await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    await page.clock.install();
+    const { press, see } = controlsOf(page);
+    await signIn(page, `${server.url}?page=deliveries&status=pending`);
+    const live = page.getByRole("button", { name: "Live" });
+    const refreshUntil = (isHeld: boolean) =>
+      waitFor(async () => {
+        // A refresh that is in flight during a jump seems slow, and delays the next by up to five minutes.
+        await page.clock.fastForward(isHeld ? 300_000 : 3000);
+        return (await live.getAttribute("title"))!.startsWith("Waiting") === isHeld;
+      }, { what: "a refresh" });
+    const key = page.getByLabel("Key");
+    await key.fill("ord");
+    await key.blur();
+    await fire(shop.outbox, Placed({ id: "c" }));
+    await refreshUntil(true);
+    assert.equal(await key.inputValue(), "ord");
+    await key.clear();
+    await key.blur();
+    await refreshUntil(false);
+    await see("#3");
+
+    await page.getByLabel("Select all shown").check();
+    await page.getByLabel("Select delivery 2").uncheck();
+    await refreshUntil(true);
+    await press("Cancel");
+    await page.getByLabel("Reason").fill("duplicates");
+    await press("Cancel 2 deliveries");
+    await see("Cancelled 2 deliveries.");
+    assert.deepEqual(await page.locator("tbody tr a code").allTextContents(), ["#2"]);
+  });
+
+  it("waits ten times as long as a slow refresh took", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    await page.clock.install({ time: 0 });
+    await page.clock.pauseAt(3_600_000);
+    await signIn(page, server.url);
+    await page.evaluate(`{
+      const original = fetch;
+      globalThis.held = [];
+      globalThis.fetch = (...args) => new Promise((resolve) => held.push(() => resolve(original(...args))));
+    }`);
+    const requestsAfter = (ms: number) => page.clock.runFor(ms).then(() => page.evaluate("held.length"));
+    assert.equal(await requestsAfter(3000), 1);
+    await fire(shop.outbox, Placed({ id: "a" }));
+    await page.clock.runFor(2000);
+    await page.evaluate("held[0]()");
+    await controlsOf(page).seeStat("Owed", "1");
+    assert.equal(await requestsAfter(19_900), 1);
+    assert.equal(await requestsAfter(200), 2);
+  });
+
+  it("keeps keyboard focus across a refresh, and warns when refreshing fails", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage();
+    const { see, seeStat } = controlsOf(page);
+    await signIn(page, server.url);
+    await page.getByRole("link", { name: "mail" }).focus();
+    await fire(shop.outbox, Placed({ id: "a" }));
+    await seeStat("Owed", "1");
+    assert.equal(await page.locator(":focus").textContent(), "mail");
+    await page.keyboard.type("/mail\n");
+    await see("Next in line");
+    await page.context().clearCookies();
+    await see("out of date");
+  });
+
+  it("fits a phone and works without JavaScript", async () => {
+    const long = "x".repeat(200);
+    await using shop = await openShop("libsql", [
+      receiver(Placed, long, () => Promise.reject(new Error(long)), { maxAttempts: 1, targets: () => [long] }),
+    ]);
+    const id = await fire(shop.outbox, Placed({ id: long }));
+    await deliverPending(shop.outbox);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await browser.newPage({ viewport: { width: 360, height: 740 }, javaScriptEnabled: false });
+    await signIn(page, server.url);
+    const queries = [
+      ...["overview", "failures", "events", "deliveries", "deliveries&since=soon", "targets", "workers", "erase"],
+      ...[`erase&key=${long}`, `retry&receiver=${long}`, `receiver&key=${long}`, "delivery&id=1"],
+      ...[`flow&id=${id}`, `event&id=${id}`],
+    ];
+    for (const query of queries) {
+      await page.goto(`${server.url}?page=${query}`);
+      assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, query);
+      assert.doesNotMatch(await page.locator("body").ariaSnapshot(), UNNAMED_CONTROL, query);
+    }
+    const { follow, press, see } = controlsOf(page);
+    await follow("Requeue");
+    await press("Requeue 1 delivery");
+    await see("Requeued 1 delivery.");
+    await follow("Deliveries");
+    await page.getByLabel("Select delivery 1").check();
+    await press("Cancel");
+    await page.getByLabel("Reason").fill("obsolete");
+    await press("Cancel 1 delivery");
+    await see("Cancelled 1 delivery.");
+  });
+});

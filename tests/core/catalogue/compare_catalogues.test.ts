@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import * as v from "valibot";
+import { z } from "zod";
+import { type Catalogue, type ChangeRule, compareCatalogues, event } from "../../../mod.ts";
+import { catalogueOf } from "../../../src/catalogue/catalogue.ts";
+import type { EventOptions } from "../../../src/declaration/event.ts";
+import type { StandardSchema } from "../../../src/declaration/schema.ts";
+import { buildRegistry } from "../../../src/declaration/registry.ts";
+
+type Options = EventOptions<never, StandardSchema | undefined>;
+
+function catalogueWith(options: Options): Catalogue {
+  return catalogueOf(buildRegistry([], [event("orders.placed", options as never)]));
+}
+
+/** What breaks, as `rule: path`. */
+function broken(before: Options, after: Options): string[] {
+  return compareCatalogues(catalogueWith(before), catalogueWith(after)).map(({ rule, path }) => `${rule}: ${path}`);
+}
+
+const schemas = (before: StandardSchema, after: StandardSchema, version = 1) =>
+  broken({ schema: before }, { schema: after, version });
+
+const order = z.object({ id: z.string(), total: z.string() });
+
+describe("breaking change detection", () => {
+  it("accepts an unchanged catalogue", () => {
+    assert.deepEqual(schemas(order, order), []);
+    assert.deepEqual(schemas(v.object({}), v.object({})), []);
+    assert.deepEqual(broken({}, {}), []);
+  });
+
+  it("accepts a new optional or defaulted field", () => {
+    assert.deepEqual(schemas(order, order.extend({ note: z.string().optional(), by: z.string().default("web") })), []);
+  });
+
+  it("accepts a new event", () => {
+    const more = catalogueOf(buildRegistry([], [event("orders.placed"), event("orders.paid")]));
+    assert.deepEqual(compareCatalogues(catalogueWith({}), more), []);
+  });
+
+  it("reports each documented breaking change with an alternative", () => {
+    const after: [Options, ChangeRule, string, RegExp][] = [
+      [{ schema: order.extend({ note: z.string() }) }, "add a required field", "note", /new version, or default it/],
+      [{ schema: z.object({ id: z.string(), sum: z.string() }) }, "rename a field", "total", /publish both/],
+      [{ schema: order.omit({ total: true }) }, "remove a field", "total", /confirm that no consumer does/],
+      [{ schema: order.extend({ total: z.int() }) }, "tighten a type", "total", /new version/],
+    ];
+    for (const [options, rule, path, instead] of after) {
+      const found = compareCatalogues(catalogueWith({ schema: order }), catalogueWith(options));
+      // A rename is also reported as an addition.
+      const [first] = found;
+      assert.deepEqual([first?.rule, first?.path, first?.event], [rule, path, "orders.placed"]);
+      assert.match(first!.instead, instead);
+    }
+  });
+
+  it("treats a newly required field as added and a newly optional one as removed", () => {
+    const loose = order.partial({ total: true });
+    assert.deepEqual(schemas(loose, order), ["add a required field: total"]);
+    assert.deepEqual(schemas(order, loose), ["remove a field: total"]);
+  });
+
+  it("reports a narrowed type", () => {
+    const cases: [z.ZodType, z.ZodType][] = [
+      [z.string(), z.int()],
+      [z.number(), z.int()],
+      [z.string().nullable(), z.string()],
+      [z.union([z.string(), z.number()]), z.string()],
+      [z.enum(["a", "b"]), z.enum(["a"])],
+      [z.string(), z.enum(["a"])],
+      [z.string(), z.literal("a")],
+      [z.string(), z.string().max(5)],
+      [z.string().min(1), z.string().min(2)],
+      [z.number(), z.number().min(0)],
+      [z.string(), z.string().regex(/a/)],
+      [z.string(), z.email()],
+      [z.array(z.string()), z.array(z.int())],
+      [z.array(z.string()), z.array(z.string()).min(1)],
+      [z.record(z.string(), z.string()), z.record(z.string(), z.int())],
+      [z.object({}), z.strictObject({})],
+      [z.any(), z.string()],
+      [z.tuple([z.string()]), z.tuple([z.int()])],
+    ];
+    for (const [before, after] of cases) {
+      const found = schemas(z.object({ at: before }), z.object({ at: after }));
+      assert.ok(found.length === 1 && found[0]!.startsWith("tighten a type: at"), `${found} for ${after.type}`);
+    }
+  });
+
+  it("accepts relaxed constraints on the same type", () => {
+    const cases: [z.ZodType, z.ZodType][] = [
+      [z.enum(["a"]), z.enum(["a", "b"])],
+      [z.literal("a"), z.string()],
+      [z.string().max(5), z.string().max(6)],
+      [z.string().max(5), z.string()],
+      [z.email(), z.string()],
+      [z.array(z.string()).min(1), z.array(z.string())],
+      [z.strictObject({}), z.object({})],
+    ];
+    for (const [before, after] of cases) {
+      assert.deepEqual(schemas(z.object({ at: before }), z.object({ at: after })), [], after.type);
+    }
+  });
+
+  it("reports an additional type", () => {
+    const found = ["change a field's meaning: at"];
+    const cases: [z.ZodType, z.ZodType][] = [
+      [z.string(), z.string().nullable()],
+      [z.string(), z.union([z.string(), z.number()])],
+      [z.int(), z.number()],
+      [z.string(), z.any()],
+    ];
+    for (const [before, after] of cases) {
+      const is = schemas(z.object({ at: before }), z.object({ at: after }));
+      assert.deepEqual(is, found, after.type);
+    }
+  });
+
+  it("reports paths inside objects and arrays", () => {
+    const lines = (line: z.ZodType) => z.object({ cart: z.object({ lines: z.array(line) }) });
+    assert.deepEqual(schemas(lines(z.object({ sku: z.string(), n: z.int() })), lines(z.object({ n: z.string() }))), [
+      "remove a field: cart.lines[].sku",
+      "tighten a type: cart.lines[].n",
+    ]);
+  });
+
+  it("matches union variants in any order", () => {
+    const a = z.object({ kind: z.literal("a"), n: z.int() });
+    const b = z.object({ kind: z.literal("b"), s: z.string() });
+    const at = (schema: z.ZodType) => z.object({ at: schema });
+    assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([b, a]))), []);
+    assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([a, b.omit({ s: true })]))), ["remove a field: at.s"]);
+    assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([a]))), ["tighten a type: at"]);
+  });
+
+  it("handles recursive schemas", () => {
+    const tree = (name: z.ZodType): z.ZodType => {
+      const node: z.ZodType = z.object({
+        name,
+        get children() {
+          return z.array(node);
+        },
+      });
+      return node;
+    };
+    assert.deepEqual(schemas(tree(z.string()), tree(z.string())), []);
+    assert.deepEqual(schemas(tree(z.string()), tree(z.int())), ["tighten a type: name"]);
+  });
+
+  it("a version bump permits the changes documented as needing one", () => {
+    assert.deepEqual(schemas(order, order.extend({ note: z.string(), total: z.int() }), 2), []);
+    assert.deepEqual(schemas(order, order.extend({ total: z.string().nullable() }), 2), []);
+  });
+
+  it("a version bump does not permit removing or renaming a field", () => {
+    assert.deepEqual(schemas(order, order.omit({ total: true }), 2), ["remove a field: total"]);
+    assert.deepEqual(schemas(order, z.object({ id: z.string(), sum: z.string() }), 2), ["rename a field: total"]);
+  });
+
+  it("reports a lowered version", () => {
+    assert.deepEqual(broken({ version: 2 }, { version: 1 }), ["change a field's meaning: "]);
+  });
+
+  it("reports a removed event", () => {
+    const [change] = compareCatalogues(catalogueWith({}), catalogueOf(buildRegistry([], [])));
+    assert.deepEqual([change?.event, change?.rule], ["orders.placed", "remove a field"]);
+  });
+
+  it("reports a changed or removed topic and accepts a first one", () => {
+    assert.deepEqual(broken({ topic: "a" }, { topic: "b" }), ["rename a field: "]);
+    assert.deepEqual(broken({ topic: "a" }, {}), ["remove a field: "]);
+    assert.deepEqual(broken({}, { topic: "a" }), []);
+  });
+
+  it("reports an added or removed schema", () => {
+    assert.deepEqual(broken({}, { schema: order }), ["tighten a type: "]);
+    assert.deepEqual(broken({}, { schema: order, version: 2 }), []);
+    assert.deepEqual(broken({ schema: order }, {}), ["remove a field: "]);
+  });
+
+  it("names the argument that is not a catalogue", () => {
+    const one = catalogueWith({});
+    assert.throws(() => compareCatalogues({ events: [] } as never, one), /the first is not a catalogue/);
+    assert.throws(() => compareCatalogues(one, null as never), /the second is not a catalogue/);
+    assert.deepEqual(compareCatalogues(JSON.parse(JSON.stringify(one)), one), []);
+  });
+});

@@ -1,0 +1,106 @@
+import { completeStorage } from "../../../src/storage/backend.ts";
+import { DatabaseCheck } from "../../../src/storage/database_check.ts";
+import { systemClock } from "../../../src/util/clock.ts";
+import { type Core, needsOf } from "../../../src/core.ts";
+import { event } from "../../../src/declaration/event.ts";
+import { receiver } from "../../../src/declaration/receiver.ts";
+import type { ReceiverOptions } from "../../../src/declaration/receiver_options.ts";
+import { buildRegistry } from "../../../src/declaration/registry.ts";
+import { resolveSettings, type Settings } from "../../../src/declaration/settings.ts";
+import { Attempt, type Interruption } from "../../../src/delivery/attempt.ts";
+import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts.ts";
+import { DurableContext } from "../../../src/delivery/executor/context.ts";
+import type { ClaimedDelivery } from "../../../src/storage/records.ts";
+import { Observers } from "../../../src/util/observers.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { Liveness } from "../../../src/util/liveness.ts";
+import { WriteOutage } from "../../../src/util/write_outage.ts";
+
+/** A core for unit tests, with only the given storage methods. */
+export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
+  const reserve = receiver(event("orders.placed"), "stock.reserve", () => {}, options);
+  const source = {
+    storage: completeStorage({ name: "fake", ...storage } as Storage),
+    registry: buildRegistry([reserve], []),
+    settings: resolveSettings(settings),
+    clock: systemClock,
+  };
+  return {
+    name: undefined,
+    ...source,
+    fairLanes: new Set(),
+    identity: { app: "app", release: "" },
+    observers: new Observers(),
+    databaseCheck: new DatabaseCheck(source.storage, needsOf(source)),
+    liveness: new Liveness(systemClock),
+    wake: () => {},
+    eager: () => Promise.resolve(() => Promise.resolve()),
+    announce: () => Promise.resolve(),
+    announcingForMs: () => 0,
+    announceIfDue: () => {},
+    startUpkeep: () => {},
+    rememberSuccess: () => {},
+    traceContext: () => null,
+    aroundDelivery: undefined,
+    tasks: undefined,
+    logged: { missingPrivileges: "" },
+    warnedEvents: new Set(),
+    background: new Set(),
+    closing: new AbortController().signal,
+  };
+}
+
+/** A claimed row. */
+export function claimed(id: number, changes: Partial<ClaimedDelivery> = {}): ClaimedDelivery {
+  return {
+    fence: { id: String(id), claimedBy: "worker#1", claimedAt: 1_000_000n },
+    receiverKey: "stock.reserve",
+    target: "",
+    attempts: 0,
+    maxAttempts: 5,
+    lapses: 0,
+    availableAt: 1_000_000n,
+    dueAt: null,
+    owedSince: 1_000_000n,
+    claimedNow: 1_000_000n,
+    event: {
+      id: "0190a0c8-0000-7000-8000-000000000000",
+      name: "orders.placed",
+      version: 1,
+      key: null,
+      topic: null,
+      payload: "{}",
+      occurredAt: 1_000_000n,
+      actor: null,
+      actorLabel: null,
+      scope: null,
+      correlationId: null,
+      causationId: null,
+      trace: null,
+    },
+    ...changes,
+  };
+}
+
+/** A running attempt, and what interrupted it. */
+export function attemptOf(
+  core: Core,
+  id: number,
+  changes: Partial<ClaimedDelivery> = {},
+): { attempt: Attempt; interruptions: Interruption[] } {
+  const attempt = new Attempt(core, claimed(id, changes));
+  const interruptions: Interruption[] = [];
+  void attempt.ended.then(() => attempt.interruption && interruptions.push(attempt.interruption));
+  return { attempt, interruptions };
+}
+
+/** Gives the attempt its context. */
+export function contextOf(core: Core, attempt: Attempt): DurableContext {
+  const options = {
+    within: undefined,
+    openings: new WriteOutage(),
+    timeouts: new AttemptTimeouts(),
+    longTransactions: new Set<string>(),
+  };
+  return attempt.context = new DurableContext(core, attempt, options);
+}

@@ -1,0 +1,214 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { LeaseRenewer } from "../../../src/delivery/lease_renewer.ts";
+import { LeaseLost } from "../../../src/errors.ts";
+import type { Renewal } from "../../../src/storage/storage.ts";
+import { FakeTime, turn } from "../../support/fake_time.ts";
+import { attemptOf, coreOf } from "./given.ts";
+
+/** A stub database that can lose chosen leases or fail on demand. */
+class Database {
+  readonly renewals: { at: number; ids: string[]; leaseMs: number[]; parked?: string[] }[] = [];
+  readonly taken = new Set<string>();
+  down = false;
+  #held: Promise<void> | undefined;
+  readonly #time: FakeTime;
+
+  constructor(time: FakeTime) {
+    this.#time = time;
+  }
+
+  /** Delays responses until the returned function is called. */
+  hold(): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#held = promise;
+    return resolve;
+  }
+
+  renew = async (renewals: readonly Renewal[]): Promise<Set<string>> => {
+    const ids = renewals.map(({ fence }) => fence.id);
+    const parked = renewals.filter(({ parked }) => parked).map(({ fence }) => fence.id);
+    const renewal = { at: this.#time.now, ids, leaseMs: renewals.map(({ leaseMs }) => leaseMs) };
+    this.renewals.push(this.#held === undefined ? renewal : { ...renewal, parked });
+    await this.#held;
+    if (this.down) throw new Error("connection refused");
+    return new Set(ids.filter((id) => !this.taken.has(id)));
+  };
+}
+
+function given(time: FakeTime, leaseSeconds = 60) {
+  const database = new Database(time);
+  const core = coreOf({ renew: database.renew }, { lease: { seconds: leaseSeconds } });
+  return { database, core, leases: new LeaseRenewer(core.storage.renew) };
+}
+
+describe("leases", () => {
+  it("are renewed every third of their length, all in one statement", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    leases.add([attemptOf(core, 1).attempt, attemptOf(core, 2).attempt], 0);
+    await time.pass(61_000);
+    assert.deepEqual(database.renewals.map(({ at }) => at), [20_000, 40_000, 60_000]);
+    assert.deepEqual(database.renewals[0], { at: 20_000, ids: ["1", "2"], leaseMs: [60_000, 60_000] });
+    leases.close();
+    assert.equal(time.timers, 0);
+  });
+
+  it("stay alive when one claim is held twice, as by a consumer's retry loop and its handler", async () => {
+    using time = new FakeTime();
+    const { core, leases } = given(time);
+    const attempts = [attemptOf(core, 1).attempt, attemptOf(core, 1).attempt];
+    leases.add(attempts, 0);
+    await time.pass(21_000);
+    assert.deepEqual(
+      attempts.map(({ interruption, renewedAt }) => [interruption, renewedAt]),
+      Array(2).fill([undefined, 20_000]),
+    );
+    leases.close();
+  });
+
+  it("for a task queue are parked together, after any renewal in flight", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const attempts = [1, 2, 3].map((id) => attemptOf(core, id).attempt);
+    const [first, second, other] = attempts;
+    leases.add(attempts, 0);
+    const answer = database.hold();
+    await time.pass(20_000);
+    const parked = Promise.all([leases.park(first!), leases.park(second!)]);
+    await turn();
+    assert.equal(database.renewals.length, 1, "Beside that one their rows would be locked, and look lost");
+    answer();
+    assert.deepEqual(await parked, [true, true]);
+    assert.deepEqual(database.renewals.map((one) => one.parked), [[], ["1", "2"]]);
+    database.taken.add("3");
+    assert.equal(await leases.park(other!), false);
+    database.down = true;
+    await assert.rejects(leases.park(first!), /lease could not be renewed/);
+    leases.close();
+  });
+
+  it("are not renewed once their receiver is done", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const { attempt } = attemptOf(core, 1);
+    leases.add([attempt], 0);
+    leases.delete(attempt);
+    await time.pass(120_000);
+    assert.deepEqual(database.renewals, []);
+    assert.equal(time.timers, 0);
+  });
+
+  it("that were taken over abort only their own attempt", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const [stays, goes] = [attemptOf(core, 1), attemptOf(core, 2)];
+    leases.add([stays.attempt, goes.attempt], 0);
+    database.taken.add("2");
+    await time.pass(20_000);
+    assert.equal(stays.interruptions.length, 0);
+    assert.equal(goes.interruptions[0]?.kind, "lost");
+    assert.ok(goes.interruptions[0]?.reason instanceof LeaseLost);
+    await time.pass(20_000);
+    assert.deepEqual(database.renewals.at(-1)?.ids, ["1"]);
+    leases.close();
+  });
+
+  it("of a reclaimed row go to the later claim and abort the earlier attempt", async () => {
+    using time = new FakeTime();
+    const { core, leases } = given(time);
+    const earlier = attemptOf(core, 1);
+    const fence = { ...earlier.attempt.delivery.fence, claimedAt: 2_000_000n };
+    const later = attemptOf(core, 1, { fence });
+    leases.add([earlier.attempt], 0);
+    leases.add([later.attempt], 0);
+    await time.pass(20_000);
+    assert.equal(earlier.interruptions[0]?.kind, "lost");
+    assert.equal(later.interruptions.length, 0);
+    leases.close();
+  });
+
+  it("of a row that its own transaction has locked are kept by that lock", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const { attempt, interruptions } = attemptOf(core, 1);
+    attempt.transaction = {} as never;
+    database.taken.add("1");
+    leases.add([attempt], 0);
+    await time.pass(60_000);
+    assert.equal(interruptions.length, 0);
+    assert.equal(database.renewals.length, 3);
+    leases.close();
+  });
+
+  it("are retried soon after a failed renewal", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const { attempt, interruptions } = attemptOf(core, 1);
+    leases.add([attempt], 0);
+    database.down = true;
+    await time.pass(20_350);
+    assert.deepEqual(database.renewals.map(({ at }) => at), [20_000, 20_100, 20_200, 20_300]);
+    database.down = false;
+    await time.pass(50);
+    await time.pass(19_999);
+    assert.equal(database.renewals.length, 5);
+    await time.pass(1);
+    assert.equal(database.renewals.length, 6, "then every third again");
+    assert.equal(interruptions.length, 0);
+    leases.close();
+  });
+
+  it("are not reported lost if the delivery finished during renewal", async () => {
+    using time = new FakeTime();
+    let answer = (_ids: Set<string>) => {};
+    const core = coreOf({ renew: () => new Promise((resolve) => answer = resolve) });
+    const leases = new LeaseRenewer(core.storage.renew);
+    const { attempt, interruptions } = attemptOf(core, 1);
+    leases.add([attempt], 0);
+    await time.pass(20_000);
+    leases.delete(attempt);
+    answer(new Set());
+    await turn();
+    assert.equal(interruptions.length, 0);
+    leases.close();
+  });
+
+  it("are renewed earliest deadline first", async () => {
+    using time = new FakeTime();
+    const database = new Database(time);
+    const long = coreOf({ renew: database.renew }, { lease: { seconds: 600 } });
+    const short = coreOf({ renew: database.renew }, { lease: { seconds: 30 } });
+    const leases = new LeaseRenewer(long.storage.renew);
+    leases.add([attemptOf(long, 1).attempt], 0);
+    leases.add([attemptOf(short, 2).attempt], 0);
+    await time.pass(10_000);
+    assert.deepEqual(database.renewals.map(({ at }) => at), [10_000]);
+    leases.close();
+  });
+
+  it("are verified before a receiver starts if the event loop was blocked", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    const { attempt, interruptions } = attemptOf(core, 1);
+    leases.add([attempt], 0);
+    await leases.ensureLive(attempt);
+    assert.equal(database.renewals.length, 0, "a lease that is young enough costs no question");
+    time.block(50_000);
+    database.taken.add("1");
+    await leases.ensureLive(attempt);
+    assert.equal(database.renewals.length, 1);
+    assert.equal(interruptions[0]?.kind, "lost");
+    leases.close();
+  });
+
+  it("count from when the claim was sent", async () => {
+    using time = new FakeTime();
+    const { database, core, leases } = given(time);
+    time.block(15_000);
+    leases.add([attemptOf(core, 1).attempt], 0);
+    await time.pass(5000);
+    assert.deepEqual(database.renewals.map(({ at }) => at), [20_000]);
+    leases.close();
+  });
+});

@@ -1,0 +1,7 @@
+import { describe } from "node:test";
+import { openPglite } from "../../suite/storage/open_pglite.ts";
+import { outboxSuite } from "../../suite/outbox/suite.ts";
+
+const harness = { name: "PGlite", isSecondary: true, open: openPglite };
+
+describe(harness.name, () => outboxSuite(harness));

@@ -1,0 +1,67 @@
+import { describe } from "node:test";
+import { type Client, createClient, type Transaction } from "@libsql/client";
+import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { ofConsumers, type OpenDatabase, type StorageHarness } from "../../../suite/storage/harness.ts";
+import { oneWriter } from "../../../suite/storage/one_writer.ts";
+import { storageSuite } from "../../../suite/storage/suite.ts";
+import { temporaryFile } from "../../../support/databases.ts";
+import { startHrana } from "../../../support/hrana_server.ts";
+
+const tables = [
+  "events",
+  "deliveries",
+  "receivers",
+  "receiver_successes",
+  "receiver_limits",
+  "pauses",
+  "notes",
+  ...ofConsumers,
+];
+
+const behindServer: StorageHarness = {
+  name: "libSQL behind a server",
+  isSecondary: true,
+  open: async (): Promise<OpenDatabase> => {
+    const file = temporaryFile();
+    const server = await startHrana(file.path);
+    // All through the server: another SQLite library in this process would not see the server's locks on the file.
+    const [client, other, aside] = [0, 1, 2].map(() => createClient({ url: server.url })) as [Client, Client, Client];
+    const [storage, second] = [libsqlStorage(client), libsqlStorage(other)];
+    const table = (name: string) => `"owed_${name}"`;
+    return {
+      storage,
+      second,
+      client,
+      table,
+      query: async (sql) => (await aside.execute(sql)).rows,
+      execute: async (tx, sql) => (await (tx as Transaction).execute(sql)).rows,
+      begin: async (work) => {
+        const tx = await client.transaction("write");
+        try {
+          const result = await work(tx);
+          await tx.commit();
+          return result;
+        } finally {
+          tx.close();
+        }
+      },
+      nextDeliveryId: async (id) => {
+        await aside.execute(`delete from sqlite_sequence where name = 'owed_deliveries'`);
+        await aside.execute(`insert into sqlite_sequence (name, seq) values ('owed_deliveries', ${id - 1n})`);
+      },
+      clear: () => aside.executeMultiple(tables.map((name) => `delete from ${table(name)};`).join(" ")),
+      [Symbol.asyncDispose]: async () => {
+        for (const each of [storage, second]) await each.close();
+        for (const each of [client, other, aside]) each.close();
+        await server[Symbol.asyncDispose]();
+        await file[Symbol.asyncDispose]();
+      },
+    };
+  },
+  skip: [oneWriter, {
+    reason: "nothing but the client tells that two of them reach one database; the poll finds the work",
+    tests: ["wake: reaches other processes", "wake: neither waits for nor blocks transactions"],
+  }],
+};
+
+describe(behindServer.name, () => storageSuite(behindServer));

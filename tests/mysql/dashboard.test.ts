@@ -1,0 +1,3 @@
+import { dashboardSuite } from "../suite/dashboard/suite.ts";
+
+dashboardSuite("mysql");

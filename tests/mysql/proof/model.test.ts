@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { mysqlBackend } from "../../proof/backends.ts";
+import { REACHED } from "../../proof/play.ts";
+import { proveModel } from "../../proof/prove_model.ts";
+
+// A fixed seed, so a failure points to a code change. `deno task proof --mysql` uses random seeds.
+const SEED = 3;
+const RUNS = 80;
+
+describe("storage matches the model", () => {
+  it("MySQL: for random sequences of operations", { timeout: 300_000 }, async () => {
+    await using database = await mysqlBackend.open();
+    const { runs, reached } = await proveModel(database, { seed: SEED, runs: RUNS });
+    assert.equal(runs, RUNS);
+    assert.deepEqual(REACHED.filter((what) => (reached.get(what) ?? 0) === 0), [], "No script brought these about");
+  });
+});

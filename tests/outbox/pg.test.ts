@@ -1,9 +1,0 @@
-import { describe } from "node:test";
-import { openPostgres, pg } from "../suite/storage/open_postgres.ts";
-import { outboxSuite } from "../suite/outbox/suite.ts";
-import { postgresUrlsOfOtherDrivers } from "../support/databases.ts";
-
-for (const { version, url } of postgresUrlsOfOtherDrivers()) {
-  const harness = { name: `Postgres ${version} with pg`, isSecondary: true, open: () => openPostgres(url, pg) };
-  describe(harness.name, () => outboxSuite(harness));
-}

@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import process from "node:process";
+import { after, before, describe, it } from "node:test";
+import postgres, { type Sql } from "postgres";
+import { createOutbox } from "../../../mod.ts";
+import { type PostgresClientOptions, postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { relay } from "../../support/cli/command.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { postgresUrls } from "../../support/databases.ts";
+import { freePort } from "../../support/free_port.ts";
+import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";
+import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.ts";
+
+// `$` stands for the folder of the certificates.
+const MISSING = "PGSSLROOTCERT=$/missing&PGSSLCERT=$/missing&PGSSLKEY=$/missing";
+const STRAY = "PGSERVICE=other&PGHOSTADDR=127.0.0.1&PGSSLCRL=$/ca.crt&PGREQUIREPEER=other&PGSSLCERTMODE=disable";
+const OTHER_SERVER = "PGSSLMODE=verify-full&PGSSLROOTCERT=$/other.crt";
+const CERTIFICATES = "PGSSLROOTCERT=$/ca.crt&PGSSLCERT=$/client.crt&PGSSLKEY=$/client.key";
+const NEON = "sslmode=require&channel_binding=require";
+
+describe("connection settings of released programs", () => {
+  let server: TlsPostgres, plain: PostgresServer;
+  const servers = new AsyncDisposableStack();
+  before(async () => {
+    const { version } = postgresUrls().at(-1)!;
+    server = servers.use(await startTlsPostgres(version));
+    plain = servers.use(await startPostgres(version));
+  }, { timeout: 120_000 });
+  after(() => servers.disposeAsync());
+
+  const urlOf = (query: string, host = "localhost") =>
+    `postgres://scram:secret@${host}:${server.port}/postgres?${query}`;
+  const envOf = (variables: string) =>
+    Object.fromEntries(new URLSearchParams(variables.replaceAll("$", server.folder)));
+
+  /** Connects the work pool and a relay pool, and returns whether the former is encrypted. */
+  async function usesTls(variables: string, factory: (options: PostgresClientOptions) => Sql): Promise<boolean> {
+    using restore = new DisposableStack();
+    for (const [name, value] of Object.entries(envOf(variables))) {
+      const old = process.env[name];
+      restore.defer(() => void (old === undefined ? delete process.env[name] : process.env[name] = old));
+      process.env[name] = value;
+    }
+    const { PGSSL } = process.env;
+    await using outbox = createOutbox({ storage: postgresStorage(factory), receivers: [] });
+    const [row] = await outbox.transaction(async (tx) =>
+      await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
+    );
+    await outbox.storage.wake();
+    assert.equal(process.env.PGSSL, PGSSL);
+    return row!.ssl;
+  }
+
+  for (const [name, driver] of Object.entries(postgresJsVersions)) {
+    const cases: [query: string, variables: string, isEncrypted: boolean][] = [
+      ["sslmode=require#main", STRAY, true],
+      ["sslmode=require", MISSING, true],
+      ["sslmode=require", "PGSSLCERT=$/missing", true],
+      ["sslmode=require", "PGSSLKEY=$/client.key", true],
+      ["sslmode=require", "PGSSLCERT=$/client.crt&PGSSLKEY=$/encrypted.key", true],
+      ["sslmode=require", "PGREQUIREAUTH=scram-sha-256", true],
+      ["sslmode=disable", OTHER_SERVER, false],
+      ["sslmode=disable", "PGSSLCERT=$/client.crt&PGSSLKEY=$/client.key", false],
+      ["", MISSING, false],
+      ["", "PGSSLROOTCERT=$/other.crt", true],
+      ["", "PGSSLMODE=require", true],
+    ];
+    for (const [query, variables, isEncrypted] of cases) {
+      it(`a ${name} factory connects to ?${query} with ${variables}, also if it ignores its options`, async () => {
+        assert.equal(await usesTls(variables, (options) => driver(urlOf(query), options)), isEncrypted);
+        assert.equal(await usesTls(variables, () => driver(urlOf(query))), isEncrypted);
+      });
+    }
+
+    it(`a ${name} factory runs without a change to the environment`, async () => {
+      const { env } = process;
+      const seen = new Set<string | undefined>();
+      await usesTls("PGSSLMODE=require", (options) => (seen.add(env.PGSSL), driver(urlOf(""), options)));
+      assert.deepEqual([...seen], [undefined]);
+      assert.ok(process.env === env);
+    });
+
+    it(`a ${name} factory uses certificate variables on loopback only if the server has TLS`, async () => {
+      const connect = (url: string, more = "") => usesTls(`${CERTIFICATES}&${more}`, (options) => driver(url, options));
+      assert.equal(await connect(plain.url), false);
+      assert.equal(await connect(`${plain.url}?sslmode=prefer`), false);
+      const byCertificate = urlOf("").replace("scram", "client");
+      assert.equal(await connect(byCertificate), true);
+      await assert.rejects(connect(urlOf(""), "PGSSLROOTCERT=$/other.crt"), /certificate/i);
+      await assert.rejects(connect(plain.url, "PGSSLMODE=require"));
+      await assert.rejects(connect(`postgres://127.0.0.1:${await freePort()}/postgres`), /DatabaseUnreachable/);
+    });
+
+    it(`an undefined ssl in a ${name} factory does not switch off PGSSLMODE`, async () => {
+      const defaults: object = { ssl: undefined };
+      assert.equal(
+        await usesTls("PGSSLMODE=require", (options) => driver(urlOf(""), { ...defaults, ...options })),
+        true,
+      );
+    });
+
+    it(`ssl in the code of a ${name} factory wins over the environment`, async () => {
+      for (const variables of [MISSING, OTHER_SERVER, "PGSSLMODE=disable", "PGSSLROOTCERT=$/PG_VERSION"]) {
+        for (const ssl of [false, "require", "prefer", { rejectUnauthorized: false }] as const) {
+          assert.equal(await usesTls(variables, (options) => driver(urlOf(""), { ...options, ssl })), ssl !== false);
+        }
+        assert.equal(await usesTls(variables, (options) => driver(urlOf(""), { ssl: false, ...options })), false);
+      }
+    });
+  }
+
+  for (const [query, variables] of [[NEON, ""], ["", "PGSSLMODE=require&PGCHANNELBINDING=require"]] as const) {
+    it(`postgres.js 3 verifies the certificate and warns once for ${query || variables}`, async () => {
+      const connect = (more: string, host?: string) =>
+        usesTls(`${variables}&${more}`, (options) => postgres(urlOf(query, host), options));
+      const logs = await recordLogs();
+      assert.equal(await connect("PGSSLROOTCERT=$/ca.crt"), true);
+      assert.deepEqual(logs.lines("warning").map((line) => line.includes("verified instead")), [true]);
+      await assert.rejects(connect(""), /certificate/i);
+      await assert.rejects(connect("PGSSLROOTCERT=$/ca.crt", "127.0.0.1"), /certificate/i);
+    });
+  }
+
+  it("warns once if a factory's own ssl rules out verification in place of channel binding", async () => {
+    const logs = await recordLogs();
+    assert.equal(await usesTls("", (options) => postgres(urlOf(NEON), { ...options, ssl: "require" })), true);
+    assert.deepEqual(logs.lines("warning").map((line) => line.includes("less protection")), [true]);
+  });
+
+  it("warns if a CA in the environment is not used", async () => {
+    const logs = await recordLogs();
+    await usesTls("PGSSLROOTCERT=$/other.crt", (options) => postgres(urlOf(""), options));
+    assert.match(logs.lines("warning").join(), /Ignoring PGSSLROOTCERT/);
+  });
+
+  it("the command falls back to plain text only if TLS is optional", async () => {
+    const cases: [url: string, variables: string, connects: boolean][] = [
+      [plain.url, CERTIFICATES, true],
+      [urlOf("").replace("scram", "plain"), "PGSSLMODE=prefer", true],
+      [urlOf("").replace("scram", "plain"), "PGSSLMODE=require", false],
+    ];
+    for (const [DATABASE_URL, variables, connects] of cases) {
+      const { code, stderr } = await relay(["migrate"], { env: { DATABASE_URL, ...envOf(variables) } });
+      assert.equal(code === 0, connects, stderr);
+    }
+  });
+
+  it("the command ignores a fragment, harmless parameters and stray variables", async () => {
+    const DATABASE_URL = urlOf("sslmode=require&replication=false&ssl_renegotiation_limit=0#main");
+    const env = { DATABASE_URL, ...envOf(`${MISSING}&${STRAY}&PGCONNECT_TIMEOUT=-1`) };
+    const { code, stderr } = await relay(["migrate"], { env });
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /Ignoring PGSERVICE/);
+  });
+});

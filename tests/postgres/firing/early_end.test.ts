@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { Pool } from "pg";
+import type { Sql, TransactionSql } from "postgres";
+import { createOutbox, event, fire, TransactionEndedEarly } from "../../../mod.ts";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { newBunSql } from "../../support/bun_sql.ts";
+import { thisRuntime } from "../../support/processes.ts";
+import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { postgresJsVersions } from "../../support/postgresjs.ts";
+
+const Happened = event("test.happened");
+const { url } = postgresUrls()[0]!;
+
+it("pg: joining rejects unbalanced transactions and accepts balanced ones", async () => {
+  await using place = await freshSchema(url);
+  const pool = new Pool({ connectionString: url, max: 1, options: "-c client_min_messages=error" });
+  await using _ = { [Symbol.asyncDispose]: () => pool.end() };
+  const storage = postgresStorage(pool, { schema: place.schema });
+  await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
+  await storage.migrate();
+  await pool.query("create temporary table orders (id int)");
+  const cause = new Error("failed");
+  const run = (script: string) =>
+    outbox.joining(async (join) => {
+      let client = await pool.connect();
+      try {
+        for (const step of script.split(", ")) {
+          if (step === "throw") throw cause;
+          if (step === "fire") await fire(join(client), Happened(null));
+          else if (step === "next checkout") client = await (client.release(), pool.connect());
+          else await client.query(step === "write" ? "insert into orders values (1)" : step);
+        }
+      } finally {
+        client.release();
+      }
+    });
+  const unbalanced = [
+    "begin, fire, begin, rollback, write, commit",
+    "begin, fire, begin, commit, rollback",
+    "begin, fire, start transaction, rollback, begin, write, commit",
+    "begin, begin, fire, rollback, write, commit",
+    "begin, fire, commit, write, rollback",
+    "begin, fire, rollback, commit",
+    "begin, fire, begin, commit, write, commit",
+    "begin, fire, begin; commit, write, commit",
+    "begin, fire, begin, commit, begin, fire, commit, commit",
+    "begin, fire, savepoint a, rollback to a, begin, commit, rollback",
+    "begin, fire, commit; begin, fire, begin, rollback, commit",
+  ];
+  for (const script of unbalanced) await assert.rejects(run(script), TransactionEndedEarly, script);
+  await assert.rejects(run("begin, fire, begin, commit, rollback, throw"), { name: "TransactionEndedEarly", cause });
+  const balanced = {
+    "begin, fire, commit, rollback": 1,
+    "begin, fire, rollback, write": 0,
+    "begin, fire, rollback, begin, fire, fire, commit": 2,
+    "begin, fire, commit, begin, write, commit": 1,
+    "begin, fire, savepoint a, rollback to a, write, commit": 1,
+    "begin, fire, commit, next checkout, commit": 1,
+  };
+  for (const [script, events] of Object.entries(balanced)) {
+    const before = (await storage.findEvents({})).length;
+    await run(script);
+    assert.equal((await storage.findEvents({})).length - before, events, script);
+  }
+});
+
+it("every join of a transaction works until it ends, and none in the connection's next transaction", async () => {
+  await using place = await freshSchema(url);
+  const pool = new Pool({ connectionString: url, max: 2 });
+  await using _ = { [Symbol.asyncDispose]: () => pool.end() };
+  const storage = postgresStorage(pool, { schema: place.schema });
+  await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
+  await storage.migrate();
+  const client = await pool.connect();
+  await outbox.joining(async (join) => {
+    await client.query("begin");
+    const joins = [join(client), join(client)];
+    for (const tx of joins) await fire(tx, Happened(null));
+    await client.query("commit");
+    await client.query("begin");
+    await fire(join(client), Happened(null));
+    for (const tx of joins) await assert.rejects(fire(tx, Happened(null)), /the transaction has ended/);
+    await client.query("commit");
+  }).finally(() => client.release());
+  assert.equal((await storage.findEvents({})).length, 3);
+});
+
+const drivers = {
+  ...postgresJsVersions,
+  ...thisRuntime === "bun" && { "Bun.sql": newBunSql as unknown as (url: string, options: object) => Sql },
+};
+
+for (const [version, postgres] of Object.entries(drivers)) {
+  it(`${version}: an inner end is refused in a savepoint and detected in a tagged template`, async () => {
+    await using place = await freshSchema(url);
+    const sql = postgres(url, { max: 2, onnotice: () => {} });
+    await using _ = { [Symbol.asyncDispose]: () => sql.end({ timeout: 1 }) };
+    const storage = postgresStorage(sql, { schema: place.schema });
+    await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
+    await storage.migrate();
+    const run = (end: (trx: TransactionSql) => Promise<unknown>) =>
+      outbox.joining((join) =>
+        sql.begin(async (trx) => {
+          await fire(join(trx), Happened(null));
+          await end(trx);
+        })
+      );
+    await assert.rejects(run((trx) => trx.savepoint((inner) => inner.unsafe("commit"))), /Cannot run "commit"/);
+    for (const text of ["end", "begin", "begin; select 1; commit", "commit; begin; commit", "commit and no chain"]) {
+      await assert.rejects(run((trx) => trx.unsafe(text).values()), /Cannot run/, text);
+      await assert.rejects(run((trx) => trx.unsafe(text).execute()), /Cannot run/, text);
+    }
+    assert.deepEqual(await storage.findEvents({}), []);
+    await assert.rejects(run((trx) => trx`${trx.unsafe("rollback")}`), TransactionEndedEarly);
+    await assert.rejects(run((trx) => trx`rollback`), TransactionEndedEarly);
+    await assert.rejects(run((trx) => trx`commit`), TransactionEndedEarly);
+    await assert.rejects(run((trx) => trx.savepoint((inner) => inner`rollback`)), TransactionEndedEarly);
+    await run((trx) => trx.savepoint((inner) => inner`select 1 / 0`).catch(() => {}));
+  });
+}

@@ -1,0 +1,9 @@
+import { describe } from "node:test";
+import { onPostgres } from "../../suite/storage/on_postgres.ts";
+import { storageSuite } from "../../suite/storage/suite.ts";
+import { postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
+
+for (const server of postgresUrlsOfOtherDrivers()) {
+  const harness = onPostgres(server, "Bun.sql, prepared, by factory");
+  describe(harness.name, () => storageSuite(harness));
+}

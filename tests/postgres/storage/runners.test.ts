@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
+import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { GivenFile } from "../../core/storage/sqlite/given.ts";
+
+const NOW = 1_800_000_000_000_000n;
+const MALFORMED = ["", "x", "-1", "1.5", "9223372036854775808"];
+
+async function checkArguments(storage: Storage): Promise<void> {
+  const { operations, inbox } = storage;
+  const event = anEvent();
+  await storage.transaction((tx) => storage.append(tx, [event], [aDelivery(event, { receiverKey: "r" })], NOW));
+
+  // A duration keeps its fraction of a millisecond.
+  assert.deepEqual(await storage.strangers([], 1.5, NOW + 1_499n), []);
+  assert.deepEqual(await storage.strangers([], 1.5, NOW + 1_500n), ["r"]);
+
+  const [claimed] = await storage.claim({ worker: "w", receivers: [{ key: "r", leaseMs: 1000 }], limit: 1, now: NOW });
+  const { fence } = claimed!;
+  await storage.settle([{ fence, settlement: dead() }], NOW);
+  const deliveryIds = [...MALFORMED, fence.id, `0${fence.id}`];
+  const ended = await operations.ended({ status: "dead", deliveryIds, limit: 10 });
+  assert.deepEqual(ended.map(({ id }) => id), [fence.id]);
+  assert.deepEqual(await operations.unknownDeliveries(deliveryIds), MALFORMED);
+  assert.deepEqual(await operations.eventLog!.countByStatus({ deliveryIds }), [["dead", 1]]);
+  assert.equal(await inbox.replay(MALFORMED), 0);
+  assert.equal(await inbox.deadContent!("x"), null);
+}
+
+it("shared queries take fractional durations and malformed ids, libSQL", async () => {
+  await using given = await GivenFile.migrated();
+  await checkArguments(given.storage());
+});
+
+it("a duration that is not finite is rejected instead of counting as zero, libSQL", async () => {
+  await using given = await GivenFile.migrated();
+  for (const windowMs of [Infinity, NaN]) {
+    await assert.rejects(given.storage().inbox.prune("c", windowMs, 1), RangeError);
+  }
+});
+
+for (const { version, url } of postgresUrls()) {
+  it(`shared queries bind their arguments in a schema whose name contains "$19", Postgres ${version}`, async () => {
+    await using place = await freshSchema(url);
+    const schema = `${place.schema}'$19`;
+    const storage = postgresStorage(place.sql, { schema });
+    try {
+      await storage.migrate();
+      await checkArguments(storage);
+    } finally {
+      await place.sql.unsafe(`drop schema if exists "${schema}" cascade`);
+    }
+  });
+}

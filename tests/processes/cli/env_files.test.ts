@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { describe, it } from "node:test";
+import { extractCommonOptions } from "../../../src/cli/arguments.ts";
+import { loadEnvFiles } from "../../../src/cli/env_files.ts";
+import { temporaryFile } from "../../support/databases.ts";
+import { app, relay } from "../../support/cli/command.ts";
+
+/** Loads the files into this process, and returns the value that they give OWED_TEST_VALUE. */
+async function valueOf(...contents: (string | Uint8Array)[]): Promise<string | undefined> {
+  await using file = await temporaryFile();
+  contents.forEach((content, index) => writeFileSync(file.path + index, content));
+  try {
+    loadEnvFiles(contents.map((_, index) => file.path + index));
+    return process.env.OWED_TEST_VALUE;
+  } finally {
+    delete process.env.OWED_TEST_VALUE;
+    delete process.env.OWED_TEST_PART;
+  }
+}
+
+describe("--env-file", () => {
+  it("is accepted anywhere before --, and needs a path", () => {
+    assert.deepEqual(extractCommonOptions(["--env-file", "a", "status", "--ENV-FILE=B", "--", "--env-file=c"]), {
+      outboxes: [],
+      envFiles: ["a", "B"],
+      line: ["status", "--", "--env-file=c"],
+    });
+    for (const args of [["--env-file"], ["--env-file="], ["--env-file", "--once"]]) {
+      assert.throws(() => extractCommonOptions(args), /needs a path/);
+    }
+  });
+
+  it("reads files as editors and shells save them", async () => {
+    const value = "postgres://zoë:pa$word@db/shop?a=b";
+    const line = `OWED_TEST_VALUE=${value}`;
+    const utf16 = () => Buffer.from(`\ufeff${line}\r\n`, "utf16le");
+    const files = [
+      line,
+      `\ufeff${line}\r\n`,
+      utf16(),
+      utf16().swap16(),
+      `# shop\r${line}\r`,
+      `\n  ${line} \t\n\n`,
+      `export OWED_TEST_VALUE = "${value}" # production\n`,
+      `OWED_TEST_VALUE=old\nOWED_TEST_VALUE='${value}'\n# OWED_TEST_VALUE=new`,
+    ];
+    for (const file of files) assert.equal(await valueOf(file), value, JSON.stringify(file));
+  });
+
+  it("prefers the environment, then the last file", async () => {
+    assert.equal(await valueOf("OWED_TEST_VALUE=first", "OWED_TEST_VALUE=last", "# empty\n"), "last");
+    process.env.OWED_TEST_VALUE = "set";
+    assert.equal(await valueOf("OWED_TEST_VALUE=file"), "set");
+  });
+
+  it("expands known references outside single quotes", async () => {
+    assert.equal(await valueOf("OWED_TEST_PART=a\nOWED_TEST_VALUE=${OWED_TEST_PART}b"), "ab");
+    assert.equal(await valueOf("OWED_TEST_VALUE=a", 'OWED_TEST_VALUE="${OWED_TEST_VALUE}b"'), "ab");
+    assert.equal(await valueOf("OWED_TEST_PART=a\nOWED_TEST_VALUE='${OWED_TEST_PART}'"), "${OWED_TEST_PART}");
+    assert.equal(await valueOf("OWED_TEST_VALUE=${OWED_TEST_VALUE}"), "${OWED_TEST_VALUE}");
+  });
+
+  it("rejects a missing file, and one without variables", async () => {
+    assert.throws(() => loadEnvFiles(["missing.env"]), /Cannot read --env-file missing\.env/);
+    await assert.rejects(valueOf('{ "url": "postgres://u:secret@db/shop?a=b" }'), /of the form NAME=value$/);
+  });
+
+  it("warns of malformed lines, and when the environment selects another database", async () => {
+    await using file = await temporaryFile();
+    const cwd = file.path;
+    mkdirSync(cwd);
+    writeFileSync(join(cwd, "shop.env"), "DATABASE_URL=file:shop.db\nMAIL_KEY secret");
+    const { stderr } = await relay(["migrate", "--env-file", "shop.env"], {
+      cwd,
+      env: { DATABASE_URL: "file:set.db" },
+    });
+    assert.match(stderr, /ignored line 2 of shop\.env.*\n.*DATABASE_URL is already set/);
+    assert.doesNotMatch(stderr, /secret/);
+    assert.deepEqual(readdirSync(cwd).filter((name) => name.endsWith(".db")), ["set.db"]);
+  });
+});
+
+it("names an unused .env file for an application that opens its own database, or fails to load", async () => {
+  await using file = await temporaryFile();
+  const cwd = file.path;
+  mkdirSync(join(cwd, ".env"), { recursive: true }); // as for a Python virtual environment
+  writeFileSync(join(cwd, ".env.local"), "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop");
+  for (const [name, exitCode] of [["bound", 0], ["throws", 1]] as const) {
+    const { code, stderr } = await relay(["migrate", app(name)], { cwd, env: { DATABASE_URL: "", NODE_ENV: "" } });
+    assert.match(stderr, /DATABASE_URL is not set.*pass --env-file \.env\.local/);
+    assert.doesNotMatch(stderr, /secret/);
+    assert.equal(code, exitCode);
+  }
+});

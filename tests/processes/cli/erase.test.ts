@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+import { causedBy, fire } from "../../../mod.ts";
+import { openStorage } from "../../../src/cli/open_storage.ts";
+import { temporaryFile } from "../../support/databases.ts";
+import { startOnTerminal } from "../../support/terminal.ts";
+import bind, { Stepped } from "../../support/cli/apps/ordered.ts";
+import { commandHost } from "../../support/cli/command.ts";
+
+describe("owed erase", () => {
+  it("confirms, keeps to its preview, and reports a running delivery", async () => {
+    await using place = temporaryFile();
+    const { storage } = await openStorage(place.url);
+    await storage.migrate();
+    await using outbox = bind(storage);
+    const step = (n: number) => outbox.transaction((tx) => fire(tx, Stepped({ key: "zoe", n })));
+    const first = (await step(1))!;
+    const env = { DATABASE_URL: place.url, NO_COLOR: "1" };
+    await using host = commandHost(env);
+
+    for (const args of [["--yes"], ["--key", "a", "--key", "b", "--yes"], ["--key", "a", "--actor", "b", "--yes"]]) {
+      const { code, stderr } = await host.relay(["erase", ...args]);
+      assert.deepEqual([code, /requires either --event-id/.test(stderr)], [2, true], stderr);
+    }
+    assert.match((await host.relay(["erase", "--key", "zoe"])).stderr, /pass --yes/);
+    const dry = JSON.parse((await host.relay(["erase", "--key", "zoe", "--dry-run"])).stdout);
+    assert.deepEqual([dry.events, dry.dryRun], [1, true]);
+
+    const args = ["erase", "--key", "zoe"];
+    await using terminal = startOnTerminal(new URL("../../../relay.ts", import.meta.url), { args, env, columns: 200 });
+    await terminal.shows("[y/N] ");
+    await step(2);
+    terminal.type("y\r");
+    await terminal.exited;
+    assert.match(terminal.shown, /Erase 1 event with .*cannot be undone.*Erased 1 event with .*backups/s);
+    assert.doesNotMatch(terminal.shown, /zoe/);
+    assert.equal(JSON.parse((await host.relay(["show", first])).stdout).isErased, true);
+
+    const [held] = await storage.claim({ worker: "a", receivers: [{ key: "walk", leaseMs: 600_000 }], limit: 1 });
+    const busy = await host.relay([...args, "--yes"]);
+    assert.deepEqual([busy.code, JSON.parse(busy.stdout).running], [3, 1]);
+    assert.match(busy.stderr, /1 row is in use .* run the command again/);
+    await storage.settle([{ fence: held!.fence, settlement: { kind: "succeeded" } }]);
+    assert.equal((await host.relay([...args, "--yes"])).code, 0);
+    const again = await host.relay([...args, "--yes"]);
+    assert.deepEqual([again.code, /nothing matches/.test(again.stderr)], [0, true]);
+
+    const cause = (await step(3))!;
+    await causedBy(cause, () => outbox.transaction((tx) => fire(tx, Stepped({ key: "other", n: 1 }))));
+    const all = JSON.parse((await host.relay([...args, "--include-caused", "--yes"])).stdout);
+    assert.deepEqual([all.events, all.causedEventIds], [2, []]);
+
+    const interrupted = (await step(4))!;
+    await storage.operations.erasure!.eraseEvents([interrupted]);
+    const once = await host.relay([
+      fileURLToPath(new URL("../../support/cli/apps/ordered.ts", import.meta.url)),
+      "--once",
+    ]);
+    assert.equal(once.code, 0, once.stderr);
+    assert.equal((await storage.findEvents({ ids: [interrupted] }))[0]!.key, null);
+  });
+});

@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { retryNow } from "../../../mod.ts";
+import { openStorage } from "../../../src/cli/open_storage.ts";
+import { readState } from "../../proof/database_state.ts";
+import { ledgerOf } from "../../proof/app.ts";
+import { checkInvariants, formatViolations } from "../../proof/checker.ts";
+import { directSqlOf, tablesOf } from "../../proof/ledger.ts";
+import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { type Runtime, startProcess, thisRuntime } from "../../support/processes.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { execute } from "./app.ts";
+import { GONE, outbox as bind, type Release } from "./deploying_app.ts";
+import { exitOf, kinds } from "./deployment.ts";
+
+const app = new URL("./deploying_app.ts", import.meta.url);
+// Each release under a runtime of its own.
+const runtimes: Record<Release, Runtime> = { old: thisRuntime, new: thisRuntime === "deno" ? "bun" : "deno" };
+
+for (const kind of kinds) {
+  describe(`a rolling deploy on ${kind}`, () => {
+    it("old and new releases each run their own receivers without loss or orphans", async () => {
+      await using database = kind === "Postgres" ? await freshDatabase() : temporaryFile();
+      const { storage } = await openStorage(database.url);
+      await storage.migrate();
+      await ledgerOf(storage).create();
+      await using outbox = bind(storage, "new");
+      const start = (release: Release, script: URL, args: string[] = []) =>
+        startProcess(script, {
+          runtime: runtimes[release],
+          args,
+          env: { DATABASE_URL: database.url, JOURNEY_RELEASE: release },
+        });
+      const startRelay = (release: Release) =>
+        start(release, new URL("../../../relay.ts", import.meta.url), [app.pathname]);
+      const statuses = async () => {
+        const rows = await storage.findDeliveries({});
+        return new Set(rows.map(({ receiverKey, status }) => `${receiverKey} ${status}`));
+      };
+      const paid = (isOf: (key: string) => boolean) => async () =>
+        (await storage.findDeliveries({})).every(({ receiverKey, completedAt }) =>
+          completedAt !== null || !isOf(receiverKey)
+        );
+
+      await using oldRelay = startRelay("old");
+      await using oldFirer = start("old", app);
+      await oldFirer.line("fired 20");
+      await using newRelay = startRelay("new");
+      await using newFirer = start("new", app);
+      await newFirer.line("fired 20");
+      // The last old producer outlives the old relay.
+      oldRelay.kill("SIGTERM");
+      assert.deepEqual(await exitOf(oldRelay), { code: 0, signal: null });
+      const isLeft = async () => {
+        const there = await statuses();
+        return GONE.every((key) => there.has(`${key} pending`));
+      };
+      await waitFor(isLeft, { what: "something that only the old release can do" });
+      for (const firer of [oldFirer, newFirer]) {
+        firer.endInput();
+        assert.deepEqual(await exitOf(firer), { code: 0, signal: null }, firer.stderr.join("\n"));
+      }
+      // The old relay deferred the new-version events it claimed by 30 seconds.
+      const isDone = async () => {
+        await retryNow(outbox, { includeScheduled: true });
+        return await paid((key) => !GONE.includes(key))();
+      };
+      await waitFor(isDone, { what: "the new release to do what it can", timeoutMs: 120_000 });
+      const ended = [...await statuses()].filter((one) => !/ (succeeded|pending)$/.test(one));
+      assert.deepEqual(ended, [], "What the new release does not know waits for the old one");
+
+      await using drain = startRelay("old");
+      await waitFor(paid(() => true), { what: "the old release to do the rest", timeoutMs: 120_000 });
+      for (const relay of [drain, newRelay]) {
+        // A relay that is still starting cannot handle a signal.
+        await relay.line("the relay is ready");
+        relay.kill("SIGTERM");
+        assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
+      }
+      const beside = directSqlOf({ storage, table: tablesOf(storage), execute });
+      const account = await readState(outbox, beside, { leaseAndPollMs: 5_050 });
+      assert.deepEqual(formatViolations(checkInvariants(account, { transactional: ["stock"], longestWaitMs: 0 })), []);
+      assert.deepEqual([...new Set(account.rows.map(({ status }) => status))], ["succeeded"]);
+    });
+  });
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { PROCESS_TIMEOUT_MS, startProcess } from "../../support/processes.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { requireInvariants } from "./invariants.ts";
+import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
+
+for (const kind of kinds) {
+  describe(`a fleet on ${kind}`, () => {
+    it("no delivery is lost, duplicated or invented when relays are stopped and killed", async () => {
+      await using here = await openDeployment(kind);
+      const env = { JOURNEY_TAKES_MS: "3", JOURNEY_MAX_LAPSES: "10" };
+      const options = { args: ["--batch-size", "10"], env };
+      await using stopped = here.relay(options);
+      await using killed = here.relay(options);
+      await using heir = here.relay({ ...options, env: { ...env, DATABASE_URL: here.ownUrl } });
+      const relays = [stopped, killed, heir];
+      await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
+      const script = new URL("./firer.ts", import.meta.url);
+      const firer = (from: number, to: number) =>
+        startProcess(script, { args: [`${from}`, `${to}`], env: { DATABASE_URL: here.url } });
+      await using one = firer(0, 150);
+      await using two = firer(150, 300);
+      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
+      stopped.kill("SIGTERM");
+      assert.deepEqual(await exitOf(stopped), { code: 0, signal: null });
+      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
+      killed.kill("SIGKILL");
+      for (const process of [one, two]) {
+        await process.line("fired 150");
+        assert.deepEqual(await exitOf(process), { code: 0, signal: null }, "it ends by itself");
+      }
+      await killed.exited;
+      await here.lapse();
+      for (const receiver of ["reserve", "mail"]) await here.all(receiver, "succeeded");
+      heir.kill("SIGTERM");
+      assert.deepEqual(await exitOf(heir), { code: 0, signal: null });
+      await requireInvariants(here, Array.from({ length: 300 }, (_, n) => n));
+      // The stopped relay finished its attempts, so only the killed relay's may be repeated.
+      const again = runs(stopped).filter((run) => runs(killed, heir).includes(run));
+      assert.deepEqual(again, []);
+    });
+  });
+}

@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { fireAll } from "../../../mod.ts";
+import { openStorage } from "../../../src/cli/open_storage.ts";
+import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { type StartedProcess, startProcess } from "../../support/processes.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { execute } from "./app.ts";
+import { outbox as bind, Step } from "./ordered_app.ts";
+import { exitOf, kinds } from "./deployment.ts";
+
+const KEYS = 100;
+/** Steps per key and transaction. */
+const ROUND = 10;
+
+const began = ({ stdout }: StartedProcess) => stdout.filter((line) => line.startsWith("began")).length;
+
+for (const kind of kinds) {
+  describe(`ordered receivers on ${kind}`, () => {
+    it(
+      "keep key order and apply each effect once despite failures and a killed relay",
+      { timeout: 180_000 },
+      async () => {
+        await using stack = new AsyncDisposableStack();
+        const { url } = stack.use(kind === "Postgres" ? await freshDatabase() : temporaryFile());
+        const { storage } = await openStorage(url);
+        const outbox = stack.use(bind(storage));
+        await storage.migrate();
+        const query = (sql: string) => outbox.transaction((tx) => execute(tx.client, sql));
+        const id = kind === "Postgres" ? "id bigserial" : "id integer primary key autoincrement";
+        await query(`create table steps (${id}, walker text not null, n integer not null)`);
+        let stepsPerKey = 0;
+        const fireRound = async () => {
+          // The keys are interleaved.
+          const steps = Array.from(
+            { length: ROUND * KEYS },
+            (_, i) => Step({ key: `k${i % KEYS}`, n: stepsPerKey + Math.floor(i / KEYS) }),
+          );
+          await outbox.transaction((tx) => fireAll(tx, steps));
+          stepsPerKey += ROUND;
+        };
+        await fireRound();
+        await fireRound();
+        const relay = (runtime: "deno" | "bun") =>
+          stack.use(startProcess(new URL("../../../relay.ts", import.meta.url), {
+            runtime,
+            args: [new URL("./ordered_app.ts", import.meta.url).pathname, "--batch-size", "20"],
+            env: { DATABASE_URL: url, JOURNEY_TAKES_MS: "1" },
+          }));
+        const [killed, ...others] = [relay("deno"), relay("bun"), relay("deno")];
+        const allWork = async () => {
+          if (began(killed!) > 200 && others.every((one) => began(one) > 0)) return true;
+          // A relay that starts early could leave nothing for the others.
+          if (others.reduce((sum, one) => sum + began(one), began(killed!)) >= KEYS * stepsPerKey) await fireRound();
+          return false;
+        };
+        await waitFor(allWork, { what: "each relay to have its part", timeoutMs: 60_000 });
+        killed!.kill("SIGKILL");
+        const done = async () => {
+          const [row] = await query("select count(*) as done from steps");
+          return Number(row!.done) === KEYS * stepsPerKey;
+        };
+        await waitFor(done, { what: "every step to be taken", timeoutMs: 120_000, everyMs: 200 });
+        await waitFor(async () => (await storage.health()).owed === 0, { what: "nothing to be owed" });
+        for (const one of others) one.kill("SIGTERM");
+        for (const one of others) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
+        const steps = await query("select walker, n from steps order by id");
+        const expected = Array.from({ length: stepsPerKey }, (_, n) => n);
+        for (let key = 0; key < KEYS; key++) {
+          const taken = steps.filter(({ walker }) => walker === `k${key}`).map(({ n }) => Number(n));
+          assert.deepEqual(taken, expected, `the steps of k${key}`);
+        }
+        const rows = await storage.findDeliveries({ receiverKey: "walk" });
+        assert.equal(rows.length, KEYS * stepsPerKey);
+        assert.ok(rows.every(({ status }) => status === "succeeded"));
+        assert.ok(rows.some(({ attempts }) => attempts > 1), "some attempts have failed");
+      },
+    );
+  });
+}

@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { fireAll } from "../../../mod.ts";
+import { postgresUrls } from "../../support/databases.ts";
+import { startPostgres } from "../../support/postgres_server.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { Work } from "./app.ts";
+import { requireInvariants } from "./invariants.ts";
+import { exitOf, openDeployment, runs } from "./deployment.ts";
+
+it("two relays survive Postgres restarts under load without loss or duplication", {
+  timeout: 120_000,
+}, async () => {
+  await using server = await startPostgres(postgresUrls().at(-1)!.version);
+  await using here = await openDeployment("Postgres", server.url);
+  const env = { JOURNEY_TAKES_MS: "10", JOURNEY_LEASE_MS: "1500", JOURNEY_MAX_LAPSES: "20" };
+  await using one = here.relay({ env });
+  await using two = here.relay({ env });
+  const relays = [one, two];
+  await Promise.all(relays.map((relay) => relay.line("the relay is ready", { timeoutMs: 30_000 })));
+
+  const committed: number[] = [];
+  const perhaps: number[] = [];
+  let next = 0;
+  let firing = true;
+  const load = (async () => {
+    while (firing) {
+      const batch = Array.from({ length: 5 }, () => next++);
+      try {
+        await here.outbox.transaction((tx) => fireAll(tx, batch.map((n) => Work({ n }))));
+        committed.push(...batch);
+      } catch {
+        // The server went down, so the commit outcome is unknown.
+        perhaps.push(...batch);
+        await takeTime(50);
+      }
+      await waitFor(() => runs(...relays).length > next || perhaps.length > 0, { what: "the relays to keep up" });
+    }
+  })();
+  const began = performance.now();
+  for (const how of ["immediate", "fast", "immediate"] as const) {
+    const before = runs(...relays).length;
+    await waitFor(() => runs(...relays).length > before + 30, { what: "work", timeoutMs: 30_000 });
+    await server.stop(how);
+    await server.start();
+  }
+  const before = runs(...relays).length;
+  await waitFor(() => runs(...relays).length > before + 30, { what: "work after the last restart", timeoutMs: 30_000 });
+  firing = false;
+  await load;
+  for (const receiver of ["reserve", "mail"]) {
+    const paid = () => here.all(receiver, "succeeded", 20_000).then(() => true, () => false);
+    await waitFor(paid, { what: `${receiver} to be paid`, timeoutMs: 60_000 });
+  }
+  const seconds = (performance.now() - began) / 1000;
+  for (const relay of relays) {
+    relay.kill("SIGTERM");
+    assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
+    // At most one log line per cause per second, although every running receiver lost its connection.
+    const causes = Map.groupBy(
+      relay.stderr.filter((line) => /could not|lost the connection|Cannot LISTEN|no longer holds/.test(line)),
+      (line) => /could not.{0,12}|lost the connection|Cannot LISTEN|no longer holds/.exec(line)![0],
+    );
+    for (const [cause, lines] of causes) {
+      assert.ok(lines.length <= seconds + 1, `${lines.length} lines in ${seconds} s: ${cause}`);
+    }
+    assert.deepEqual(relay.stderr.filter((line) => /unhandled|uncaught/i.test(line)), []);
+  }
+  assert.ok(committed.length > 50);
+  await requireInvariants(here, committed, perhaps);
+});

@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { it } from "node:test";
+import process from "node:process";
+import { promisify } from "node:util";
+import { createClient } from "@libsql/client";
+import type { Outbox } from "@owed/outbox";
+import type { HealthApp } from "@owed/outbox/http";
+import { libsqlStorage } from "@owed/outbox/libsql";
+import { postgresStorage } from "@owed/outbox/postgres";
+import { placeOrder } from "../../../examples/shop/orders.ts";
+import { outbox as shop } from "../../../examples/shop/outbox.ts";
+import { createTables } from "../../../examples/shop/schema.ts";
+import { serveApp } from "../../../src/http/serve.ts";
+import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { runtimePath } from "../../support/processes.ts";
+
+const token = "correct-horse-battery";
+
+async function opened(url: string): Promise<Outbox> {
+  const outbox = shop(libsqlStorage(createClient({ url })), { mailer: { send: () => Promise.resolve() } });
+  await outbox.storage.migrate();
+  await createTables(outbox);
+  return outbox;
+}
+
+async function placed(outbox: Outbox): Promise<string> {
+  const order = { orderId: "1", customer: "ada@example.com", sku: "lamp", quantity: 1, cents: 4900 };
+  return (await outbox.transaction((tx) => placeOrder(tx, order)))!;
+}
+
+/** Imports the server, which reads these variables on load. Other tests share this process's environment. */
+async function loaded(variables: Record<string, string>): Promise<HealthApp> {
+  const before = { ...process.env };
+  Object.assign(process.env, variables);
+  try {
+    return (await import("../../../examples/scheduler/server.ts")).default;
+  } finally {
+    for (const name of Object.keys(variables)) {
+      if (before[name] === undefined) delete process.env[name];
+      else process.env[name] = before[name];
+    }
+  }
+}
+
+async function statuses(outbox: Outbox, eventId: string): Promise<string[]> {
+  const rows = await outbox.storage.findDeliveries({ eventId });
+  return rows.map(({ receiverKey, status }) => `${receiverKey} ${status}`);
+}
+
+const delivered = ["stock.reserve succeeded", "receipts.email succeeded", "audit.trail succeeded"];
+
+it("the Deno Deploy example migrates, registers its cron before the server, delivers, and guards its metrics", async () => {
+  await using database = await freshDatabase();
+  const env = { ...process.env, DATABASE_URL: database.url.replace("postgres:", "postgresql:"), METRICS_TOKEN: "" };
+  const run = (file: string, ...args: string[]) =>
+    promisify(execFile)(runtimePath("deno"), ["run", "-A", new URL(file, import.meta.url).pathname, ...args], { env });
+  await run("../../../examples/deno_cron.ts", "migrate");
+  await using outbox = shop(postgresStorage(database.url), { mailer: { send: () => Promise.resolve() } });
+  // The next deployment migrates again.
+  await createTables(outbox);
+  const eventId = await placed(outbox);
+  const responses = async () => JSON.parse((await run("cron_host.ts")).stdout.trim().split("\n").at(-1)!);
+  assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 401 });
+  assert.deepEqual(await statuses(outbox, eventId), delivered);
+  env.METRICS_TOKEN = "scraper";
+  assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 200 });
+});
+
+it("the script for a scheduler calls the server until nothing is due, and the metrics need their own token", async () => {
+  await using file = temporaryFile();
+  await using outbox = await opened(file.url);
+  const eventId = await placed(outbox);
+  const app = await loaded({ DATABASE_URL: file.url, OWED_DELIVER_TOKEN: token, METRICS_TOKEN: "scraper" });
+  const server = await serveApp(app, "127.0.0.1", 0);
+  try {
+    const script = new URL("../../../examples/scheduler/deliver.sh", import.meta.url).pathname;
+    const env = { ...process.env, SHOP_URL: server.url, OWED_DELIVER_TOKEN: token };
+    const { stdout } = await promisify(execFile)("sh", [script], { env });
+    assert.match(stdout, /"succeeded":\d/);
+    assert.match(stdout, /"more":false/);
+    assert.deepEqual(await statuses(outbox, eventId), delivered);
+    const wrong = { ...env, OWED_DELIVER_TOKEN: "wrong-wrong-wrong-wrong" };
+    await assert.rejects(promisify(execFile)("sh", [script], { env: wrong }), /401/);
+    const scrape = async (headers = {}) => (await app.request("/outbox/metrics", { headers })).status;
+    assert.equal(await scrape(), 401);
+    assert.equal(await scrape({ authorization: `Bearer ${token}` }), 401);
+    assert.equal(await scrape({ authorization: "Bearer scraper" }), 200);
+  } finally {
+    await server.close();
+  }
+});

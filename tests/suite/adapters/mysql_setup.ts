@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { Pool } from "pg";
+import { createOutbox, event, fire, joinTransaction } from "../../../mod.ts";
+import { lendThrough, prismaAdapter } from "../../../src/adapters/mod.ts";
+import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import { freshMysqlDatabase } from "../../support/mysql.ts";
+import { startProcess } from "../../support/processes.ts";
+import { ormsFolder } from "./fixture.ts";
+
+const Placed = event<{ id: number }>("placed");
+
+/** What ORMs need before they work on MySQL, and the errors that say so. */
+export function mysqlSetup(): void {
+  describe("setting up an ORM on MySQL", () => {
+    it("asks for Kysely's pool, and then joins without an adapter", async () => {
+      await using database = await freshMysqlDatabase();
+      const { db, pool } = await (await import(`${ormsFolder}mysql_fixtures.ts`)).plainKysely(database.url);
+      await using _ = { [Symbol.asyncDispose]: () => db.destroy() };
+      await using outbox = createOutbox({ storage: mysqlStorage(database.pool), events: [Placed], receivers: [] });
+      await outbox.storage.migrate();
+      const place = () =>
+        db.transaction().execute((trx: unknown) => fire(joinTransaction(outbox, trx), Placed({ id: 1 })));
+      await assert.rejects(place(), { name: "TypeError", message: /kyselyAdapter\(db, pool\).*lendThrough\(pool\)/ });
+      lendThrough(pool.promise());
+      await place();
+      assert.equal((await outbox.storage.findEvents({})).length, 1);
+    });
+
+    it("refuses a connection in place of the pool", async () => {
+      await using database = await freshMysqlDatabase();
+      await using connection = await database.pool.getConnection();
+      assert.throws(() => lendThrough(connection), /pass the pg Pool or mysql2 pool/);
+    });
+
+    it("refuses Prisma", async () => {
+      await using database = await freshMysqlDatabase();
+      await using outbox = createOutbox({ storage: mysqlStorage(database.pool), events: [Placed], receivers: [] });
+      await outbox.storage.migrate();
+      const prisma = { $transaction: () => Promise.resolve() };
+      const trx = { $queryRawUnsafe: () => Promise.resolve([]) };
+      const refusal = { name: "TypeError", message: /Cannot use Prisma on MySQL/ };
+      assert.throws(() => prismaAdapter(prisma, database.pool as unknown as Pool), refusal);
+      await assert.rejects(outbox.joining((join) => fire(join(trx), Placed({ id: 1 }))), refusal);
+    });
+
+    it("runs the guide's example under Deno", { timeout: 240_000 }, async () => {
+      await using database = await freshMysqlDatabase();
+      for (const table of ["orders", "invoices"]) await database.query(`create table ${table} (id int primary key)`);
+      await mysqlStorage(database.pool).migrate();
+      const env = { DATABASE_URL: database.url };
+      await using child = startProcess("run_guide.ts", { runtime: "deno", cwd: ormsFolder, args: ["mysql"], env });
+      assert.equal((await child.exited).code, 0, [...child.stdout, ...child.stderr].join("\n"));
+      assert.deepEqual(await database.query("select id from orders join invoices using (id)"), [{ id: 1 }]);
+    });
+  });
+}

@@ -1,0 +1,21 @@
+import type { Backend } from "./backends.ts";
+import { confirmTests } from "./confirm.ts";
+import { deliveryPageTests } from "./deliveries.ts";
+import { exactCountTests } from "./exact.ts";
+import { messagePageTests } from "./messages.ts";
+import { pageTests } from "./pages.ts";
+import { previewTests } from "./preview.ts";
+import { runningDeliveryTests } from "./running.ts";
+import { wrappedStorageTests } from "./wrapper.ts";
+
+/** Registers the tests of the dashboard's pages and forms on one database. */
+export function dashboardSuite(backend: Backend): void {
+  confirmTests(backend);
+  deliveryPageTests(backend);
+  exactCountTests(backend);
+  messagePageTests(backend);
+  pageTests(backend);
+  previewTests(backend);
+  runningDeliveryTests(backend);
+  wrappedStorageTests(backend);
+}

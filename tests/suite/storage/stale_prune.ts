@@ -1,0 +1,17 @@
+import type { PruneBatch, PruneCandidate, PruneRequest } from "../../../src/storage/operations.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+
+/** Prunes among candidates that were read earlier, as if the rows had changed between the scan and the delete. */
+export async function pruneAmong(
+  { operations }: Storage,
+  candidates: PruneCandidate[],
+  request: PruneRequest,
+): Promise<PruneBatch> {
+  const pruneCandidates = operations.pruneCandidates!;
+  operations.pruneCandidates = () => Promise.resolve(candidates);
+  try {
+    return await operations.prune(request);
+  } finally {
+    operations.pruneCandidates = pruneCandidates;
+  }
+}

@@ -1,0 +1,6 @@
+// An entry point that has the application built in.
+import process from "node:process";
+import { relay } from "../../../../relay.ts";
+import { outboxes } from "./mail.ts";
+
+process.exit(await relay(process.argv.slice(2), { app: outboxes }));

@@ -1,0 +1,23 @@
+// The sample application. After a bulk change's first batch, it blocks until the file at RESUME_FILE exists.
+import { existsSync } from "node:fs";
+import process from "node:process";
+import type { Outbox, Storage } from "../../../../mod.ts";
+import bind from "./function.ts";
+
+const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+/** Blocks the thread, so that the command must still yield by itself to notice a signal. */
+function pause<R>(result: R): R {
+  while (!existsSync(process.env.RESUME_FILE!)) block(5);
+  // Deno receives signals on another thread, which a busy machine can hold up for several quick batches.
+  block(500);
+  return result;
+}
+
+export default function outbox(storage: Storage): Outbox {
+  const { operations } = storage;
+  const [cancel, reopen] = [operations.cancel.bind(operations), storage.reopen.bind(storage)];
+  operations.cancel = (...args) => cancel(...args).then(pause);
+  storage.reopen = (...args) => reopen(...args).then(pause);
+  return bind(storage);
+}

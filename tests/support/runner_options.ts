@@ -1,0 +1,88 @@
+/** Reads the command line of the test runner. */
+import process from "node:process";
+import { parseArgs } from "node:util";
+import type { Runtime } from "./processes.ts";
+import { type Suite, SUITES } from "./selection.ts";
+
+const USAGE = `Usage: deno task test[:SUITE] [options] [part of a path ...]
+
+Without a path, runs the task's folder, except for its slow files. The suites are
+${SUITES.join(", ")}.
+
+  --filter TEXT            only the tests whose title contains this text
+  --deno, --bun, --node    under this runtime, in place of the suite's usual ones
+  --slow                   also the files with ".slow." in their name
+  --all                    also the slow files, every runtime, and every topic on every driver
+  --postgres 16,17         on these versions; by default Deno uses the oldest supported, and the others the newest
+  --mysql 8.0,9            on these versions
+  --verbose                print the output of passing files too`;
+
+export interface RunnerOptions {
+  readonly suites: readonly Suite[];
+  readonly paths: readonly string[];
+  readonly filter: string | undefined;
+  readonly runtimes: Runtime | "usual" | "all";
+  readonly withSlow: boolean;
+  readonly withRepeats: boolean;
+  readonly postgresVersions: readonly number[] | undefined;
+  readonly mysqlVersions: readonly string[] | undefined;
+  readonly verbose: boolean;
+}
+
+/** Ends the process with the usage text if the arguments are invalid, or ask for it. */
+export function readRunnerOptions(args: string[]): RunnerOptions {
+  try {
+    return parse(args);
+  } catch (error) {
+    console.error(`${(error as Error).message}\n\n${USAGE}`);
+    process.exit(2);
+  }
+}
+
+function parse(args: string[]): RunnerOptions {
+  const [text, flag] = [{ type: "string" }, { type: "boolean", default: false }] as const;
+  const { values, positionals: paths } = parseArgs({
+    args,
+    allowPositionals: true,
+    options: {
+      suite: text,
+      filter: text,
+      postgres: text,
+      mysql: text,
+      deno: flag,
+      bun: flag,
+      node: flag,
+      slow: flag,
+      all: flag,
+      verbose: flag,
+      help: flag,
+    },
+  });
+  if (values.help) {
+    console.log(USAGE);
+    process.exit(0);
+  }
+  const suite = SUITES.find((name) => name === (values.suite ?? "core"));
+  if (suite === undefined) throw new Error(`No suite is called "${values.suite}"`);
+  const runtimes = (["deno", "bun", "node"] as const).filter((runtime) => values[runtime]);
+  if (runtimes.length > 1) throw new Error("Choose one of --deno, --bun and --node, or use --all");
+  return {
+    suites: values.suite === undefined && paths.length > 0 ? SUITES : [suite],
+    paths,
+    filter: values.filter,
+    runtimes: runtimes[0] ?? (values.all ? "all" : "usual"),
+    withSlow: values.slow || values.all || paths.length > 0 || values.filter !== undefined,
+    withRepeats: values.all,
+    postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
+    mysqlVersions: versionsOf("--mysql", values.mysql),
+    verbose: values.verbose,
+  };
+}
+
+function versionsOf(option: string, list: string | undefined): string[] | undefined {
+  const versions = list?.split(",");
+  if (versions?.some((version) => !/^\d+(\.\d+)?$/.test(version))) {
+    throw new Error(`${option} takes version numbers with commas between them, not "${list}"`);
+  }
+  return versions;
+}
