@@ -6,7 +6,7 @@ import type { Run } from "./run.ts";
 export async function fire(run: Run, n: number): Promise<number> {
   await run.db.settle();
   await using child = run.start("fire_child.ts", n);
-  const { perSecond } = JSON.parse(await child.line("perSecond", { timeoutMs: 120_000 }));
+  const { perSecond } = JSON.parse(await child.line("perSecond"));
   await using tables = openTables(run.db.url);
   const [rows] = await tables.numbers("select count(distinct id) from biz");
   const [owed] = await tables.numbers(run.peer.unsettled);

@@ -50,7 +50,7 @@ export class Workers implements AsyncDisposable {
     await waitFor(() => {
       if (this.#ended) throw new Error(`A worker ended with ${this.#ended}`);
       return holds();
-    }, { what, timeoutMs: TIMEOUT_MS, everyMs: 2 });
+    }, { what, extraMs: TIMEOUT_MS, everyMs: 2 });
   }
 
   async peakMegabytes(): Promise<number> {

@@ -41,6 +41,11 @@ export class LoopHeartbeat {
     this.#gaveUp = true;
   }
 
+  /** Whether the loop is asleep or waiting for receivers, and not in the middle of a pass. */
+  get isWaiting(): boolean {
+    return this.#nextWithinMs > 0;
+  }
+
   /** Whether the loop exited unexpectedly. */
   get gaveUp(): boolean {
     return this.#gaveUp;

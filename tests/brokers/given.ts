@@ -73,7 +73,6 @@ export class Fixture implements AsyncDisposable {
   async all(outbox: Outbox, status: string): Promise<number[]> {
     await waitFor(async () => (await this.rows(outbox)).every((row) => row.status === status), {
       what: `every delivery to be ${status}`,
-      timeoutMs: 20_000,
     });
     return (await this.rows(outbox)).map((row) => row.attempts);
   }

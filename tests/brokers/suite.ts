@@ -147,7 +147,6 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       };
       await waitFor(() => consumers.every((_, index) => of(index).length >= all.length), {
         what: "all messages",
-        timeoutMs: 45_000,
       });
       for (const index of consumers.keys()) assert.deepEqual(of(index).toSorted((a, b) => a - b), all);
     });
@@ -189,7 +188,7 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       await first.stop();
       assert.deepEqual(first.taken, []);
       await using second = await worker(place, "search");
-      await waitFor(() => second.taken.length === 1, { what: "the message", timeoutMs: 60_000 });
+      await waitFor(() => second.taken.length === 1, { what: "the message" });
       const marks = [...begun, ...second.taken].map(({ redelivered = false }) => redelivered);
       assert.deepEqual(marks, [false, marksRedelivery]);
     });
@@ -199,7 +198,7 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       await using one = await worker(place, "search");
       const all = Array.from({ length: 100 }, (_, n) => n);
       await send(place.broker, ...all.map((n) => message(n, { key: "order-1" })));
-      await waitFor(() => one.taken.length === all.length, { what: "all messages", timeoutMs: 60_000 });
+      await waitFor(() => one.taken.length === all.length, { what: "all messages" });
       assert.deepEqual(one.bodies, all);
     });
 
@@ -236,7 +235,7 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       await stopping;
       assert.deepEqual([one.bodies, begun], [[1], 1]);
       await using rest = await worker(place, "search");
-      await waitFor(() => rest.taken.length === 1, { what: "the second", timeoutMs: 60_000 });
+      await waitFor(() => rest.taken.length === 1, { what: "the second" });
       assert.deepEqual(rest.bodies, [2]);
     });
 
@@ -270,8 +269,7 @@ export function crashSuite(name: string, variable: BrokerVariable, openAt: (url:
     await using one = await worker(place, "search");
     const bodies = () => new Set(one.bodies);
     const sendAll = (messages: OutgoingMessage[]) => Promise.all(messages.map((each) => untilSent(place.broker, each)));
-    const taken = async (count: number) =>
-      await waitFor(() => bodies().size >= count, { what: `${count} messages`, timeoutMs: 60_000 });
+    const taken = async (count: number) => await waitFor(() => bodies().size >= count, { what: `${count} messages` });
 
     await sendAll(all.slice(0, 100));
     if (variable === "AMQP_URL") {

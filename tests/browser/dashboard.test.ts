@@ -125,7 +125,6 @@ describe("the dashboard in Chromium", () => {
       waitFor(async () => (await rows()).filter(({ attempts }) => attempts > 0).length === count, {
         what: `${count} deliveries to be attempted`,
         everyMs: 100,
-        timeoutMs: 60_000,
       });
     const relay = runRelay(shop.outbox);
     await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);

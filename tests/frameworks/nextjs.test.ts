@@ -9,7 +9,6 @@ import type { Server } from "./server.ts";
 import { placeOrder, shopDatabase } from "./shop.ts";
 
 const NEXT = "node_modules/.bin/next";
-const timeoutMs = 120_000;
 const guide = guideFiles("Next.js");
 const outboxModule = guide["lib/outbox.ts"]!;
 
@@ -55,7 +54,7 @@ async function withNext(command: "start" | "dev", DATABASE_URL: string, work: (s
     env: { ...env, DATABASE_URL, NEXT_TELEMETRY_DISABLED: "1" },
   });
   try {
-    await server.line("Ready", { timeoutMs });
+    await server.line("Ready");
     await work({ ...server, url: `http://127.0.0.1:${port}` });
   } finally {
     // SIGKILL would leave its child process running.
@@ -81,7 +80,7 @@ it("next dev uses new receivers after each reload, and leaks no connections or l
   await using database = await shopDatabase(cwd);
   await withNext("dev", database.url, async (server) => {
     await placeOrder(server.url, "tea");
-    await server.line("Receipt for tea", { timeoutMs });
+    await server.line("Receipt for tea");
     // Node warns about the eleventh listener.
     for (let edit = 0; edit < 12; edit++) {
       const key = `added${edit}`;
@@ -90,10 +89,10 @@ it("next dev uses new receivers after each reload, and leaks no connections or l
       await waitFor(async () => {
         await placeOrder(server.url, key);
         return (await database.sql`select 1 from owed.every_delivery where receiver_key = ${key}`).length > 0;
-      }, { what: `a delivery for ${key}`, timeoutMs });
+      }, { what: `a delivery for ${key}` });
     }
     assert.match(await page(server), /<p>fired/);
-    await server.line("Receipt for page", { timeoutMs });
+    await server.line("Receipt for page");
     const { length } = await database.sql`select 1 from pg_stat_activity
       where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid()`;
     assert.ok(length <= 11, `${length} connections exceed one pool and one listener`);

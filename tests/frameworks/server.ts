@@ -26,7 +26,7 @@ export async function startServer(
     args: [script],
     env: { ...env, ...variables, PORT, OWED_DASHBOARD_TOKEN: token },
   });
-  await server.line("listening", { timeoutMs: 120_000 }).catch(async (error) => {
+  await server.line("listening").catch(async (error) => {
     await server[Symbol.asyncDispose]();
     throw error;
   });

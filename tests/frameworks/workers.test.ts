@@ -62,7 +62,7 @@ async function withWorker(script: string, databaseUrl: string, work: (server: Se
     env: { ...env, ...OFFLINE, XDG_CONFIG_HOME: cwd },
   });
   try {
-    await server.line("Ready on", { timeoutMs: 120_000 });
+    await server.line("Ready on");
     await work({ ...server, url: `http://127.0.0.1:${port}` });
     assert.doesNotMatch(server.stderr.join("\n"), /ERROR|different request/);
   } finally {

@@ -76,7 +76,7 @@ function runsRelayUnder(runtime: Runtime, cwd: string, [command, ...args]: reado
         args: [...args, "./outbox.ts", "--dashboard"],
         env: { ...env, DATABASE_URL, OWED_PORT, OWED_DASHBOARD_TOKEN },
       });
-      await relay.line("delivered order 7", { timeoutMs: 120_000 });
+      await relay.line("delivered order 7");
       assert.match(await (await fetch(`http://127.0.0.1:${OWED_PORT}/metrics`)).text(), /^owed_/m);
       const headers = { authorization: `Bearer ${OWED_DASHBOARD_TOKEN}` };
       assert.match(

@@ -48,7 +48,7 @@ describe("the README", { concurrency: 2 }, () => {
         // With exec, signals reach the relay. The trailing space makes sh expand the alias that follows.
         const args = ["-ec", `${setup} exec='exec '\nexec ${command}`];
         await using relay = startExecutable("sh", { cwd, env, args });
-        await relay.line(printed, { timeoutMs: 120_000 });
+        await relay.line(printed);
         relay.kill("SIGINT");
         assert.equal((await relay.exited).code, 0, relay.stderr.join("\n"));
       }

@@ -87,7 +87,7 @@ async function placeOrder(port: number): Promise<void> {
 
 async function waitForPoints(port: number, points: number): Promise<void> {
   const current = async () => JSON.parse((await get(port, "/points/ada@example.com")).text).points;
-  await waitFor(async () => await current() >= points, { what: `${points} points`, timeoutMs, everyMs: 100 });
+  await waitFor(async () => await current() >= points, { what: `${points} points`, everyMs: 100 });
   assert.equal(await current(), points);
 }
 
@@ -163,7 +163,6 @@ async function runsTwoRelays(project: Terminal): Promise<void> {
   await Promise.all(Array.from({ length: ORDERS }, () => placeOrder(port)));
   await waitFor(async () => await succeededDeliveries([firstProbes, secondProbes]) === 2 * ORDERS, {
     what: "the relays' metrics to count every delivery",
-    timeoutMs,
     everyMs: 200,
   });
   assert.equal(mail.keys.size, ORDERS);
@@ -171,7 +170,7 @@ async function runsTwoRelays(project: Terminal): Promise<void> {
 
   for (const probes of [port, firstProbes, secondProbes]) {
     assert.equal((await get(probes, "/livez")).status, 200);
-    await waitFor(async () => (await get(probes, "/readyz")).status === 200, { what: "readiness", timeoutMs });
+    await waitFor(async () => (await get(probes, "/readyz")).status === 200, { what: "readiness" });
   }
   assert.equal((await get(port, "/metrics")).status, 404);
 

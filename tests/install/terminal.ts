@@ -47,10 +47,10 @@ function programOf(child: StartedProcess): Program {
   child.exited.then((result) => exit = result);
   const terminate = (): Promise<Exit> => {
     if (exit === undefined) child.kill("SIGTERM");
-    return waitFor(() => exit, { what: "the process to end by itself", timeoutMs });
+    return waitFor(() => exit, { what: "the process to end by itself" });
   };
   return {
-    line: (pattern) => child.line(pattern, { timeoutMs }),
+    line: (pattern) => child.line(pattern),
     stop: async () => assert.deepEqual(await terminate(), { code: 0, signal: null }, child.stderr.join("\n")),
     async [Symbol.asyncDispose]() {
       await using _killed = child;

@@ -51,7 +51,7 @@ describe("the tutorial", { concurrency: 2 }, () => {
           const args = ["-ec", `${aliases} exec='exec '\nexec ${text}`];
           relay = cleanup.use(startExecutable("sh", { cwd, env, args }));
         } else if (kind === "text relay") {
-          await relay!.line(outputPattern(text), { timeoutMs: 120_000 });
+          await relay!.line(outputPattern(text));
         } else {
           assert.match(kind, /^sh (deno|bun|node)$/, `The test does not run this block:\n${text}`);
         }

@@ -22,7 +22,7 @@ const ignore = () => {};
 const isLittle = () => storage.health().then((health) => health.owed < MOST_OWED, () => false);
 for (let n = process.pid * 1_000;; n++) {
   if (n % 10 === 0) {
-    await waitFor(isLittle, { what: "the backlog to shrink", timeoutMs: 120_000 });
+    await waitFor(isLittle, { what: "the backlog to shrink" });
   }
   await outbox.transaction(async (tx) => {
     for (let i = 0; i <= n % 3; i++) {

@@ -104,7 +104,7 @@ export class Ledger {
     const insert = `insert into ${this.#beside.table("ledger_attempts")} values ${valuesOf(who)}`;
     const tell = () => this.#beside.query(insert).then(() => true, () => false);
     const isTold = () => Promise.race([tell(), takeTime(WRITE_TIMEOUT_MS).then(() => false)]);
-    await waitFor(isTold, { what: "the ledger", timeoutMs: LONGEST_OUTAGE_MS });
+    await waitFor(isTold, { what: "the ledger" });
   }
 
   /** Records an effect in the receiver's transaction. */

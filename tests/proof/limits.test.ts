@@ -8,7 +8,6 @@ import { type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Called, GLOBAL_CONCURRENCY, outbox as bind, RATE } from "./limits_app.ts";
 
-const timeoutMs = 60_000;
 const calls = (count: number) => Array.from({ length: count }, (_, n) => Called({ n }));
 
 function linesOf(relays: readonly StartedProcess[], receiverKey: string): string[] {
@@ -38,15 +37,15 @@ describe("limits across relay processes", () => {
 
       await outbox.transaction((tx) => fireAll(tx, calls(5)));
       const victim = start("--lane capped", { PROOF_HANGS: "1" });
-      await waitFor(() => peakOf([victim]) === GLOBAL_CONCURRENCY, { what: "every slot to be taken", timeoutMs });
+      await waitFor(() => peakOf([victim]) === GLOBAL_CONCURRENCY, { what: "every slot to be taken" });
       victim.kill("SIGKILL");
       const relays = ["--lane capped --lane rated", "--lane capped,rated", "--all-lanes"].map((lanes) => start(lanes));
-      await Promise.all(relays.map((relay) => relay.line("the relay is ready", { timeoutMs })));
+      await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
       await outbox.transaction((tx) => fireAll(tx, calls(75)));
       const isDone = async () =>
         linesOf(relays, "rated").length >= RATE &&
         (await storage.findDeliveries({ receiverKey: "capped" })).every(({ status }) => status === "succeeded");
-      await waitFor(isDone, { what: "the deliveries", timeoutMs, everyMs: 100 });
+      await waitFor(isDone, { what: "the deliveries", everyMs: 100 });
       for (const relay of relays) relay.kill("SIGTERM");
       for (const relay of relays) assert.equal((await exitOf(relay)).code, 0);
 

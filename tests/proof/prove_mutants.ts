@@ -30,6 +30,8 @@ import { type Servers, serversForProof } from "./servers.ts";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 /** A test that hangs counts as detecting the mutant. */
 const HANGS_AFTER_MS = 180_000;
+/** Most mutants are detected by a wait that never ends, so the usual limit would make the run very long. */
+const WAITS_HANG_AFTER_MS = "20000";
 const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples"]);
 /** Installed dependencies, which all copies share. */
 const LINKED = ["node_modules", "tools/node_modules", "tools/postgres"];
@@ -64,7 +66,7 @@ class Copy implements Disposable {
     const child = new Deno.Command(bunPath, {
       args: ["test", "--bail", "--timeout=60000", "-t", titles, `./${test}`],
       cwd: this.path,
-      env: { ...this.#servers.env, NO_COLOR: "1" },
+      env: { ...this.#servers.env, NO_COLOR: "1", OWED_TEST_HANG_LIMIT_MS: WAITS_HANG_AFTER_MS },
       stdin: "null",
       stdout: "null",
       stderr: "null",

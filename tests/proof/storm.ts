@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { exitCodes } from "../../src/cli/exit_codes.ts";
-import { DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
+
 import { exitOf } from "../processes/e2e/deployment.ts";
 import { type Runtime, type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
@@ -89,7 +89,7 @@ class Slot implements AsyncDisposable {
   }
 
   ready(): Promise<string> {
-    return this.process.line(this.#ready, { timeoutMs: 60_000 });
+    return this.process.line(this.#ready);
   }
 
   async kill(): Promise<void> {
@@ -151,13 +151,13 @@ export async function storm(kind: BackendName, { seed, faults, onFault }: StormO
   };
   const deadlocks = () => relays.flatMap(({ stdout }) => stdout).filter((line) => line === DEADLOCK_LINE).length;
   const nextDeadlock = (seen = deadlocks()) =>
-    waitFor(() => deadlocks() > seen, { what: "a deadlock between receivers", timeoutMs: 120_000 });
+    waitFor(() => deadlocks() > seen, { what: "a deadlock between receivers" });
   let [kills, freezes, troubles, crashes] = [0, 0, 0, 0];
   for (let fault = 0; fault < faults; fault++) {
     const enough = await begun() + 1 + random.below(40);
     const goOn = async () => await begun() >= enough && slots.filter(({ isReady }) => isReady).length >= 2;
     const what = `${enough} attempts, before fault ${fault + 1} of seed ${seed}`;
-    await waitFor(goOn, { what, timeoutMs: 60_000, everyMs: 3 });
+    await waitFor(goOn, { what, everyMs: 3 });
     const victim = random.pick(slots.filter(({ isReady }) => isReady));
     const fate = random.below(4);
     if (fate === 0) {
@@ -181,7 +181,7 @@ export async function storm(kind: BackendName, { seed, faults, onFault }: StormO
   }
 
   const allReady = () => slots.every(({ isReady }) => isReady);
-  await waitFor(allReady, { what: "all processes to be ready", timeoutMs: 60_000 }).catch((error) => {
+  await waitFor(allReady, { what: "all processes to be ready" }).catch((error) => {
     const said = slots.filter(({ isReady }) => !isReady).map(({ process }) => process.stderr.slice(-10).join("\n"));
     throw new Error(`${error.message}; output of the unready processes:\n${said.join("\n\n")}`);
   });
@@ -192,12 +192,10 @@ export async function storm(kind: BackendName, { seed, faults, onFault }: StormO
     return owed + scheduled === 0;
   };
   // Ignore a timeout: the checker reports what is still owed.
-  await waitFor(nothingOwed, { what: "the backlog to drain", timeoutMs: 60_000, everyMs: 50 }).catch(() => {});
+  await waitFor(nothingOwed, { what: "the backlog to drain", everyMs: 50 }).catch(() => {});
   for (const { process } of relays) process.kill("SIGTERM");
-  // The driver may never settle a query on a cut connection, so allow for the storage's full deadline.
-  const shutdownTimeoutMs = DEADLINE_MS + 20_000;
   for (const { process } of relays) {
-    assert.deepEqual(await exitOf(process, shutdownTimeoutMs), { code: 0, signal: null });
+    assert.deepEqual(await exitOf(process), { code: 0, signal: null });
   }
 
   const account = await readState(outbox, beside, claimWindow);

@@ -193,7 +193,7 @@ export async function startBroker(variable: Broker, rabbitmqConfig = ""): Promis
     },
     async start() {
       shell = spawnShell();
-      await waitFor(isThere, { what: `${name} to start`, timeoutMs: 90_000, everyMs: 100 });
+      await waitFor(isThere, { what: `${name} to start`, everyMs: 100 });
     },
     async rabbitmqctl(...args) {
       const bin = dirname(program);

@@ -98,7 +98,7 @@ export async function startMysql(
     const { length } = readFileSync(logPath, "utf8");
     const log = (): string => readFileSync(logPath, "utf8").slice(length);
     shell.stdin.write(`${word}\n`);
-    await waitFor(() => until.test(log()), { what: `MySQL ${version} to ${what}`, timeoutMs: 90_000, everyMs: 25 })
+    await waitFor(() => until.test(log()), { what: `MySQL ${version} to ${what}`, everyMs: 25 })
       .catch((error: Error) => Promise.reject(new Error(`${error.message}; it wrote:\n${log()}`)));
     return log();
   }

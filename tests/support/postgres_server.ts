@@ -53,7 +53,7 @@ export function startStandby({ version, url }: PostgresServer): Promise<Postgres
 export async function switchOver(primary: PostgresServer, standby: PostgresServer): Promise<void> {
   const streaming = "do $$ begin assert exists (select from pg_stat_replication where state = 'streaming'); end $$";
   const isStreaming = () => primary.run("psql", "-Xc", streaming, primary.url).then(() => true, () => false);
-  await waitFor(isStreaming, { what: "the standby to stream", timeoutMs: 60_000, everyMs: 100 });
+  await waitFor(isStreaming, { what: "the standby to stream", everyMs: 100 });
   await primary.stop();
   await standby.promote();
   await primary.follow(standby);
@@ -99,14 +99,14 @@ async function startServer(
     const ready = () => readText(join(folder, "data/postmaster.pid")).split("\n")[7]?.trim() === "ready";
     // FATAL messages that reject clients during recovery are not startup failures.
     const refused = () => /FATAL: +(?! |the database system is)|PANIC|not found|cannot execute/.test(log());
-    await waitFor(() => ready() || refused(), { what: `Postgres ${version} to start`, timeoutMs: 60_000 });
+    await waitFor(() => ready() || refused(), { what: `Postgres ${version} to start` });
     if (!ready()) throw new Error(`Cannot start Postgres ${version} from ${binaries}:\n${log()}`);
   }
 
   async function stop(how: "fast" | "immediate" = "fast"): Promise<void> {
     const log = logFromNow();
     shell.stdin.write(`${how}\n`);
-    await waitFor(() => log().includes("holder: stopped"), { what: `Postgres ${version} to stop`, timeoutMs: 60_000 });
+    await waitFor(() => log().includes("holder: stopped"), { what: `Postgres ${version} to stop` });
   }
 
   async function follow(primary: PostgresServer): Promise<void> {

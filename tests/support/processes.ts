@@ -26,9 +26,6 @@ export function runtimePath(runtime: Runtime): string {
   );
 }
 
-/** Ends a wait for a process that hangs. Starting one can take many seconds on a busy machine. */
-export const PROCESS_TIMEOUT_MS = 50_000;
-
 export interface Exit {
   code: number | null;
   signal: string | null;
@@ -41,7 +38,7 @@ export interface StartedProcess extends AsyncDisposable {
   readonly stderr: readonly string[];
   readonly exited: Promise<Exit>;
   /** The first line of either stream that contains the text or matches; fails at once if the process ends before. */
-  line(pattern: string | RegExp, options?: { timeoutMs?: number }): Promise<string>;
+  line(pattern: string | RegExp): Promise<string>;
   kill(signal?: NodeJS.Signals): void;
   /** Writes to stdin and resolves once flushed. For long text, that means the process is reading. */
   write(text: string): Promise<void>;
@@ -102,11 +99,11 @@ export function startExecutable(path: string, options: Omit<StartOptions, "runti
     write: (text) => new Promise((resolve) => child.stdin.write(text, () => resolve())),
     endInput: () => void child.stdin.end(),
     closeStderr: () => void child.stderr.destroy(),
-    async line(pattern, { timeoutMs = PROCESS_TIMEOUT_MS } = {}) {
+    async line(pattern) {
       const found = () => all.find((line) => matches(line, pattern));
       const what = `a line with ${pattern} from ${[path, ...options.args ?? []].join(" ")}`;
       const seen = () => `it wrote:\n${all.join("\n")}`;
-      await waitFor(() => found() !== undefined || exit, { what, timeoutMs })
+      await waitFor(() => found() !== undefined || exit, { what })
         .catch((error: Error) => Promise.reject(new Error(`${error.message}; ${seen()}`)));
       const line = found();
       if (line === undefined) {

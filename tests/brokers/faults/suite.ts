@@ -113,7 +113,7 @@ export function faultSuite<C extends Clients>(
       const url = await service.url(afterwards, onHandled);
       await using proxy = await tcpProxy(url, fault.unplugs ? await freePort() : 0);
       const until = (what: string, condition: () => unknown) =>
-        waitFor(condition, { what, timeoutMs: 40_000, everyMs: 25 }).catch((error) => {
+        waitFor(condition, { what, everyMs: 25 }).catch((error) => {
           throw new Error(`${error.message}. The log has:\n${logs.lines("warning").join("\n")}`);
         });
       {

@@ -34,7 +34,7 @@ function openPlace({ address = shared, producer = {}, consumer = {} } = {}) {
 const workerOf = (subscription: Subscription) =>
   worker({ subscription: () => Promise.resolve(subscription) }, "search");
 const arrival = (one: { taken: unknown[] }, count: number) =>
-  waitFor(() => one.taken.length >= count, { what: `${count} messages`, timeoutMs: 60_000 });
+  waitFor(() => one.taken.length >= count, { what: `${count} messages` });
 
 // The cases mostly wait for group joins and the client's 30-second connect timeout, so they overlap.
 describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
@@ -66,7 +66,7 @@ describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
     await assert.rejects(send(place.broker, message(2)), isOutage);
     await cluster.set("up");
     await untilSent(place.broker, message(3));
-    await waitFor(() => one.bodies.includes(3), { what: "the message after the outage", timeoutMs: 60_000 });
+    await waitFor(() => one.bodies.includes(3), { what: "the message after the outage" });
   });
 
   it("uses a producer that the application connected, and says when it is unusable", async () => {
@@ -118,7 +118,6 @@ describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
     assert.deepEqual(one.bodies, ["x".repeat(3000)]);
     await waitFor(() => logs.everything.includes("kafkajs has no Snappy codec; register one"), {
       what: "the warning",
-      timeoutMs: 60_000,
     });
   });
 

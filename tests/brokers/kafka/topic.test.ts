@@ -141,7 +141,7 @@ describe("topics on the Kafka mock", () => {
     const messages = keys.map((key) => ({ key, value: "{}", headers: { tenant: key } }));
     await place.producer.connect();
     await place.producer.send({ topic: `${place.prefix}order.placed`, messages });
-    await waitFor(() => one.taken.length === 3, { what: "the messages", timeoutMs: 30_000 });
+    await waitFor(() => one.taken.length === 3, { what: "the messages" });
     assert.deepEqual(one.taken.map(({ key }) => key).sort(), ["base64:/g==", "base64:/w==", "base64:AAE="]);
     for (const { key, headers } of one.taken) assert.equal(headers.tenant, key);
   });
@@ -152,7 +152,7 @@ describe("topics on the Kafka mock", () => {
     await using other = await worker(place, "search", { concurrency: 4 });
     const all = upTo(300).map((n) => ({ n, key: `order-${n % 7}` }));
     await send(place.broker, ...all.map(({ n, key }) => message(n, { key })));
-    await waitFor(() => one.taken.length + other.taken.length >= all.length, { what: "all", timeoutMs: 30_000 });
+    await waitFor(() => one.taken.length + other.taken.length >= all.length, { what: "all" });
     for (const key of new Set(all.map(({ key }) => key))) {
       const had = [one, other].map(({ taken, bodies }) => bodies.filter((_, i) => taken[i]!.key === key));
       // Each partition goes to one worker.
@@ -284,7 +284,7 @@ describe("topics on the Kafka mock", () => {
     await send(place.broker, message("long"));
     await waitFor(() => begun === 1, { what: "the message" });
     const before = place.heartbeats;
-    await waitFor(() => place.heartbeats - before >= 6, { what: "six seconds of heartbeats", timeoutMs: 30_000 });
+    await waitFor(() => place.heartbeats - before >= 6, { what: "six seconds of heartbeats" });
     gate.resolve();
     await waitFor(() => one.taken.length === 1, { what: "the message" });
     await one.stop();
@@ -305,10 +305,10 @@ describe("topics on the Kafka mock", () => {
     await more();
     const comes = await worker(place, "search", { receive, concurrency: 4 });
     await more();
-    await waitFor(() => comes.taken.length > 0, { what: "the second worker's share", timeoutMs: 30_000 });
+    await waitFor(() => comes.taken.length > 0, { what: "the second worker's share" });
     await comes.stop();
     await more();
-    await waitFor(() => had.size === 150, { what: "all of it", timeoutMs: 30_000 });
+    await waitFor(() => had.size === 150, { what: "all of it" });
   });
 
   it("resumes publishing and consuming after a disconnect", async () => {
@@ -320,9 +320,8 @@ describe("topics on the Kafka mock", () => {
     // The client notices, and sends it over another.
     await waitFor(async () => (await Promise.allSettled([send(place.broker, message(2))]))[0]!.status === "fulfilled", {
       what: "the broker to be back",
-      timeoutMs: 30_000,
     });
-    await waitFor(() => one.bodies.includes(2), { what: "the second", timeoutMs: 30_000 });
+    await waitFor(() => one.bodies.includes(2), { what: "the second" });
   });
 
   it("reports an unavailable server on subscribe", async () => {

@@ -130,7 +130,7 @@ describe("consuming from NATS", () => {
     await waitFor(() => one.taken.length === 1, { what: "the first" });
     await (await place.manager()).consumers.delete(place.stream, "search_order_placed");
     await send(place.broker, message(2));
-    await waitFor(() => one.bodies.includes(2), { what: "the second", timeoutMs: 30_000 });
+    await waitFor(() => one.bodies.includes(2), { what: "the second" });
   });
 
   it("reports an existing consumer with different settings", async () => {

@@ -126,7 +126,7 @@ describe("NATS stream failures", () => {
     await waitFor(() => one.taken.length === 1, { what: "the first" });
     await (await place.manager()).streams.delete(place.stream);
     await untilSent(place.broker, message(2));
-    await waitFor(() => one.taken.length === 2, { what: "the second", timeoutMs: 30_000 });
+    await waitFor(() => one.taken.length === 2, { what: "the second" });
   });
 
   it("reports a subject owned by another stream", async () => {

@@ -277,10 +277,10 @@ describe("Redis topics", () => {
     await assert.rejects(send(broker, message(2)), BrokerUnavailable);
     proxy.heal();
     await waitFor(() => isSent(3), { what: "the broker to be back" });
-    await waitFor(() => one.bodies.includes(3), { what: "the third", timeoutMs: 30_000 });
+    await waitFor(() => one.bodies.includes(3), { what: "the third" });
     await place.client.del(place.stream);
     await send(place.broker, message(4));
-    await waitFor(() => one.bodies.includes(4), { what: "the fourth", timeoutMs: 30_000 });
+    await waitFor(() => one.bodies.includes(4), { what: "the fourth" });
   });
 
   it("an unhandled message does not block recovery from a read failure", async () => {

@@ -169,7 +169,7 @@ describe("a record of outboxes", () => {
 
     await eu.storage.migrate();
     await place(eu);
-    await waitFor(async () => (await outboxHealth(eu)).owed === 0, { what: "delivery in eu", timeoutMs: 50_000 });
+    await waitFor(async () => (await outboxHealth(eu)).owed === 0, { what: "delivery in eu" });
     assert.equal((await ask("/readyz")).status, "ready");
     stop.abort();
     assert.equal((await relay).succeeded, 2);

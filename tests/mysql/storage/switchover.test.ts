@@ -168,7 +168,7 @@ async function startApp(stack: AsyncDisposableStack, setup: typeof SETUPS[number
   });
 
   const eventually = (what: string, condition: () => unknown) =>
-    waitFor(condition, { what: `${setup}: ${what}`, timeoutMs: 60_000, everyMs: 250 });
+    waitFor(condition, { what: `${setup}: ${what}`, everyMs: 250 });
   const effects = (server: string, source: string) =>
     queryOnce(on(server), `select account, n, attempt from effects where source = '${source}' order by account, id`);
   return {

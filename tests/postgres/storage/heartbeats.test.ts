@@ -31,7 +31,6 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
       const count = async () => (await owner.storage.heartbeats!.read())!.length;
       await waitFor(async () => /could not write a heartbeat .*42501/.test(logs.everything) && await count() === 1, {
         what: "both relays to try a heartbeat",
-        timeoutMs: 40_000,
       });
       await restricted.transaction((tx) => fire(tx, order()));
       await waitFor(() => delivered === 1, { what: "the delivery" });

@@ -86,7 +86,7 @@ for (const [name, driver] of Object.entries(drivers)) {
         // It may still be recovering.
         const health = await storage.health().catch(() => null);
         return health?.owed === 0;
-      }, { what: "everything to be paid", timeoutMs: 30_000 });
+      }, { what: "everything to be paid" });
       const query = () => admin`select count(*)::int as all, count(distinct delivery)::int as once from effects`;
       const [effects] = await query().catch(query);
       const [settled] = await admin`select count(*)::int as all from owed.history`;

@@ -99,7 +99,7 @@ describe("control characters in users' text", () => {
       env: { DATABASE_URL: file.url, OWED_LOG: "info", COMMANDS: JSON.stringify(commands.map(([args]) => args)) },
       columns: 2000,
     });
-    await waitFor(() => terminal.shown.includes("[y/N]"), { what: "the prompt", timeoutMs: 60_000 });
+    await waitFor(() => terminal.shown.includes("[y/N]"), { what: "the prompt" });
     terminal.type("n\n");
     await terminal.exited;
     const outputs = terminal.shown.split(/^end\r\n/m);

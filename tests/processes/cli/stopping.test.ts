@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { deliverPending, fire, fireAll } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { temporaryFile } from "../../support/databases.ts";
-import { PROCESS_TIMEOUT_MS, startProcess } from "../../support/processes.ts";
+import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import { app } from "../../support/cli/command.ts";
@@ -33,7 +33,7 @@ it("a bulk change stops cleanly on the first signal and reports progress", async
     });
     void command.write(input);
     command.endInput();
-    await waitFor(isBegun, { what: `the first batch of ${args[0]}`, timeoutMs: PROCESS_TIMEOUT_MS });
+    await waitFor(isBegun, { what: `the first batch of ${args[0]}` });
     command.kill("SIGTERM");
     writeFileSync(resume.path, "");
     assert.deepEqual(await command.exited, { code: 0, signal: null });
@@ -80,7 +80,6 @@ it("a rate-limited requeue stops cleanly on the first signal and reports progres
   });
   await waitFor(async () => (await statuses()).includes("pending"), {
     what: "the first batch",
-    timeoutMs: PROCESS_TIMEOUT_MS,
   });
   command.kill("SIGTERM");
   assert.deepEqual(await command.exited, { code: 0, signal: null });

@@ -32,7 +32,7 @@ it("owed workers lists a relay and a busy consumer, and a killed relay becomes l
   const onReady = () => source.publish(message());
   const consuming = runConsumer(billing, source, { signal: stop.signal, concurrency: 2, onReady });
   try {
-    await waitFor(async () => (await listWorkers(outbox))!.length === 2, { what: "heartbeats", timeoutMs: 60_000 });
+    await waitFor(async () => (await listWorkers(outbox))!.length === 2, { what: "heartbeats" });
     const { workers } = JSON.parse((await relay(["workers"], { env })).stdout) as { workers: ListedWorker[] };
     assert.deepEqual(
       workers.map((

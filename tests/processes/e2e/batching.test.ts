@@ -44,7 +44,7 @@ for (const kind of kinds) {
         }
         const last = relay("deno");
         const settled = async () => (await storage.health()).owed === 0;
-        await waitFor(settled, { what: "nothing to be owed", timeoutMs: 90_000, everyMs: 100 });
+        await waitFor(settled, { what: "nothing to be owed", everyMs: 100 });
         frozen.kill("SIGCONT");
         // One relay may do all the work while the other starts, and cannot handle a signal yet.
         for (const one of [frozen, last]) await one.line("the relay is ready");

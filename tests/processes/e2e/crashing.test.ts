@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { PROCESS_TIMEOUT_MS } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
@@ -37,7 +36,7 @@ for (const kind of kinds) {
         await using relay = here.relay();
         let hasDied = false;
         relay.exited.then(() => hasDied = true);
-        await waitFor(() => hasDied || isDead(), { what: "a death", timeoutMs: PROCESS_TIMEOUT_MS, everyMs: 50 });
+        await waitFor(() => hasDied || isDead(), { what: "a death", everyMs: 50 });
         if (!hasDied) {
           relay.kill("SIGTERM");
           await exitOf(relay);

@@ -65,12 +65,12 @@ for (const kind of kinds) {
         await retryNow(outbox, { includeScheduled: true });
         return await paid((key) => !GONE.includes(key))();
       };
-      await waitFor(isDone, { what: "the new release to do what it can", timeoutMs: 120_000 });
+      await waitFor(isDone, { what: "the new release to do what it can" });
       const ended = [...await statuses()].filter((one) => !/ (succeeded|pending)$/.test(one));
       assert.deepEqual(ended, [], "What the new release does not know waits for the old one");
 
       await using drain = startRelay("old");
-      await waitFor(paid(() => true), { what: "the old release to do the rest", timeoutMs: 120_000 });
+      await waitFor(paid(() => true), { what: "the old release to do the rest" });
       for (const relay of [drain, newRelay]) {
         // A relay that is still starting cannot handle a signal.
         await relay.line("the relay is ready");

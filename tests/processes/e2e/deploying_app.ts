@@ -77,7 +77,7 @@ async function fireUntilTold(release: Release): Promise<void> {
     });
     if (n === 20) console.log("fired 20");
     // The test decides how long this release's relay is away.
-    await waitFor(async () => ended || await ownBacklog() < 20, { what: "little to be owed", timeoutMs: Infinity });
+    await waitFor(async () => ended || await ownBacklog() < 20, { what: "little to be owed", extraMs: Infinity });
   }
 }
 

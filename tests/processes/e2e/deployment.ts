@@ -1,13 +1,7 @@
 import { fireAll, type Outbox } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import {
-  type Exit,
-  PROCESS_TIMEOUT_MS,
-  type StartedProcess,
-  type StartOptions,
-  startProcess,
-} from "../../support/processes.ts";
+import { type Exit, type StartedProcess, type StartOptions, startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute, outbox as bind, Poison, Work } from "./app.ts";
 
@@ -34,7 +28,7 @@ export interface Deployment extends AsyncDisposable {
   /** The deliveries of a receiver. */
   rows(receiverKey: string): ReturnType<Outbox["storage"]["findDeliveries"]>;
   /** Waits until all deliveries of a receiver have this status. */
-  all(receiverKey: string, status: string, timeoutMs?: number): Promise<void>;
+  all(receiverKey: string, status: string): Promise<void>;
 }
 
 /** Uses the newest Postgres server; the storage tests cover version differences. */
@@ -76,14 +70,14 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
         : ["owed_deliveries", 1];
       await query(`update ${table} set leased_until = ${past} where leased_until is not null`);
     },
-    all: async (receiverKey, status, timeoutMs = PROCESS_TIMEOUT_MS) => {
+    all: async (receiverKey, status) => {
       let seen: string[] = [];
       const done = async () => {
         seen = (await rows(receiverKey)).map((row) => row.status);
         return seen.every((one) => one === status);
       };
       try {
-        await waitFor(done, { what: `${receiverKey} to be ${status}`, timeoutMs, everyMs: 50 });
+        await waitFor(done, { what: `${receiverKey} to be ${status}`, everyMs: 50 });
       } catch (error) {
         const counts = [...new Set(seen)].map((one) => `${seen.filter((other) => other === one).length} ${one}`);
         throw new Error(`Deliveries of ${receiverKey}: ${counts.join(", ")}`, { cause: error });
@@ -108,11 +102,11 @@ export function metricsAfter(url: string, receiverKey: string, successes: number
 }
 
 /** Waits for a relay to exit. On timeout, throws with its stderr. */
-export async function exitOf(relay: StartedProcess, timeoutMs = PROCESS_TIMEOUT_MS): Promise<Exit> {
+export async function exitOf(relay: StartedProcess): Promise<Exit> {
   let exit: Exit | undefined;
   relay.exited.then((ended) => exit = ended);
   try {
-    return await waitFor(() => exit, { what: "the relay to end", timeoutMs });
+    return await waitFor(() => exit, { what: "the relay to end" });
   } catch (error) {
     throw new Error(`The relay did not end; it wrote:\n${relay.stderr.slice(-20).join("\n")}`, { cause: error });
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { PROCESS_TIMEOUT_MS, startProcess } from "../../support/processes.ts";
+import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
@@ -21,10 +21,10 @@ for (const kind of kinds) {
         startProcess(script, { args: [`${from}`, `${to}`], env: { DATABASE_URL: here.url } });
       await using one = firer(0, 150);
       await using two = firer(150, 300);
-      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
+      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work" });
       stopped.kill("SIGTERM");
       assert.deepEqual(await exitOf(stopped), { code: 0, signal: null });
-      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work", timeoutMs: PROCESS_TIMEOUT_MS });
+      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work" });
       killed.kill("SIGKILL");
       for (const process of [one, two]) {
         await process.line("fired 150");

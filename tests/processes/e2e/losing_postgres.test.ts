@@ -18,8 +18,8 @@ it("a relay survives its Postgres backends being terminated under load", async (
         "where datname = current_database() and application_name = 'owed relay'",
     );
   }
-  await here.all("reserve", "succeeded", 30_000);
-  await here.all("mail", "succeeded", 30_000);
+  await here.all("reserve", "succeeded");
+  await here.all("mail", "succeeded");
   const effects = await here.query("select n from effects order by n");
   assert.deepEqual(effects.map(({ n }) => n), Array.from({ length: 200 }, (_, n) => n), "Each effect is there once");
   relay.kill("SIGTERM");

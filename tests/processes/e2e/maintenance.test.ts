@@ -161,7 +161,6 @@ async function startApp(url: string) {
   const probe = (body: RegExp) =>
     waitFor(async () => body.test(await (await health.request("/readyz")).text()), {
       what: `${body}`,
-      timeoutMs: 60_000,
       everyMs: 100,
     });
   return Object.assign(stack.move(), { stopDeposits, probe });
@@ -212,7 +211,7 @@ async function progress(url: string): Promise<void> {
 
 async function until(url: string, condition: string): Promise<void> {
   const holds = async () => (await query(url, `select where ${condition}`)).length > 0;
-  await waitFor(holds, { what: condition, timeoutMs: 90_000, everyMs: 200 });
+  await waitFor(holds, { what: condition, everyMs: 200 });
 }
 
 async function query(url: string, text: string): Promise<Record<string, unknown>[]> {

@@ -54,13 +54,13 @@ for (const kind of kinds) {
           if (others.reduce((sum, one) => sum + began(one), began(killed!)) >= KEYS * stepsPerKey) await fireRound();
           return false;
         };
-        await waitFor(allWork, { what: "each relay to have its part", timeoutMs: 60_000 });
+        await waitFor(allWork, { what: "each relay to have its part" });
         killed!.kill("SIGKILL");
         const done = async () => {
           const [row] = await query("select count(*) as done from steps");
           return Number(row!.done) === KEYS * stepsPerKey;
         };
-        await waitFor(done, { what: "every step to be taken", timeoutMs: 120_000, everyMs: 200 });
+        await waitFor(done, { what: "every step to be taken", everyMs: 200 });
         await waitFor(async () => (await storage.health()).owed === 0, { what: "nothing to be owed" });
         for (const one of others) one.kill("SIGTERM");
         for (const one of others) assert.deepEqual(await exitOf(one), { code: 0, signal: null });

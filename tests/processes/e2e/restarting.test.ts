@@ -17,7 +17,7 @@ it("two relays survive Postgres restarts under load without loss or duplication"
   await using one = here.relay({ env });
   await using two = here.relay({ env });
   const relays = [one, two];
-  await Promise.all(relays.map((relay) => relay.line("the relay is ready", { timeoutMs: 30_000 })));
+  await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
 
   const committed: number[] = [];
   const perhaps: number[] = [];
@@ -40,17 +40,17 @@ it("two relays survive Postgres restarts under load without loss or duplication"
   const began = performance.now();
   for (const how of ["immediate", "fast", "immediate"] as const) {
     const before = runs(...relays).length;
-    await waitFor(() => runs(...relays).length > before + 30, { what: "work", timeoutMs: 30_000 });
+    await waitFor(() => runs(...relays).length > before + 30, { what: "work" });
     await server.stop(how);
     await server.start();
   }
   const before = runs(...relays).length;
-  await waitFor(() => runs(...relays).length > before + 30, { what: "work after the last restart", timeoutMs: 30_000 });
+  await waitFor(() => runs(...relays).length > before + 30, { what: "work after the last restart" });
   firing = false;
   await load;
   for (const receiver of ["reserve", "mail"]) {
-    const paid = () => here.all(receiver, "succeeded", 20_000).then(() => true, () => false);
-    await waitFor(paid, { what: `${receiver} to be paid`, timeoutMs: 60_000 });
+    const paid = () => here.all(receiver, "succeeded").then(() => true, () => false);
+    await waitFor(paid, { what: `${receiver} to be paid` });
   }
   const seconds = (performance.now() - began) / 1000;
   for (const relay of relays) {

@@ -4,7 +4,7 @@ import postgres from "postgres";
 import { fire, outboxHealth } from "../../../mod.ts";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres } from "../../support/postgres_server.ts";
-import { PROCESS_TIMEOUT_MS, startProcess } from "../../support/processes.ts";
+import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { make, Placed } from "./several_app.ts";
 
@@ -30,7 +30,7 @@ async function openShard(name: string, cleanup: AsyncDisposableStack) {
       }),
     async expectAllHandledOnce(): Promise<void> {
       const isDrained = () => outboxHealth(outbox).then(({ owed }) => owed === 0, () => false);
-      await waitFor(isDrained, { what: `${name} to be drained`, timeoutMs: PROCESS_TIMEOUT_MS, everyMs: 100 });
+      await waitFor(isDrained, { what: `${name} to be drained`, everyMs: 100 });
       const rows = await connect()`select id, outbox from handled order by id`;
       assert.deepEqual([...rows], Array.from({ length: fired }, (_, id) => ({ id, outbox: name })));
     },
@@ -53,7 +53,7 @@ it("two relays serve three Postgres servers while one is killed and restarted", 
   await sql.unsafe("begin; lock table handled");
   await b.place();
   const isBlocked = async () => (await sql`select from pg_locks where not granted`).length > 0;
-  await waitFor(isBlocked, { what: "a delivery to be running", timeoutMs: PROCESS_TIMEOUT_MS });
+  await waitFor(isBlocked, { what: "a delivery to be running" });
   await b.server.stop("immediate");
 
   const second = startRelay();
@@ -62,7 +62,7 @@ it("two relays serve three Postgres servers while one is killed and restarted", 
   for (const shard of [a, c]) await shard.place().then(shard.expectAllHandledOnce);
   const url = /http:\/\/127\.0\.0\.1:\d+/.exec(await second.line("probes and metrics at"))![0];
   const isDegraded = async () => (await (await fetch(`${url}/readyz`)).json()).status === "degraded";
-  await waitFor(isDegraded, { what: "a degraded relay", timeoutMs: PROCESS_TIMEOUT_MS, everyMs: 100 });
+  await waitFor(isDegraded, { what: "a degraded relay", everyMs: 100 });
 
   await b.server.start();
   await b.expectAllHandledOnce();

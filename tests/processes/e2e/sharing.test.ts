@@ -19,8 +19,8 @@ async function share(kind: Kind, runtimes: readonly [Runtime, Runtime]): Promise
     pieces += 50;
     return false;
   }, { what: "each relay to do a part" });
-  await here.all("reserve", "succeeded", 30_000);
-  await here.all("mail", "succeeded", 30_000);
+  await here.all("reserve", "succeeded");
+  await here.all("mail", "succeeded");
   for (const relay of [one, two]) relay.kill("SIGTERM");
   for (const relay of [one, two]) assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
 

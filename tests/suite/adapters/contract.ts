@@ -323,7 +323,7 @@ export function ormContract(name: OrmName): void {
       await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
       {
         await using worker = startProcess(new URL("./hanging_worker.ts", import.meta.url), { args: [name, url] });
-        await worker.line("written", { timeoutMs: 60_000 });
+        await worker.line("written");
       }
       assert.deepEqual(await orders(), []);
       await query(`update ${owed}deliveries set leased_until = claimed_at`);

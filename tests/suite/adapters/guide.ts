@@ -68,7 +68,7 @@ export function ormGuide(): void {
       assert.deepEqual(await storage.pendingMigrations(), []);
 
       await using server = startProcess("server.ts", { cwd, env: { DATABASE_URL: url, PORT: "0" } });
-      const origin = (await server.line("Listening", { timeoutMs: 60_000 })).split(" ").at(-1);
+      const origin = (await server.line("Listening")).split(" ").at(-1);
       for (const [cents, status] of [[4200, 201], [-1, 400], [800, 201]]) {
         const body = JSON.stringify({ email: "buyer@example.com", cents });
         assert.equal((await fetch(`${origin}/orders`, { method: "POST", body })).status, status);

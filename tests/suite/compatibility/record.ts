@@ -159,7 +159,7 @@ async function captureHeartbeats(): Promise<{ worker: string; report: string }[]
     runConsumer(app.billing(outbox), inProcessBroker(), { signal: stop.signal, workerId: "old-consumer" }),
   ]);
   const read = async () => (await outbox.storage.heartbeats!.read())!;
-  await waitFor(async () => (await read()).length === 2, { what: "two heartbeats", timeoutMs: 60_000 });
+  await waitFor(async () => (await read()).length === 2, { what: "two heartbeats" });
   const records = await read();
   stop.abort();
   await running;

@@ -288,7 +288,7 @@ class Workers<S extends Site> implements AsyncDisposable {
   }
 
   async until(what: string | (() => string), condition: () => unknown): Promise<void> {
-    await waitFor(condition, { what: "", timeoutMs: 20_000, everyMs: 50 }).catch((cause) => {
+    await waitFor(condition, { what: "", everyMs: 50 }).catch((cause) => {
       throw new Error(`${this.name}: gave up waiting for ${typeof what === "string" ? what : what()}`, { cause });
     });
   }

@@ -277,7 +277,7 @@ export function outageSuite(driver: Driver): void {
       given.proxy.heal();
     }
     await load();
-    await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid", timeoutMs: 120_000 });
+    await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid" });
     given.stop.abort();
     await relay;
     await aside.close();

@@ -37,7 +37,6 @@ async function limitedRole(stack: AsyncDisposableStack, limit: number) {
         async () => await count(`${schema}.every_delivery where status = 'succeeded' and attempts = 1`) === expected,
         {
           what: `${expected} successes`,
-          timeoutMs: 30_000,
         },
       ),
   };

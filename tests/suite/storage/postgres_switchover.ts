@@ -266,7 +266,7 @@ async function query(url: string, text: string): Promise<unknown[]> {
 }
 
 function eventually(what: string, condition: () => Promise<unknown>): Promise<unknown> {
-  return waitFor(condition, { what, timeoutMs: 30_000, everyMs: 250 });
+  return waitFor(condition, { what, everyMs: 250 });
 }
 
 function isDriversReadOnlyError({ code, errno }: { code?: unknown; errno?: unknown }): boolean {

@@ -45,7 +45,7 @@ export function commandHost(env: Record<string, string>): CommandHost {
     count += 1;
     // Some runtimes end a line at U+2028.
     await host.write(`${escapeControls(JSON.stringify(args))}\n`);
-    await host.line(`end ${count} of the output`, { timeoutMs: 60_000 });
+    await host.line(`end ${count} of the output`);
     const end = await host.line(`end ${count} of the talk`);
     return {
       code: Number(end.split(": ")[1]),

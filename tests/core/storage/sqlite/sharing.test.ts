@@ -19,7 +19,7 @@ describe("libSQL: several processes on one file", () => {
     }
     const claimed: string[][] = [];
     for (const process of [one, other]) {
-      const line = await process.line("claimed ", { timeoutMs: 60_000 });
+      const line = await process.line("claimed ");
       claimed.push(JSON.parse(line.slice("claimed ".length)));
       assert.deepEqual(process.stdout.filter((each) => each.startsWith("answered")), []);
     }
@@ -36,7 +36,7 @@ describe("libSQL: several processes on one file", () => {
     const script = new URL("./migrator.ts", import.meta.url);
     await using processes = new AsyncDisposableStack();
     const started = range(10).map(() => processes.use(startProcess(script, { args: [given.file.url] })));
-    const lines = await Promise.all(started.map((each) => each.line("applied ", { timeoutMs: 60_000 })));
+    const lines = await Promise.all(started.map((each) => each.line("applied ")));
     assert.deepEqual(lines.sort(), [
       ...range(9).map(() => "applied 0"),
       `applied ${given.storage().migrations.length}`,

@@ -262,7 +262,7 @@ describe("sqlIntake", () => {
     await using _first = start();
     await using _second = start();
     const isDone = async () => (await sql.unsafe(`table ${schema}.deliveries`)).length === 0;
-    await waitFor(isDone, { what: "all deliveries", timeoutMs: 45_000 });
+    await waitFor(isDone, { what: "all deliveries" });
     const rows = await sql.unsafe(`select array_agg(step order by n) as steps from ${schema}.seen group by id`);
     assert.deepEqual(rows.map(({ steps }) => steps), Array(5).fill([0, 1, 2, 3, 4, 5]));
   });
