@@ -1,25 +1,34 @@
-const endingWith = (length: number, last: unknown): unknown[] => [...Array(length - 1).fill(null), last];
-
-const PRUNE_ARMS = ["succeeded", "settled", "own", "ordinary"];
-
-/** Arguments for the statement builders that take something other than sizes. */
-const SAMPLE_ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
-  appendOne: [{ given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false }],
-  recentTargets: endingWith(3, 1),
-  settleMessage: endingWith(4, "dead"),
-};
+/** Lists the SQL of a backend's whole set of statements, for tests whose subject is every statement. */
+import assert from "node:assert/strict";
 
 /**
- * The SQL texts of one member of a backend's statements, each with its name. A member may be a list, or an object with a
- * text for each kind; of a function, which makes the text for its arguments, an example is returned.
+ * The builders that take something other than sizes, with a value for each of their variants. A builder gets that value
+ * for all its parameters, so their order does not matter here.
  */
-export function textsOf(name: string, made: unknown): [name: string, text: string][] {
-  if (typeof made === "string") return [[name, made]];
-  if (typeof made === "function" && name === "prunable") {
-    return PRUNE_ARMS.flatMap((arm) => textsOf(`${name}.${arm}`, made(...endingWith(7, arm))));
+const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
+  appendOne: { "": { given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false } },
+  prunable: { ".succeeded": "succeeded", ".settled": "settled", ".own": "own", ".ordinary": "ordinary" },
+  settleMessage: { "": "dead" },
+};
+
+type NamedText = [name: string, text: string];
+
+/** The SQL texts of a set of statements, each with its name. Of a builder, examples are returned. */
+export function allTextsOf(statements: object): NamedText[] {
+  return Object.entries(statements).flatMap(([name, member]) => textsOf(name, member));
+}
+
+/** A member is a text, a statement, a builder, or a list or record of these. */
+function textsOf(name: string, member: unknown): NamedText[] {
+  if (typeof member === "string") {
+    assert.doesNotMatch(member, /\bundefined\b|\bNaN\b/, `Cannot build ${name} from sizes: list it in VARIANTS`);
+    return [[name, member]];
   }
-  if (typeof made === "function") return textsOf(name, made(...SAMPLE_ARGUMENTS[name] ?? [1, 1]));
-  const { text, ...more } = made as { text?: string };
-  if (text !== undefined) return [[name, text]];
+  if (typeof member === "function") {
+    return Object.entries(VARIANTS[name] ?? { "": 1 })
+      .flatMap(([suffix, value]) => textsOf(name + suffix, member(...Array(member.length).fill(value))));
+  }
+  const { text, ...more } = member as { text?: string };
+  if (text !== undefined) return textsOf(name, text);
   return Object.entries(more).flatMap(([kind, one]) => textsOf(`${name}.${kind}`, one));
 }

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
-import { sentToPostgres } from "../../support/sent_statements.ts";
-import { textsOf } from "../../support/statement_texts.ts";
+import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
+import { allTextsOf } from "../../support/statement_texts.ts";
 
 /** The default `jit_above_cost`. A costlier plan is compiled on every execution, taking 50 ms or more. */
 const COMPILED_ABOVE = 100_000;
@@ -14,27 +15,32 @@ for (const { version, url } of postgresUrls()) {
     await using place = await freshSchema(url);
     const { schema, sql } = place;
     await postgresStorage(sql, { schema }).migrate();
-    const { claimOrdered, handOver, nextDueInOrder, endStalled } = statementsOf(schema);
+    await sql.unsafe(`insert into ${schema}.ordered_turns select 'r' || n, 0 from generate_series(0, 9) n`);
     const keys = Array.from({ length: 10 }, (_, n) => `r${n}`);
-    const receivers = JSON.stringify(keys.map((k) => ({ k, b: true, h: ["k5"] })));
-    const leases = JSON.stringify(Object.fromEntries(keys.map((key) => [key, 60_000])));
-    const looks = {
-      claimOrdered: { ...claimOrdered, values: [receivers, "w", 100, null, leases, 128, "false", "8000000"] },
-      handOver: { ...handOver, values: ["[]", "w", JSON.stringify(keys), null, leases, "8000000"] },
-      nextDueInOrder: { ...nextDueInOrder, values: [receivers, 1024, 64, null] },
-      endStalled: { ...endStalled, values: [leases] },
-      nextDue: await sentToPostgres(url, schema, (storage) => storage.nextDue(keys)),
-      strangers: await sentToPostgres(url, schema, (storage) => storage.strangers([], 1000)),
-      health: await sentToPostgres(url, schema, (storage) => storage.health()),
+    const receivers = keys.map((key) => ({ key, leaseMs: 60_000, blocksOnDead: true, keys: ["k5"] }));
+    const successes = keys.map((_, n) => ({
+      fence: { id: `${n + 1}`, claimedBy: "w", claimedAt: 1n },
+      settlement: succeeded,
+    }));
+    const claim = { worker: "w", receivers, maxBytes: 8_000_000, now: undefined };
+    const polls: Record<string, StorageCall> = {
+      claimOrdered: (storage) => storage.claimOrdered({ ...claim, limit: 100, window: 128 }),
+      handOver: (storage) => storage.handOver({ ...claim, successes }),
+      nextDueInOrder: (storage) => storage.nextDueInOrder(receivers),
+      endStalled: (storage) => storage.endStalled(Object.fromEntries(keys.map((key) => [key, 60_000]))),
+      nextDue: (storage) => storage.nextDue(keys),
+      strangers: (storage) => storage.strangers([], 1000),
+      health: (storage) => storage.health(),
     };
     const costs = async () => {
-      const dear: string[] = [];
-      for (const [name, { text, values }] of Object.entries(looks)) {
-        const [row] = await sql.unsafe(`explain (format json) ${text}`, [...values]);
+      const compiled: string[] = [];
+      for (const [name, poll] of Object.entries(polls)) {
+        const { text, values } = await dryRun(url, schema, poll);
+        const [row] = await sql.unsafe(`explain (format json) ${text}`, values);
         const cost = row!["QUERY PLAN"][0].Plan["Total Cost"];
-        if (cost >= COMPILED_ABOVE) dear.push(`${name}: ${cost}`);
+        if (cost >= COMPILED_ABOVE) compiled.push(`${name}: ${cost}`);
       }
-      return dear;
+      return compiled;
     };
     assert.deepEqual(await costs(), [], "on a new schema");
     await sql.unsafe(`
@@ -48,8 +54,7 @@ for (const { version, url } of postgresUrls()) {
     await using place = await freshSchema(url);
     const { schema, sql } = place;
     await postgresStorage(sql, { schema }).migrate();
-    const { createMigrations: _, ...statements } = statementsOf(schema);
-    const texts = Object.entries(statements).flatMap(([name, made]) => textsOf(name, made));
+    const texts = allTextsOf(statementsOf(schema)).filter(([, text]) => !/^\s*create /.test(text));
     // A generic plan needs no sample values.
     const compiled = () =>
       sql.begin(async (tx) => {

@@ -3,9 +3,9 @@ import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import type { StorageOperations } from "../../../src/storage/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
-import { type SentToPostgres, sentToPostgres } from "../../support/sent_statements.ts";
+import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
+import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";
+import { isolatedSchema } from "./given.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -29,20 +29,18 @@ for (const { version, url } of postgresUrls()) {
   describe(`query plans of operator commands, Postgres ${version}`, () => {
     let place: FreshSchema;
     let sql: Sql;
-    let statements: Statements;
     let ids: string[];
 
     before(async () => {
-      place = await freshSchema(url);
+      place = await isolatedSchema(url);
       await postgresStorage(place.sql, { schema: place.schema }).migrate();
-      statements = statementsOf(place.schema);
-      sql = postgres(url, { max: 1, onnotice: () => {} });
+      sql = postgres(place.url, { max: 1, onnotice: () => {} });
       const { schema } = place;
       // Autovacuum would add statistics in the middle of the tests that have none.
       for (const table of ["events", "deliveries"]) {
         await sql.unsafe(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
       }
-      // Another test's open transaction would make VACUUM keep the migration's deleted padding rows.
+      // Removes the migration's deleted padding rows.
       await sql.unsafe(`truncate ${schema}.deliveries`);
       // 30,000 dead rows of three receivers, as many of another end, and 20,000 that are owed.
       await sql.unsafe(`
@@ -63,7 +61,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     const sent = (call: (operations: StorageOperations) => Promise<unknown>): Promise<SentToPostgres> =>
-      sentToPostgres(url, place.schema, ({ operations }) => call(operations));
+      dryRun(place.url, place.schema, ({ operations }) => call(operations));
 
     /** Returns the delivery rows a statement reads and the indexes it uses, without changing data. */
     async function read({ text, values }: SentToPostgres) {
@@ -123,22 +121,29 @@ for (const { version, url } of postgresUrls()) {
 
       it(`requeue, retry and cancel read only the given rows, ${when}`, async () => {
         await sql.unsafe(CLIENT);
-        const given = JSON.stringify(ids);
-        const events = await sql.unsafe(`select id::text from ${place.schema}.events`);
-        const locked = JSON.stringify(events.map((row) => row.id));
-        const eventIds = events.slice(0, 50).map((row) => row.id);
-        const retried = JSON.stringify(ids.map((i) => ({ i, at: "2030-01-01Z" })));
+        const events = await sql.unsafe(`select id::text as id from ${place.schema}.events limit 50`);
+        const eventIds = events.map((row) => row.id);
+        // The dry runs must write nothing: a bitmap scan also counts the index entries of rows that were rolled back.
+        await sql.unsafe(`
+          create function ${place.schema}.skip() returns trigger language plpgsql as 'begin return null; end';
+          create trigger skip before update on ${place.schema}.deliveries
+            for each row execute function ${place.schema}.skip()`);
+        const requeue = await dryRunAll(place.url, place.schema, ({ operations }) => operations.requeue(ids));
+        assert.equal(requeue.length, 2);
+        const retried = ids.map((id) => ({ id, availableAt: FAR_FUTURE }));
         const expected: [SentToPostgres, string[]][] = [
-          [{ ...statements.lockDead, values: [given] }, ["deliveries_pkey", "events_pkey"]],
-          [{ ...statements.requeue, values: [given, null, locked] }, ["deliveries_pkey"]],
-          [{ ...statements.retry, values: [retried, null] }, ["deliveries_pkey"]],
-          [{ ...statements.cancelOwed, values: [given, null, "why", null] }, ["deliveries_pkey"]],
+          // It locks the events before it updates their deliveries.
+          [requeue[0]!, ["deliveries_pkey", "events_pkey"]],
+          [requeue[1]!, ["deliveries_pkey"]],
+          [await sent((on) => on.retry!(retried)), ["deliveries_pkey"]],
+          [await sent((on) => on.cancel(ids, "why")), ["deliveries_pkey"]],
           [await sent((on) => on.retryable!({ deliveryIds: ids, includeScheduled: true, limit: 500 })), [
             "deliveries_pkey",
           ]],
           [await sent((on) => on.cancellable({ deliveryIds: ids, limit: 1000 })), ["deliveries_pkey"]],
           [await sent((on) => on.cancellable({ eventIds, limit: 1000 })), ["deliveries_event"]],
         ];
+        await sql.unsafe(`drop function ${place.schema}.skip cascade`);
         for (const [statement, by] of expected) {
           const { indexes, count } = await read(statement);
           assert.deepEqual(indexes, by, statement.text);

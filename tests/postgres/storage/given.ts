@@ -1,6 +1,13 @@
+import { randomUUID } from "node:crypto";
 import { Pool } from "pg";
-import type { Row, Sql, TransactionSql } from "postgres";
+import postgres, { type Row, type Sql, type TransactionSql } from "postgres";
+import type { Connections } from "../../../src/storage/postgres/connection/connections.ts";
+import { listen, type ListenTimes } from "../../../src/storage/postgres/connection/listen.ts";
+import { channelOf } from "../../../src/storage/postgres/identifiers.ts";
+import { migrationsOf, type Step } from "../../../src/storage/postgres/migrations/migrations.ts";
+import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { ClaimedDelivery, NewEvent } from "../../../src/storage/records.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { aDelivery, anEvent, range } from "../../suite/storage/samples.ts";
@@ -10,6 +17,38 @@ import { postgresJsVersions } from "../../support/postgresjs.ts";
 /** The drivers by name. */
 export const drivers = ["postgres.js 3", "postgres.js 4", "pg"] as const;
 export type DriverName = typeof drivers[number];
+
+/**
+ * An empty schema in a database of its own on the given server. There, other tests' snapshots neither keep dead rows
+ * from being removed nor keep pages from being marked all-visible. Connect with the `url` of the result.
+ */
+export async function isolatedSchema(serverUrl: string): Promise<FreshSchema> {
+  await using stack = new AsyncDisposableStack();
+  const server = stack.adopt(postgres(serverUrl, { max: 1, onnotice: () => {} }), (sql) => sql.end());
+  const name = `owed_test_${randomUUID().slice(0, 8)}`;
+  await server.unsafe(`create database ${name}`);
+  stack.defer(async () => void await server.unsafe(`drop database ${name} with (force)`));
+  const url = new URL(serverUrl);
+  url.pathname = `/${name}`;
+  const place = stack.use(await freshSchema(url.href));
+  const cleanup = stack.move();
+  return { ...place, [Symbol.asyncDispose]: () => cleanup.disposeAsync() };
+}
+
+/** A storage's migrator, with what no storage option sets: the lock timeout, and further migrations. */
+export function migratorOf(schema: string, lockTimeoutMs?: number, more: readonly Step[] = []): Migrator {
+  return new Migrator(schema, statementsOf(schema), lockTimeoutMs, [...migrationsOf(schema), ...more]);
+}
+
+/** `Storage.listen`, with what no storage option sets: the timings, and the channel. */
+export function listenTo(
+  connections: Connections<unknown>,
+  schema: string,
+  onWake: () => void,
+  { signal, times, channel = channelOf(schema) }: { signal: AbortSignal; times: ListenTimes; channel?: string },
+): Promise<void> {
+  return listen(connections, statementsOf(schema), channel, onWake, signal, times);
+}
 
 /** A migrated schema with a table of notes, and a storage on a client of the user's own. */
 export class GivenSchema implements AsyncDisposable {
@@ -29,7 +68,15 @@ export class GivenSchema implements AsyncDisposable {
   }
 
   static async migrated(url: string, driver: DriverName, max = 4): Promise<GivenSchema> {
-    const given = new GivenSchema(await freshSchema(url), driver, max);
+    return await GivenSchema.#migrate(new GivenSchema(await freshSchema(url), driver, max));
+  }
+
+  /** Like `migrated`, in a database of its own; see `isolatedSchema`. */
+  static async isolated(url: string, driver: DriverName): Promise<GivenSchema> {
+    return await GivenSchema.#migrate(new GivenSchema(await isolatedSchema(url), driver, 4));
+  }
+
+  static async #migrate(given: GivenSchema): Promise<GivenSchema> {
     await given.storage.migrate();
     await given.query(`create table ${given.table("notes")} (note text)`);
     return given;

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Parameter, Statement } from "../../../src/storage/postgres/drivers/client.ts";
-import { stamp } from "../../../src/storage/postgres/rows.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -49,16 +48,22 @@ for (const { version, url } of postgresUrls()) {
               ${keyOf}, 1, case when ${wait} then now() + interval '1 hour' else now() - interval '${age}' end, now()
             from generate_series(1, 100000) n;
           insert into ${schema}.ordered_turns values ('r', 0)`);
-        const { claimOrdered, handOver, nextDueInOrder } = statementsOf(schema);
-        const receivers = JSON.stringify([{ k: "r", b: true, h: ["k5"] }]);
-        const claim = [receivers, "w", 100, null, '{"r":60000}', 128, "false", "8000000"];
+        const receiver = { key: "r", leaseMs: 60_000, blocksOnDead: true };
+        const claim = {
+          worker: "w",
+          receivers: [{ ...receiver, keys: ["k5"] }],
+          limit: 100,
+          window: 128,
+          maxBytes: 8_000_000,
+        };
         const options = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
         const relay = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
         try {
-          const checkPlan = async (statement: Statement, values: readonly Parameter[]): Promise<void> => {
+          const checkPlan = async (name: string, call: StorageCall): Promise<void> => {
+            const { text, values } = await dryRun(url, schema, call);
             let rows: postgres.Row[] = [];
             await relay.begin(async (tx) => {
-              rows = await tx.unsafe(`explain (analyze, timing off, format json) ${statement.text}`, [...values]);
+              rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
               await tx.unsafe("rollback and chain");
             });
             const [plan] = rows[0]!["QUERY PLAN"] as [{ Plan: Node; "Execution Time": number }];
@@ -71,19 +76,19 @@ for (const { version, url } of postgresUrls()) {
               read += ((scan["Actual Rows"] ?? 0) + (scan["Rows Removed by Filter"] ?? 0)) *
                 (scan["Actual Loops"] ?? 1);
             }
-            assert.ok(read < reads, `${statement.name} read ${read} rows of 100,000`);
+            assert.ok(read < reads, `${name} read ${read} rows of 100,000`);
           };
-          await checkPlan(claimOrdered, claim);
-          await checkPlan(nextDueInOrder, [receivers, 1024, 64, null]);
-          const claimed = await storage.claimOrdered({
-            worker: "w",
-            receivers: [{ key: "r", leaseMs: 60_000, blocksOnDead: true }],
-            limit: 100,
-            window: 128,
-          });
-          assert.equal(claimed.rows.length, heads);
-          const successes = claimed.rows.map(({ fence }, n) => ({ n, i: fence.id, c: stamp(fence.claimedAt) }));
-          await checkPlan(handOver, [JSON.stringify(successes), "w", '["r"]', null, '{"r":60000}', "8000000"]);
+          await checkPlan("claimOrdered", (storage) => storage.claimOrdered(claim));
+          await checkPlan("nextDueInOrder", (storage) => storage.nextDueInOrder([receiver]));
+          const { rows } = await storage.claimOrdered({ ...claim, receivers: [receiver] });
+          assert.equal(rows.length, heads);
+          const successes = rows.map(({ fence }) => ({ fence, settlement: succeeded }));
+          const held = await sql.unsafe(`select order_key from ${schema}.deliveries where claimed_by = 'w'`);
+          const receivers = [{ ...receiver, keys: held.map((row) => String(row.order_key)) }];
+          await checkPlan(
+            "handOver",
+            (storage) => storage.handOver({ ...claim, receivers, successes, now: undefined }),
+          );
         } finally {
           await relay.end({ timeout: 1 });
         }

@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import type { ClaimRequest } from "../../../src/storage/storage.ts";
+import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";
+import { isolatedSchema } from "./given.ts";
 
 const RELAY = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
 
@@ -39,26 +42,29 @@ function rowsRead(nodes: readonly Node[]): number {
   );
 }
 
+/** The statement of a claim for the receivers `r0`, `r1` and so on. */
+function claimIn(
+  { url, schema }: FreshSchema,
+  count: number,
+  fields: Partial<ClaimRequest> = {},
+): Promise<SentToPostgres> {
+  const receivers = range(count).map((n) => ({ key: `r${n}`, leaseMs: 60_000 }));
+  return dryRun(
+    url,
+    schema,
+    (storage) => storage.claim({ worker: "w", receivers, limit: 100, maxBytes: 8_000_000, ...fields }),
+  );
+}
+
 for (const { version, url } of postgresUrls()) {
   describe(`the plans on large tables, Postgres ${version}`, () => {
     let place: FreshSchema;
-    let statements: Statements;
     const receivers = Array.from({ length: 10 }, (_, index) => `r${index}`);
-    const parameters = (keys: readonly string[]): (string | number | null)[] => [
-      JSON.stringify(keys.map((k) => ({ k }))),
-      "w",
-      100,
-      null,
-      JSON.stringify(Object.fromEntries(keys.map((k) => [k, 60_000]))),
-      0,
-      "8000000",
-    ];
 
     before(async () => {
       place = await freshSchema(url);
       const storage = postgresStorage(place.sql, { schema: place.schema });
       await storage.migrate();
-      statements = statementsOf(place.schema);
       // Analyze with nothing owed, then add 100,000 rows of another lane ahead of 1,000 of this one.
       const { schema, sql } = place;
       await sql.unsafe(`analyze ${schema}.deliveries`);
@@ -77,7 +83,7 @@ for (const { version, url } of postgresUrls()) {
     });
     after(() => place[Symbol.asyncDispose]());
 
-    async function explained(sql: Sql, text: string, values: (string | number | null)[]): Promise<Node[]> {
+    async function explained(sql: Sql, { text, values }: SentToPostgres): Promise<Node[]> {
       let rows: postgres.Row[] = [];
       await sql.begin(async (tx) => {
         rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
@@ -88,7 +94,7 @@ for (const { version, url } of postgresUrls()) {
     }
 
     it("stops measuring payloads at the byte limit", async () => {
-      const nodes = await explained(place.sql, statements.claimOfOne(128).text, parameters(["r0"]).with(-1, "10"));
+      const nodes = await explained(place.sql, await claimIn(place, 1, { maxBytes: 10 }));
       assert.equal(nodes[0]?.["Actual Rows"], 5);
       for (const scan of scansOf(nodes)) assert.ok(scan["Actual Loops"]! < 10, JSON.stringify(scan));
     });
@@ -100,8 +106,7 @@ for (const { version, url } of postgresUrls()) {
       await sql.unsafe(`
         insert into ${schema}.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since)
           select gen_random_uuid(), 'r' || n % 300, 1, now(), now() from generate_series(1, 15000) n`);
-      const keys = Array.from({ length: 300 }, (_, index) => `r${index}`);
-      const nodes = await explained(sql, statementsOf(schema).claimOfMany(1024).text, parameters(keys).with(2, 1000));
+      const nodes = await explained(sql, await claimIn(given, 300, { limit: 1000 }));
       assert.equal(nodes[0]?.["Actual Rows"], 1000);
       const read = rowsRead(nodes.filter((node) => node["Index Name"] === "deliveries_owed"));
       assert.ok(read >= 1_000 && read < 2_000, `it read ${read} rows for 1,000`);
@@ -113,13 +118,7 @@ for (const { version, url } of postgresUrls()) {
         it(`reads few rows, only through partial indexes: ${count} receivers, ${name}`, async () => {
           const sql = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
           try {
-            const keys = Array.from({ length: count }, (_, index) => `r${index}`);
-            const statement = count === 1
-              ? statements.claimOfOne(128)
-              : count === 10
-              ? statements.claim(10, 512)
-              : statements.claimOfMany(128);
-            const nodes = await explained(sql, statement.text, parameters(keys));
+            const nodes = await explained(sql, await claimIn(place, count));
             for (const scan of scansOf(nodes)) {
               // Locked rows are updated by tuple id.
               if (scan["Node Type"] === "Tid Scan") continue;
@@ -143,8 +142,10 @@ for (const { version, url } of postgresUrls()) {
           const { schema } = place;
           const [row] = await sql.unsafe(`
             update ${schema}.deliveries set claimed_by = 'w', claimed_at = '2030-01-01Z', leased_until = '2030-01-01Z'
-            where id = (select max(id) from ${schema}.deliveries) returning id::text`);
-          const nodes = await explained(sql, statements.take.text, [row!.id, "w", "2030-01-01Z", "task", 1, null]);
+            where id = (select max(id) from ${schema}.deliveries) returning id::text as id`);
+          const fence = { id: row!.id, claimedBy: "w", claimedAt: BigInt(Date.UTC(2030, 0)) * 1000n };
+          const take = await dryRun(url, schema, (storage) => storage.take({ fence, worker: "task", leaseMs: 1 }));
+          const nodes = await explained(sql, take);
           const used = scansOf(nodes).map((scan) => `${scan["Node Type"]} ${scan["Index Name"]}`);
           assert.deepEqual(used.toSorted(), ["Index Scan deliveries_pkey", "Index Scan events_pkey"]);
           assert.equal(rowsRead(nodes), 2);
@@ -164,13 +165,18 @@ for (const { version, url } of postgresUrls()) {
         await sql.unsafe(`
           update ${schema}.deliveries set status = 'dead', completed_at = now()
           where receiver_key = 'other1' and event_id in ('${ids.join("','")}')`);
-        const newDeliveries = ids.flatMap((e) =>
-          [["other1", ""], ["other2", ""], ["past", "a"], ["past", "c"]].map(([k, t]) => ({ e, k, t, m: 1 }))
-        );
+        const wanted = [["other1", ""], ["other2", ""], ["past", "a"], ["past", "c"]] as const;
+        const replayed = ids.map((id) => ({
+          eventId: id,
+          deliveries: wanted.map(([receiverKey, target]) => aDelivery({ id }, { receiverKey, target })),
+        }));
+        const sent = await dryRunAll(url, schema, (storage) => storage.reopen(replayed));
+        // It locks the events before it reopens their deliveries.
+        assert.equal(sent.length, 2);
         for (const statistics of [false, true]) {
           if (statistics) await sql.unsafe(`analyze ${schema}.deliveries; analyze ${schema}.history`);
-          const locks = await explained(sql, statements.lockEvents.text, [JSON.stringify(ids)]);
-          const nodes = await explained(sql, statements.reopen.text, [JSON.stringify(newDeliveries), null]);
+          const locks = await explained(sql, sent[0]!);
+          const nodes = await explained(sql, sent[1]!);
           for (const scan of scansOf([...locks, ...nodes])) assert.ok(scan["Index Name"], JSON.stringify(scan));
           const indexes = new Set(scansOf(nodes).map((scan) => scan["Index Name"]));
           assert.deepEqual([...indexes].toSorted(), [
@@ -188,13 +194,13 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("reads few rows when it was prepared while the table was empty", async () => {
-      const empty = await freshSchema(url);
-      const sql = postgres(url, { max: 1, onnotice: () => {}, connection: { options: RELAY } as never });
+      const empty = await isolatedSchema(url);
+      const sql = postgres(empty.url, { max: 1, onnotice: () => {}, connection: { options: RELAY } as never });
       try {
         const storage = postgresStorage(empty.sql, { schema: empty.schema });
         await storage.migrate();
-        const statement = statementsOf(empty.schema).claim(10, 512);
-        const run = () => sql.unsafe(statement.text, parameters(receivers), { prepare: true });
+        const { text, values } = await claimIn(empty, receivers.length);
+        const run = () => sql.unsafe(text, [...values], { prepare: true });
         for (let times = 0; times < 8; times++) assert.equal((await run()).length, 0);
         await empty.sql.unsafe(`
           insert into ${empty.schema}.events (id, name, version, payload, recorded_at, occurred_at)

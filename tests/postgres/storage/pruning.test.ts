@@ -1,16 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import { append } from "../../../src/storage/postgres/append.ts";
-import type { Session } from "../../../src/storage/postgres/drivers/client.ts";
-import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import type { PostgresTransaction } from "../../../src/storage/postgres/transaction.ts";
 import { choose } from "../../../src/storage/sql/prune.ts";
 import type { PruneArm } from "../../../src/storage/operations.ts";
 import { prune } from "../../../src/operations/remove/prune.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { dryRun, dryRunAll, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { coreOf } from "../../core/delivery/given.ts";
 import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/samples.ts";
@@ -77,21 +73,16 @@ for (const { version, url } of postgresUrls()) {
     const { storage } = given;
     const old = anEvent({ dedupeKey: "k" });
     await storage.transaction((tx) => storage.append(tx, [old], []));
-    const statements = statementsOf(given.place.schema);
-    const sql = postgres(url, { max: 1, onnotice: () => {} });
-    const { work } = new Connections<unknown>(sql as never, null, null);
-    const on: Session = {
-      async run(statement, parameters, prepare) {
-        if (statement === statements.duplicates) await given.query(`delete from ${given.table("events")}`);
-        return await work.run(statement, parameters, prepare);
-      },
-    };
+    // Runs after the insert has skipped the new event, and before the fire looks for the one that holds its key.
+    await given.query(`
+      create function ${given.table("prune_old")}() returns trigger language plpgsql as $$
+        begin delete from ${given.table("events")} where id = '${old.id}'; return null; end $$;
+      create trigger prune_old after insert on ${given.table("events")}
+        for each statement execute function ${given.table("prune_old")}()`);
     const fresh = anEvent({ dedupeKey: "k" });
-    const tx = { joined: on, mark: () => null } as unknown as PostgresTransaction<unknown>;
-    const { duplicates } = await append(tx, statements, [fresh], [aDelivery(fresh)], undefined, false);
+    const { duplicates } = await storage.transaction((tx) => storage.append(tx, [fresh], [aDelivery(fresh)]));
     assert.equal(duplicates.size, 0);
     assert.deepEqual((await storage.findDeliveries({})).map(({ eventId }) => eventId), [fresh.id]);
-    await sql.end({ timeout: 1 });
   });
 
   it(`skips a locked event without waiting, Postgres ${version}`, async () => {
@@ -188,13 +179,10 @@ for (const { version, url } of postgresUrls()) {
 
   describe(`the plans of a prune and of quiet receivers, Postgres ${version}`, () => {
     let given: GivenSchema;
-    let statements: Statements;
-    const prunable = (arm: PruneArm) => statements.prunable("", 1, 1, null, null, 1, arm).text;
     let sql: Sql;
     before(async () => {
-      given = await GivenSchema.migrated(url, "postgres.js 4");
-      statements = statementsOf(given.place.schema);
-      sql = postgres(url, { max: 1, onnotice: () => {} });
+      given = await GivenSchema.isolated(url, "postgres.js 4");
+      sql = postgres(given.place.url, { max: 1, onnotice: () => {} });
       const of = (kind: string, days: number, more: string, count: number) => `
         insert into ${given.table("events")} (id, name, version, payload, recorded_at, occurred_at, ${
         more.split(" ")[0]
@@ -225,14 +213,10 @@ for (const { version, url } of postgresUrls()) {
     });
 
     /** Rows read per `"Node Index"`, under the storage's planner settings. */
-    async function reads(
-      text: string,
-      values: (string | number | null)[],
-      settings = statements.byIndexes,
-    ): Promise<Map<string, number>> {
+    async function reads({ text, values, settings }: SentToPostgres): Promise<Map<string, number>> {
       const read = new Map<string, number>();
       await sql.begin(async (tx) => {
-        await tx.unsafe(settings.text);
+        for (const setting of settings) await tx.unsafe(setting);
         const rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
         await tx.unsafe("rollback and chain");
         const visit = (node: Node) => {
@@ -250,17 +234,30 @@ for (const { version, url } of postgresUrls()) {
       return read;
     }
 
-    const days90 = String(90 * 86_400_000);
+    const readsOf = async (call: StorageCall) => reads(await dryRun(given.place.url, given.place.schema, call));
+    const readsOfSearch = (arm: PruneArm) => readsOf(({ operations }) => operations.pruneCandidates(request(arm)));
+
+    /** What each statement reads that locks or deletes these events, which have two deliveries each. */
+    async function readsOfBatch(ids: readonly string[], maxRows: number): Promise<[key: string, rows: number][]> {
+      const candidates = ids.map((id) => ({ id, cursor: id, deliveries: 2 }));
+      const sent = await dryRunAll(given.place.url, given.place.schema, async (storage) => {
+        const { deliveries } = await pruneAmong(storage, candidates, request("ordinary", { maxRows }));
+        assert.equal(deliveries, Math.min(2 * ids.length, maxRows));
+      });
+      const read = [];
+      for (const statement of sent) read.push(...await reads(statement));
+      return read;
+    }
+
     for (const analysed of [false, true]) {
       it(`candidates are found by indexes, past what is kept for longer, ${analysed ? "with" : "without"} statistics`, async () => {
         if (analysed) await given.query(`analyze ${given.table("events")}; analyze ${given.table("history")}`);
-        const values = ["", 500, 5_000, "[]", null, days90];
-        const ordinary = await reads(prunable("ordinary"), values);
+        const ordinary = await readsOfSearch("ordinary");
         // The 50,000 retained events are read only from the index, and recent ones not at all.
         assert.deepEqual([...ordinary.keys()].filter((key) => key.includes("events")), ["Index Only Scan events_pkey"]);
         assert.ok(ordinary.get("Index Only Scan events_pkey")! < 51_000);
-        const own = await reads(prunable("own"), values);
-        const policy = await reads(prunable("succeeded"), values.slice(0, 4));
+        const own = await readsOfSearch("own");
+        const policy = await readsOfSearch("succeeded");
         assert.equal([...own].find(([key]) => key.endsWith("events_own_retention"))?.[1], 300);
         assert.ok([...own.keys()].every((key) => key.startsWith("Index")), [...own.keys()].join());
         assert.equal([...policy].find(([key]) => key.endsWith("events_policy"))?.[1], 300);
@@ -273,12 +270,12 @@ for (const { version, url } of postgresUrls()) {
       it(`a batch reads what it deletes, ${analysed ? "with" : "without"} statistics`, async () => {
         const ids = (await given.query(`select id::text from ${given.table("events")} where name = 'old' limit 100`))
           .map(({ id }) => id);
-        const read = await reads(statements.prune.ordinary.text, [JSON.stringify(ids), 5_000, "[]"]);
+        const read = await readsOfBatch(ids, 5_000);
         for (const [key, rows] of read) {
           assert.match(key, /Index|receiver_successes/);
           assert.ok(rows <= 200, `${key} read ${rows}`);
         }
-        const part = await reads(statements.prunePart.ordinary.text, [ids[0], 1, "[]"]);
+        const part = await readsOfBatch(ids.slice(0, 1), 1);
         for (const [key, rows] of part) {
           assert.ok(rows <= 2 && /Index|Tid|receiver_successes/.test(key), `${key} ${rows}`);
         }
@@ -290,9 +287,12 @@ for (const { version, url } of postgresUrls()) {
           insert into ${
           given.table("receiver_successes")
         } values ('', now() - interval '11 minutes') on conflict do nothing`);
-        for (const text of [statements.lastSuccesses.text, statements.rememberSuccesses.text]) {
-          const values = text === statements.lastSuccesses.text ? ['["a","b"]', null] : [null];
-          const read = await reads(text, values, statements.byRanges);
+        const calls: StorageCall[] = [
+          ({ operations }) => operations.lastSuccesses(["a", "b"]),
+          ({ operations }) => operations.rememberSuccesses(),
+        ];
+        for (const call of calls) {
+          const read = await readsOf(call);
           const history = [...read].filter(([key]) => key.includes("history"));
           assert.deepEqual(history.map(([key]) => key).toSorted(), [
             "Bitmap Heap Scan history",

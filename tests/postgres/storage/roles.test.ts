@@ -3,31 +3,31 @@ import { describe, it } from "node:test";
 import type { Sql } from "postgres";
 import { createOutbox, event, fire, fireAll, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { openAsRole } from "../../suite/outbox/open_as_role.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
+import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { allSentToPostgres } from "../../support/sent_statements.ts";
-import { textsOf } from "../../support/statement_texts.ts";
+import { allTextsOf } from "../../support/statement_texts.ts";
 
-const MIGRATING: readonly (keyof Statements)[] = ["createMigrations", "recordMigration"];
-const FIRING: readonly (keyof Statements)[] = [
-  "append",
-  "appendOne",
-  "duplicates",
-  "serialize",
-  "markJoined",
-  "isJoined",
-  "endedTransactions",
-  "databaseId",
-  "findEvents",
-  "announce",
+/** Makes each call on which a process that only fires depends. */
+async function produce(storage: Storage): Promise<void> {
+  const one = anEvent();
+  const duplicates = [anEvent({ dedupeKey: "k" }), anEvent({ dedupeKey: "k" })];
+  await storage.transaction(async (tx) => {
+    await storage.serialize(tx, ["key"]);
+    await storage.append(tx, [one], [aDelivery(one)]);
+    await storage.append(tx, duplicates, duplicates.map((event) => aDelivery(event)));
+  });
+  await storage.findEvents({ ids: [one.id] });
+  await storage.announce({ app: "shop", release: "", receivers: ["note"] });
   // Needed for the readiness probe.
-  "appliedMigrations",
-];
+  await storage.pendingMigrations();
+}
 
 /** Reads every table by the statements that are built for each call. */
 async function readEverything(storage: Storage): Promise<void> {
@@ -42,6 +42,18 @@ async function readEverything(storage: Storage): Promise<void> {
   await operations.erasure!.findRanks("key");
   await samples!.messages(1);
   await inbox.seen();
+}
+
+async function textsOfProducer(url: string, schema: string): Promise<string[]> {
+  return (await allSentToPostgres(url, schema, produce)).map(({ text }) => text);
+}
+
+/** A relay may run every statement but those that migrate. */
+async function textsOfRelay(url: string, schema: string): Promise<string[]> {
+  const reads = await allSentToPostgres(url, schema, readEverything);
+  const migrates = (text: string) => /^\s*(create |insert into \S+\.migrations)/.test(text);
+  return allTextsOf(statementsOf(schema)).map(([, text]) => text)
+    .filter((text) => text.includes(`"${schema}".`) && !migrates(text)).concat(reads.map(({ text }) => text));
 }
 
 const undone = new Error("only looked");
@@ -69,20 +81,17 @@ async function refused({ client }: OpenDatabase, texts: readonly string[]): Prom
 
 for (const { version, url } of postgresUrls()) {
   describe(`generated roles, Postgres ${version}`, () => {
-    const roles: [role: "producer" | "relay", grants: Grants, does: (name: string) => boolean][] = [
-      ["producer", PRODUCER, (name) => FIRING.includes(name as keyof Statements)],
-      ["relay", RELAY, (name) => !MIGRATING.includes(name as keyof Statements)],
+    const roles: [role: "producer" | "relay", grants: Grants, textsOf: typeof textsOfRelay][] = [
+      ["producer", PRODUCER, textsOfProducer],
+      ["relay", RELAY, textsOfRelay],
     ];
-    for (const [role, grants, does] of roles) {
+    for (const [role, grants, textsOf] of roles) {
       it(`the role of a ${role} may run all of its statements, and needs every one of its rights`, async () => {
         await using database = await openAsRole(url, role);
         const schema = database.table("events").split(".")[0]!;
         // As after a restore without privileges.
         await database.query(`revoke all on all tables in schema ${schema} from public`);
-        const reads = role === "relay" ? await allSentToPostgres(url, schema, readEverything) : [];
-        const texts = Object.entries(statementsOf(schema)).filter(([name]) => does(name))
-          .flatMap(([name, made]) => textsOf(name, made)).map(([, text]) => text)
-          .filter((text) => text.includes(`"${schema}".`)).concat(reads.map(({ text }) => text));
+        const texts = await textsOf(url, schema);
         assert.equal(await refused(database, texts), undefined);
         for (const [table, rights] of grants) {
           for (const right of rights) {

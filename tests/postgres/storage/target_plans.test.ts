@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Sql } from "postgres";
-import { claimTargetsOf, quotaParameters } from "../../../src/storage/postgres/claim.ts";
 import { literal } from "../../../src/storage/postgres/identifiers.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { recentReceiversText } from "../../../src/storage/sql/targets.ts";
 import { freshDatabase, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { dryRun, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { isolatedSchema } from "./given.ts";
 
 /** Reading the backlog would take over 2,000 buffers. */
 const BACKLOG = 50_000;
@@ -36,7 +35,7 @@ function insert(
 for (const { version, url } of postgresUrls()) {
   describe(`the target indexes, Postgres ${version}`, () => {
     it("keep claims and searches from reading a backlog or waiting targets, whatever the statistics", async () => {
-      await using place = await freshSchema(url);
+      await using place = await isolatedSchema(url);
       const { schema, sql } = place;
       await postgresStorage(sql, { schema }).migrate();
       await sql.unsafe(`alter table ${schema}.deliveries set (autovacuum_enabled = false);
@@ -44,27 +43,28 @@ for (const { version, url } of postgresUrls()) {
       await insert(sql, schema, BACKLOG, "'blocked'", "-1 hour");
       await insert(sql, schema, 50, "'healthy' || n % 5", "-1 minute");
       await insert(sql, schema, 10_000, "'waiting' || n", "1 hour");
-      const statements = statementsOf(schema);
       const receiver = { key: "r", isOrdered: true, blocksOnDead: true };
       const quotas = ["healthy0", "healthy1", "healthy2", "healthy3", "blocked"].map((target) => ({
         target,
         limit: 2,
       }));
       const request = { worker: "w", receiver, leaseMs: 1_000, quotas, window: 64, maxBytes: 4_000_000 };
-      const claim = claimTargetsOf(request, statements);
-      const recent = (isOrdered: boolean) => [null, recentReceiversText([{ ...receiver, isOrdered }])];
-      const cases = [
-        [claim.statement, claim.parameters, 10, 250],
-        [statements.claimTargetsInOrder, [...quotaParameters(request), 64, "false", "4000000"], 11, 800],
-        [statements.recentTargets(null, "[]", 100), recent(false), 116, 80],
-        [statements.recentTargets(null, "[]", 100), recent(true), 116, 1_800],
-        [statements.sweepTargets, [null, "r", "", 100, "true", "true"], 1, 700],
-      ] as const;
+      const unordered = { ...receiver, isOrdered: false };
+      const cases: [name: string, call: StorageCall, rows: number, maxBuffers: number][] = [
+        ["claim", ({ targets }) => targets.claim({ ...request, receiver: unordered }), 10, 250],
+        ["ordered claim", ({ targets }) => targets.claim(request), 11, 800],
+        ["recent", ({ targets }) => targets.recent([unordered], 100), 116, 80],
+        ["ordered recent", ({ targets }) => targets.recent([receiver], 100), 116, 1_800],
+        ["sweep", ({ targets }) => targets.sweep(receiver, "", 100), 1, 700],
+      ];
+      const sent = new Map<string, SentToPostgres>();
+      for (const [name, call] of cases) sent.set(name, await dryRun(place.url, schema, call));
       const faults: string[] = [];
       for (const statistics of ["stale", "fresh"]) {
         if (statistics === "fresh") await sql.unsafe(`analyze ${schema}.deliveries`);
         for (const [session, settings] of Object.entries(SESSIONS)) {
-          for (const [{ name, text }, values, rows, maxBuffers] of cases) {
+          for (const [name, , rows, maxBuffers] of cases) {
+            const { text, values } = sent.get(name)!;
             await sql.begin(async (tx) => {
               await tx.unsafe(`${settings}; prepare measured as ${text}`);
               const list = values.map((value) => value === null ? "null" : literal(String(value)));

@@ -1,11 +1,17 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import type { PruneArm } from "../../../src/storage/operations.ts";
-import type { Statement } from "../../../src/storage/postgres/drivers/client.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { type Statements, statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import type { Fence, Settlement } from "../../../src/storage/settlement.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { ofArm, request } from "../../suite/storage/prune.ts";
+import { aDelivery, aMessage, anEvent, forgotten, range, released, succeeded } from "../../suite/storage/samples.ts";
+import { pruneAmong } from "../../suite/storage/stale_prune.ts";
+import { postgresUrls } from "../../support/databases.ts";
+import { allSentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
+import { takeTime } from "../../support/wait_for.ts";
+import { GivenSchema, isolatedSchema } from "./given.ts";
 
 interface Node {
   readonly "Index Name"?: string;
@@ -16,59 +22,126 @@ interface Node {
 const RELAY = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
 const GENERIC = "-c plan_cache_mode=force_generic_plan";
 
-/** Statements that read only the claims, ids or events passed to them. */
-function pointed(statements: Statements): Statement[] {
-  const { prunable, prune, prunePart } = statements;
-  return [
-    ...(Object.keys(prune) as PruneArm[]).map((arm) => prunable("", 1, 1, null, null, 1, arm)),
-    ...[prune, prunePart].flatMap((arms) => Object.values<Statement>(arms)),
-    ...([
-      "succeed",
-      "forgetSucceeded",
-      "settle",
-      "classify",
-      "succeedAhead",
-      "forgetAhead",
-      "stampSuccess",
-      "openAcknowledgement",
-      "openBatch",
-      "lockFence",
-      "lockBatch",
-      "succeedWithin",
-      "forgetWithin",
-      "succeedBatch",
-      "forgetBatch",
-      "settleBatch",
-      "settleWithin",
-      "renew",
-      "take",
-      "claimDeliveries",
-      "claimEvents",
-      "cancelOwed",
-      "reopen",
-      "outrankMessage",
-      "openMessage",
-      "settleMessage",
-      "renewMessages",
-      "reconcileMessages",
-    ] as const).map((name) => statements[name]),
-  ];
+const LOST: Fence = { id: "999999", claimedBy: "another", claimedAt: 1n };
+const LIMITS = { timeoutMs: 60_000 };
+const OUTCOMES = { "a success": succeeded, "a forgotten success": forgotten, "a release": released };
+
+/** A success that was written before the work gets a new time if the work takes this long. */
+const SLOW_WORK_MS = 150;
+
+/** The SQL of a storage call. */
+interface Captured {
+  readonly call: string;
+  readonly text: string;
+  /** Whether it may scan receivers' queues. Otherwise it reads only the claims, ids or events passed to it. */
+  readonly mayQueue: boolean;
 }
 
-/** Statements that scan receivers' queues and claim what they find. */
-function queued(statements: Statements): Statement[] {
-  const { claimOrdered, claimDeliveriesInOrder, claimEventsInOrder } = statements;
-  return [
-    statements.claimOfOne(128),
-    statements.claim(3, 512),
-    statements.claimIgnoringBackoff(3, 512),
-    statements.claimOfMany(128),
-    statements.firstDue,
-    claimOrdered,
-    claimDeliveriesInOrder,
-    claimEventsInOrder,
-    statements.handOver,
-  ];
+/** Stands for the schema in captured SQL. */
+const SCHEMA = "<schema>";
+
+async function finish(
+  opening: ReturnType<Storage["acknowledge"]>,
+  settlements: Settlement[],
+  workMs = 0,
+): Promise<void> {
+  const acknowledgement = (await opening)!;
+  await takeTime(workMs);
+  assert.deepEqual(await acknowledgement.finishAll(settlements), settlements.map(() => "applied"));
+}
+
+/** Calls that read only the claims, ids or events passed to them. */
+async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>> {
+  const claimed = async (count: number) => {
+    await given.fire(count);
+    return (await given.claim()).map(({ fence }) => fence);
+  };
+  const event = anEvent();
+  await given.storage.transaction((tx) => given.storage.append(tx, [event], []));
+  const claim = { worker: "w", receivers: [{ key: "r", leaseMs: 1 }] };
+  const calls: Record<string, StorageCall> = {
+    "settle within": (storage) =>
+      storage.transaction((tx) => storage.settleWithin(tx, { fence: LOST, settlement: succeeded })),
+    "acknowledge within": (storage) => storage.transaction((tx) => storage.acknowledge(LOST, LIMITS, tx)),
+    "acknowledge a batch within": (storage) =>
+      storage.transaction((tx) => storage.acknowledgeAll([LOST, LOST], LIMITS, tx)),
+    renew: (storage) => storage.renew([{ fence: LOST, leaseMs: 1 }]),
+    take: (storage) => storage.take({ fence: LOST, worker: "task", leaseMs: 1 }),
+    "claim by id": (storage) => storage.claimOnly({ ...claim, only: { deliveryIds: [LOST.id] } }),
+    "claim by event": (storage) => storage.claimOnly({ ...claim, only: { eventIds: [event.id] } }),
+    cancel: ({ operations }) => operations.cancel([LOST.id], "why"),
+    "outrank a message": (storage) => storage.transaction((tx) => storage.inbox.outrank(tx, aMessage("a"))),
+    "open a message": (storage) => storage.transaction((tx) => storage.inbox.open(tx, LOST, 1_000)),
+    "settle a message": ({ inbox }) => inbox.settle(LOST, { kind: "processed" }),
+    "renew messages": ({ inbox }) => inbox.renew([LOST], 1),
+    "reconcile messages": ({ inbox }) => inbox.reconcile([LOST.id]),
+    reopen: (storage) => storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { receiverKey: "x" })] }]),
+  };
+  for (const [outcome, settlement] of Object.entries(OUTCOMES)) {
+    calls[`settle ${outcome}`] = (storage) => storage.settle([{ fence: LOST, settlement }]);
+    for (const count of [1, 2]) {
+      const fences = await claimed(count);
+      calls[`acknowledge ${count} with ${outcome}`] = (storage) =>
+        finish(storage.acknowledgeAll(fences, LIMITS), fences.map(() => settlement));
+    }
+    if (settlement.kind !== "succeeded") continue;
+    const [fence] = await claimed(1);
+    calls[`acknowledge with ${outcome} written first`] = (storage) =>
+      finish(storage.acknowledge(fence!, { ...LIMITS, success: settlement }), [settlement], SLOW_WORK_MS);
+  }
+  const mixed = await claimed(2);
+  calls["acknowledge with mixed outcomes"] = (storage) =>
+    finish(storage.acknowledgeAll(mixed, LIMITS), [succeeded, released]);
+  for (const arm of Object.keys(ofArm) as PruneArm[]) {
+    calls[`find ${arm} events to prune`] = ({ operations }) => operations.pruneCandidates(request(arm));
+    // The event is owed, so each prune locks it, sends its delete and keeps it.
+    const { id } = (await given.fire(1, "x"))[0]!;
+    for (const [size, deliveries] of Object.entries({ small: 1, large: 10_000 })) {
+      calls[`prune a ${size} ${arm} event`] = (storage) =>
+        pruneAmong(storage, [{ id, cursor: id, deliveries }], request(arm));
+    }
+  }
+  return calls;
+}
+
+/** Calls that scan receivers' queues and claim what they find. */
+function queueScans(): Record<string, StorageCall> {
+  const claimFor = (count: number) => ({
+    worker: "w",
+    receivers: range(count).map((n) => ({ key: `r${n}`, leaseMs: 1, blocksOnDead: true, keys: ["k"] })),
+    limit: 100,
+  });
+  const one = claimFor(1);
+  const named = { ...one, ordered: one.receivers };
+  const successes = [{ fence: LOST, settlement: succeeded }];
+  return {
+    "claim for one receiver": (storage) => storage.claim(one),
+    "claim for a few receivers": (storage) => storage.claim(claimFor(3)),
+    "claim ignoring backoff": (storage) => storage.claim({ ...claimFor(3), ignoreBackoff: true }),
+    "claim for many receivers": (storage) => storage.claim(claimFor(100)),
+    firstDue: (storage) => storage.firstDue(["r0"]),
+    claimOrdered: (storage) => storage.claimOrdered({ ...one, window: 128 }),
+    "claim by id in order": (storage) => storage.claimOnly({ ...named, only: { deliveryIds: [LOST.id] } }),
+    "claim by event in order": (storage) => storage.claimOnly({ ...named, only: { eventIds: [anEvent().id] } }),
+    handOver: (storage) => storage.handOver({ ...one, successes, maxBytes: 1, now: undefined }),
+  };
+}
+
+/** Makes the calls in a schema of their own, so that they do not change the sizes of the tables under test. */
+async function capture(url: string): Promise<Captured[]> {
+  await using given = await GivenSchema.migrated(url, "postgres.js 4");
+  const { schema } = given.place;
+  // Without the migration's padding, acknowledgements send the statements that must suit a table of any size.
+  await given.query(`truncate ${given.table("deliveries")}`);
+  const byText = new Map<string, Captured>();
+  for (const [calls, mayQueue] of [[queueScans(), true], [await lookups(given), false]] as const) {
+    for (const [call, run] of Object.entries(calls)) {
+      for (const { text } of await allSentToPostgres(url, schema, run)) {
+        byText.set(text, { call, text: text.replaceAll(schema, SCHEMA), mayQueue });
+      }
+    }
+  }
+  return [...byText.values()];
 }
 
 function nodesOf(node: Node): Node[] {
@@ -81,7 +154,7 @@ function nodesOf(node: Node): Node[] {
  */
 async function walkedBy(
   sql: Sql,
-  { text }: Statement,
+  text: string,
   firstColumns: ReadonlyMap<string, string>,
   mayQueue: boolean,
 ): Promise<string[]> {
@@ -102,10 +175,15 @@ async function walkedBy(
 
 for (const { version, url } of postgresUrls()) {
   describe(`lookups never scan a whole index, Postgres ${version}`, () => {
+    let captured: Captured[];
+    before(async () => {
+      captured = await capture(url);
+    });
+
     // Plans are cached until ANALYZE, so test every table size at which one might be made.
     for (const [who, options] of [["a relay", `${RELAY} ${GENERIC}`], ["a client", GENERIC]] as const) {
       it(`whatever size the tables had when ${who} prepared it`, async () => {
-        await using place = await freshSchema(url);
+        await using place = await isolatedSchema(url);
         const { schema } = place;
         await postgresStorage(place.sql, { schema }).migrate();
         for (const table of ["events", "deliveries", "history", "inbox"]) {
@@ -128,13 +206,11 @@ for (const { version, url } of postgresUrls()) {
             select id, 'r', 1, now(), now() from e;
             insert into ${schema}.inbox (consumer, message_id, received_at, available_at, max_attempts, status)
             select 'c', gen_random_uuid(), now(), now(), 1, 'parked' from generate_series(1, ${more})`);
-          const sql = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
+          const sql = postgres(place.url, { max: 1, onnotice: () => {}, connection: { options } as never });
           try {
-            for (const [statements, mayQueue] of [[pointed, false], [queued, true]] as const) {
-              for (const statement of statements(statementsOf(schema))) {
-                for (const index of await walkedBy(sql, statement, firstColumns, mayQueue)) {
-                  walked.add(`${statement.name.replace(/_[\da-f]+_[\da-f]+$/, "")} walks ${index}`);
-                }
+            for (const { call, text, mayQueue } of captured) {
+              for (const index of await walkedBy(sql, text.replaceAll(SCHEMA, schema), firstColumns, mayQueue)) {
+                walked.add(`${call} walks ${index}`);
               }
             }
           } finally {

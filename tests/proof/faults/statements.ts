@@ -18,7 +18,7 @@ import { settleStatements } from "../../../src/storage/sqlite/statements/settle.
 import { tablesOf } from "../../../src/storage/sqlite/statements/fragments.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
 import type { Kind } from "../../processes/e2e/deployment.ts";
-import { textsOf } from "../../support/statement_texts.ts";
+import { allTextsOf } from "../../support/statement_texts.ts";
 
 /** Identifies a backend's statements by their SQL text. */
 export interface KnownStatements {
@@ -31,12 +31,12 @@ export interface KnownStatements {
 /** All statements of a backend, under the names that they have in its sources. */
 export function knownStatements(kind: Kind): KnownStatements {
   const [all, methods] = kind === "Postgres" ? onPostgres() : onSqlite();
-  const texts = new Map(Object.entries(all).flatMap(([name, made]) => textsOf(name, made)));
+  const texts = new Map(allTextsOf(all));
   // If several names share one text, the last name wins.
   const byText = new Map([...texts].map(([name, text]) => [text, name]));
   const cached = kind === "Postgres" ? settleOnPostgres(schemaOf("owed"), 1) : {};
-  const variants = Object.entries(cached).flatMap(([name, made]) => textsOf(name, made));
-  const ofMethods = methods.flatMap(Object.entries).flatMap(([name, made]) => textsOf(name, made));
+  const variants = allTextsOf(cached);
+  const ofMethods = methods.flatMap(allTextsOf);
   return {
     methods: [...new Set(ofMethods.map(([, text]) => byText.get(text)!))],
     nameOf: (sql) => {

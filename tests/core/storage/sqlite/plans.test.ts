@@ -1,35 +1,35 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Client, InArgs } from "@libsql/client";
+import type { Client } from "@libsql/client";
+import type { PruneArm } from "../../../../src/storage/operations.ts";
+import type { Fence } from "../../../../src/storage/settlement.ts";
 import { ALL_EVENTS } from "../../../../src/storage/sql/event_log.ts";
-import { namesOf } from "../../../../src/storage/sqlite/identifiers.ts";
-import { statementsFor } from "../../../../src/storage/sqlite/statements/statements.ts";
-import {
-  claimsText,
-  deliveriesText,
-  idsText,
-  receiversText,
-  renewalsText,
-  settlementsText,
-} from "../../../../src/storage/sqlite/values.ts";
-import { aDelivery, range } from "../../../suite/storage/samples.ts";
-import { sentToLibsql, type StorageCall } from "../../../support/sent_statements.ts";
+import type { Storage } from "../../../../src/storage/storage.ts";
+import { ofArm, request } from "../../../suite/storage/prune.ts";
+import { aDelivery, anEvent, forgotten, range, released, succeeded } from "../../../suite/storage/samples.ts";
+import { pruneAmong } from "../../../suite/storage/stale_prune.ts";
+import { libsqlPlansOf, type StorageCall } from "../../../support/sent_statements.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 
-const sql = statementsFor(namesOf("owed_"));
-const receivers = range(3).map((n) => ({ key: `r${n}`, leaseMs: 60_000 }));
-const fence = { id: "1", claimedBy: "worker-a", claimedAt: 1n };
+const receiversOf = (count: number) => range(count).map((n) => ({ key: `r${n}`, leaseMs: 60_000 }));
+const CLAIM = { worker: "w", receivers: receiversOf(3), limit: 1 };
+const LOST: Fence = { id: "1", claimedBy: "another", claimedAt: 1n };
+const REOPENED = [{ eventId: "a", deliveries: [aDelivery({ id: "a" }, { target: "b" })] }];
 
-async function plan(client: Client, text: string, args: InArgs): Promise<string[]> {
-  const { rows } = await client.execute({ sql: `explain query plan ${text}`, args });
-  return rows.map((row) => String(row.detail));
+/** The plans of everything that a call sends. */
+async function planOf(client: Client, call: StorageCall): Promise<string[]> {
+  return (await libsqlPlansOf(client, call)).flat();
 }
 
-/** The plans of everything that a call reads. */
-async function planOf(client: Client, call: StorageCall): Promise<string[]> {
-  const steps: string[] = [];
-  for (const { text, values } of await sentToLibsql(client, call)) steps.push(...await plan(client, text, values));
-  return steps;
+/** A claim sends its writes only if it finds a row. */
+async function assertClaims(claiming: Promise<readonly unknown[]>): Promise<void> {
+  assert.equal((await claiming).length, 1);
+}
+
+function appendTwo(storage: Storage, dueInMs: number | null): Promise<unknown> {
+  const events = [anEvent(), anEvent()];
+  const deliveries = events.map((event) => aDelivery(event, { target: "b", dueInMs }));
+  return storage.transaction((tx) => storage.append(tx, events, deliveries));
 }
 
 const FILTERS = { names: ["n"], key: "k", correlationId: "c", occurredSince: 1n, occurredUntil: 2n };
@@ -37,14 +37,29 @@ const AFTER = { receiverKey: "a", availableAt: 1n, id: "7" };
 
 /** These neither scan nor sort. */
 const SEEKS: Record<string, StorageCall> = {
-  windowEnd: ({ operations }) => operations.eventLog!.windowEnd({ ...ALL_EVENTS, order: "desc" }, 10),
-  correlatedIds: ({ operations }) => operations.eventLog!.correlatedIds("a", 9),
-  headers: ({ operations }) => operations.eventLog!.headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
-  "headers by id": ({ operations }) => operations.eventLog!.headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
-  backlog: ({ operations }) => operations.eventLog!.backlog("r1", 9),
+  windowEnd: ({ operations }) => operations.eventLog.windowEnd({ ...ALL_EVENTS, order: "desc" }, 10),
+  correlatedIds: ({ operations }) => operations.eventLog.correlatedIds("a", 9),
+  headers: ({ operations }) => operations.eventLog.headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
+  "headers by id": ({ operations }) => operations.eventLog.headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
+  backlog: ({ operations }) => operations.eventLog.backlog("r1", 9),
   nextDue: (storage) => storage.nextDue(["r1"]),
   firstDue: (storage) => storage.firstDue(["r1"]),
   causedBy: ({ operations }) => operations.causedBy("a", 10),
+  claim: (storage) => assertClaims(storage.claim(CLAIM)),
+  "claim ignoring backoff": (storage) => assertClaims(storage.claim({ ...CLAIM, ignoreBackoff: true })),
+  "claim for many receivers": (storage) => assertClaims(storage.claim({ ...CLAIM, receivers: receiversOf(100) })),
+  settle: (storage) =>
+    storage.settle([succeeded, forgotten, released].map((settlement) => ({ fence: LOST, settlement }))),
+  acknowledge: (storage) => storage.acknowledge(LOST, { timeoutMs: 1_000 }),
+  renew: (storage) => storage.renew([{ fence: LOST, leaseMs: 1 }]),
+  take: (storage) => storage.take({ fence: LOST, worker: "task", leaseMs: 1 }),
+  append: (storage) => appendTwo(storage, null),
+  "append for later": (storage) => appendTwo(storage, 1_000),
+  addMissing: ({ operations }) => operations.eventLog.addMissing(REOPENED[0]!.deliveries),
+  countReopen: ({ operations }) => operations.countReopen(REOPENED),
+  requeue: ({ operations }) => operations.requeue(["1"]),
+  cancel: ({ operations }) => operations.cancel(["1"], "why"),
+  retract: (storage) => storage.transaction((tx) => storage.retract(tx, ["a"])),
 };
 
 /** Lookups by id and pages are small, so they may sort. */
@@ -70,19 +85,24 @@ const LOOKUPS: Record<string, StorageCall> = {
 /** Fails when a plan reads a table or an index of ours from end to end, or sorts. */
 function assertTargeted(name: string, steps: string[], allowed: RegExp[] = []): void {
   for (const step of steps) {
-    const isScan = /\bSCAN\b/.test(step) &&
-      !/VIRTUAL TABLE|SCAN \(?subquery|SCAN parts|SCAN keys|SCAN s\b|SCAN p\b|SCAN counted|SCAN c\b/.test(step);
+    const isScan = step.startsWith("SCAN owed_");
     if ((isScan || /TEMP B-TREE FOR (ORDER|GROUP)/.test(step)) && !allowed.some((each) => each.test(step))) {
       assert.fail(`${name}: ${step}\n${steps.join("\n")}`);
     }
   }
 }
 
+/** Like `assertTargeted` for each statement of a call, but one of them may sort in the given way. */
+function assertEachTargeted(name: string, plans: string[][], sort: RegExp): void {
+  const sorting = plans.find((steps) => steps.some((step) => sort.test(step)));
+  for (const steps of plans) assertTargeted(name, steps, steps === sorting ? [sort] : []);
+}
+
 describe("libSQL: plans", () => {
   it("a page of erased events starts at its cursor, and is not sorted", async () => {
     await using given = await GivenFile.migrated();
     const steps =
-      (await planOf(given.client(), ({ operations }) => operations.erasure!.erasedEvents("finished", "a", 500))).join(
+      (await planOf(given.client(), ({ operations }) => operations.erasure.erasedEvents("finished", "a", 500))).join(
         "\n",
       );
     assert.match(
@@ -99,75 +119,43 @@ describe("libSQL: plans", () => {
     await fire(storage, 5_000, "r0");
     await client.execute("update owed_deliveries set status = 'succeeded', completed_at = 1");
     await fire(storage, 50, "r1");
-    const one = receiversText(receivers);
-    const newDeliveries = deliveriesText([aDelivery({ id: "a" }, { target: "b" })]);
-    const targets: [string, string, (string | bigint | null)[]][] = [
-      ["claim", sql.claim(3), [one, null, 100n, 0n]],
-      ["claimIgnoringBackoff", sql.claimIgnoringBackoff(3), [one, null, 100n, 0n]],
-      ...[sql.leaseDue, sql.leaseIgnoringBackoff, sql.leaseNamed].flatMap(({ select, take }): typeof targets => [
-        ["select", select, ["[1]", null, "worker-a", 1n, 0n, 1n]],
-        ["take", take, ["[1]", null, "worker-a", 1n, 0n, 1n]],
-      ]),
-      ["eventsById", sql.eventsById, ['["a"]']],
-      ["unheld", sql.unheld, [claimsText([fence])]],
-      ["succeed", sql.succeed, [claimsText([fence]), null]],
-      ["forgetSucceeded", sql.forgetSucceeded, [claimsText([fence])]],
-      ["settle", sql.settle, [settlementsText([{ fence, settlement: { kind: "released" } }]), null]],
-      ["classify", sql.classify, ["[1]"]],
-      ["lockFence", sql.lockFence, [1n, "worker-a", 1n]],
-      ["renew", sql.renew, [renewalsText([{ fence, leaseMs: 1 }]), null]],
-      ["take", sql.take, [1n, "worker-a", 1n, "task-a", 1n, null]],
-      ["eventOfDelivery", sql.eventOfDelivery, [1n]],
-      ["reopen", sql.reopen, [newDeliveries, null]],
-      ["appendDeliveries", sql.appendDeliveries, [newDeliveries, null]],
-      ["appendScheduled", sql.appendScheduled, [newDeliveries, null]],
-      ["appendMissing", sql.appendMissing, [newDeliveries, null]],
-      ["countReopen", sql.countReopen, [newDeliveries]],
-      ["requeue", sql.requeue, ["[1]", null]],
-      ["cancelOwed", sql.cancelOwed, ["[1]", null, "why"]],
-      ["retractDeliveries", sql.retractDeliveries, ['["a"]']],
-      ["retract", sql.retract, ['["a"]']],
-    ];
     for (const statistics of [false, true]) {
       if (statistics) await client.execute("analyze");
-      for (const [name, text, args] of targets) assertTargeted(name, await plan(client, text, args));
       for (const [name, call] of Object.entries(SEEKS)) assertTargeted(name, await planOf(client, call));
       for (const [name, call] of Object.entries(LOOKUPS)) {
         assertTargeted(name, await planOf(client, call), [/ORDER BY$/]);
       }
-      const claims = await plan(client, sql.claim(3), [one, null, 100n, 0n]);
+      const claims = await planOf(client, (storage) => storage.claim(CLAIM));
       assert.ok(claims.some((step) => step.startsWith("MERGE")), claims.join("\n"));
       // These may sort named rows by position or counts by key, but must not read settled rows.
-      assertTargeted("claimOfMany", await plan(client, sql.claimOfMany, [one, null, 100n, 0n]));
-      assertTargeted("rememberReopened", await plan(client, sql.rememberReopened, [newDeliveries]), [/GROUP BY/]);
-      const place = ["1 1", 500n, null, "[]"];
-      // A window of events by an index, and the deliveries of each.
-      const [windowed, grouped] = [[/^SCAN [agw]$/], [/^SCAN g$|GROUP BY/]];
-      for (const arm of ["succeeded", "settled", "own", "ordinary"] as const) {
-        const args = [...place, ...{ succeeded: [], settled: [], own: [null, 1n], ordinary: [null, 1n] }[arm]];
-        const prunable = sql.prunable("1 1", 500, 1, [], null, 1, arm);
-        assertTargeted(`prunable ${arm}`, await plan(client, prunable, args), windowed);
-        assertTargeted(`rememberPruned ${arm}`, await plan(client, sql.rememberPruned[arm], ['["a"]', "[]"]), grouped);
-        assertTargeted(`pruneDeliveries ${arm}`, await plan(client, sql.pruneDeliveries[arm], ['["a"]', "[]"]));
-        assertTargeted(`prunePart ${arm}`, await plan(client, sql.prunePart[arm], ["a", "[]", 1n]));
+      const [byId, byEvent] = (await storage.findDeliveries({ receiverKey: "r1" })).filter((row) => !row.claimedBy);
+      for (const only of [{ deliveryIds: [byId!.id] }, { eventIds: [byEvent!.eventId] }]) {
+        const plans = await libsqlPlansOf(client, (storage) => assertClaims(storage.claimOnly({ ...CLAIM, only })));
+        assertEachTargeted(`claim by ${Object.keys(only)}`, plans, /ORDER BY/);
       }
-      assertTargeted("prune", await plan(client, sql.prune, ['["a"]']));
-      assertTargeted("countPrunable", await plan(client, sql.countPrunable, [null, 1n, null, "[]"]), windowed);
+      assertEachTargeted("reopen", await libsqlPlansOf(client, (storage) => storage.reopen(REOPENED)), /GROUP BY/);
+      for (const arm of Object.keys(ofArm) as PruneArm[]) {
+        const search = await planOf(client, ({ operations }) => operations.pruneCandidates(request(arm)));
+        assertTargeted(`pruneCandidates ${arm}`, search);
+        // An event that fits in a batch, and one that does not.
+        for (const deliveries of [1, 10_000]) {
+          const candidates = [{ id: "a", cursor: "a", deliveries }];
+          const plans = await libsqlPlansOf(client, (storage) => pruneAmong(storage, candidates, request(arm)));
+          assertEachTargeted(`prune ${arm}, ${deliveries} deliveries`, plans, /GROUP BY/);
+        }
+      }
+      assertTargeted("countPrunable", await planOf(client, ({ operations }) => operations.countPrunable(1, null)));
       const quiet = await planOf(client, ({ operations }) => operations.lastSuccesses(["r0"]));
-      assertTargeted("lastSuccesses", quiet, [/SCAN CONSTANT ROW/]);
+      assertTargeted("lastSuccesses", quiet);
       assert.ok(
         quiet.includes("SEARCH owed_deliveries USING COVERING INDEX owed_deliveries_succeeded (receiver_key<?)"),
       );
-      const named = [one, null, idsText(["1"])];
-      const byEvent = await plan(client, sql.claimEvents, [one, null, '["a"]']);
-      assertTargeted("claimDeliveries", await plan(client, sql.claimDeliveries, named), [/ORDER BY/]);
-      assertTargeted("claimEvents", byEvent, [/ORDER BY/]);
-      const whole = [/(deliveries|d) USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
+      const whole = [/owed_deliveries USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
       assertTargeted("health", await planOf(client, (storage) => storage.health()), whole);
       const inspected = await planOf(client, ({ operations }) => operations.inspect());
-      assertTargeted("inspect", inspected, [...whole, /^SCAN r\b/]);
+      assertTargeted("inspect", inspected, [...whole, /^SCAN owed_receivers\b/]);
       assertTargeted("strangers", await planOf(client, (storage) => storage.strangers([], 0)), whole);
-      assertTargeted("releaseUnknown", await plan(client, sql.releaseUnknown, ["worker-a", "[]"]), whole);
+      assertTargeted("releaseUnknown", await planOf(client, (storage) => storage.releaseUnknown("w", [])), whole);
     }
   });
 
@@ -181,7 +169,7 @@ describe("libSQL: plans", () => {
       insert into owed_deliveries (event_id, available_at, owed_since, max_attempts, status, completed_at, receiver_key)
       select 'e' || n, 1, 1, 1, 'succeeded', 1, 'past' from n`);
     const steps = await planOf(client, (storage) => storage.health());
-    const reads = steps.flatMap((step) => /^(?:SCAN|SEARCH) (?:owed_\w+|d)\b(.*)/.exec(step)?.[1] ?? []);
+    const reads = steps.flatMap((step) => /^(?:SCAN|SEARCH) owed_\w+(.*)/.exec(step)?.[1] ?? []);
     assert.deepEqual(
       new Set(reads),
       new Set([" USING COVERING INDEX owed_deliveries_ended", " USING INDEX owed_deliveries_owed"]),
@@ -200,7 +188,8 @@ describe("libSQL: plans", () => {
     );
     await fire(storage, 500);
     await client.execute("analyze");
-    const steps = await plan(client, sql.claim(1), [receiversText(receivers.slice(0, 1)), null, 10n, 0n]);
+    // With nothing to claim, only the search is sent.
+    const steps = await planOf(client, (storage) => storage.claim({ ...CLAIM, receivers: receiversOf(1), limit: 10 }));
     const reads = steps.filter((step) => /owed_deliveries/.test(step));
     assert.ok(reads.length > 0, steps.join("\n"));
     for (const read of reads) assert.match(read, /^SEARCH .*INDEX owed_deliveries_owed \(receiver_key=\?/);

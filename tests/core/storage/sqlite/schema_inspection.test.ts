@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { expectedSchemaObjects } from "../../../../src/storage/shared/migrations.ts";
-import { namesOf } from "../../../../src/storage/sqlite/identifiers.ts";
-import { statementsFor } from "../../../../src/storage/sqlite/statements/statements.ts";
+import { libsqlTraffic } from "../../../support/sent_statements.ts";
 import { GivenFile } from "./given.ts";
 
 describe("libSQL: schema inspection", () => {
   it("the objects parsed from migrations match the migrated schema", async () => {
     await using given = await GivenFile.migrated();
     const client = given.client();
-    const { rows } = await client.execute(statementsFor(namesOf("owed_")).drawn);
-    const drawn = rows.map(({ row }) => String(row)).filter((part) => !/owed_migrations| sqlite_/.test(part));
-    assert.deepEqual(expectedSchemaObjects(given.storage(client).migrations).toSorted(), drawn.toSorted());
+    // An inspection reports only what is missing, so repeat its query of the catalog to see all that exists.
+    const sent = await libsqlTraffic(client, ({ operations }) => operations.inspect());
+    const { text, values } = sent.find(({ text }) => text.includes("pragma_table_xinfo"))!;
+    const { rows } = await client.execute({ sql: text, args: values });
+    const existing = rows.map((row) => String(row[0])).filter((part) => !/owed_migrations| sqlite_/.test(part));
+    assert.deepEqual(expectedSchemaObjects(given.storage(client).migrations).toSorted(), existing.toSorted());
   });
 
   it("ignores the application's virtual table whose extension is not loaded", async () => {
