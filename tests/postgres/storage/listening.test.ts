@@ -3,13 +3,13 @@ import { describe, it } from "node:test";
 import { Pool } from "pg";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { channelOf } from "../../../src/storage/postgres/identifiers.ts";
-import { listen, type ListenTimes } from "../../../src/storage/postgres/connection/listen.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import type { ListenTimes } from "../../../src/storage/postgres/connection/listen.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
+import { listenTo } from "./given.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -47,8 +47,7 @@ class TestListener implements AsyncDisposable {
     const factory = factories[driver](through, place.schema) as never;
     const connections = new Connections<unknown>(factory, null, null, deadlineMs);
     const ear = new TestListener(place, await recordLogs(), connections);
-    const statements = statementsOf(place.schema);
-    await listen(connections, statements, ear.channel, () => ear.heard++, ear.#stop.signal, times);
+    await listenTo(connections, place.schema, () => ear.heard++, { signal: ear.#stop.signal, times });
     return ear;
   }
 
@@ -133,8 +132,6 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
       const stop = new AbortController();
       try {
         const logs = await recordLogs();
-        // Simulates a pooler: LISTEN succeeds, but no notification arrives.
-        const statements = { ...statementsOf(place.schema), wakeTest: { name: "none", text: "select 1" } };
         let listens = 0;
         const counting = Object.create(connections, {
           listen: {
@@ -146,7 +143,9 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
           hot: { value: connections.hot.bind(connections) },
           address: { value: connections.address },
         }) as Connections<unknown>;
-        await listen(counting, statements, channelOf(place.schema), () => {}, stop.signal, quick);
+        // Simulates a pooler: LISTEN succeeds, but no notification arrives, because they go to the schema's channel.
+        const channel = `other_${place.schema}`;
+        await listenTo(counting, place.schema, () => {}, { signal: stop.signal, times: quick, channel });
         await waitFor(() => logs.lines("warning", "storage").length > 0, { what: "the warning" });
         await takeTime((quick.selfTest + quick.heartbeat) * 3);
         const lines = logs.lines("warning", "storage");

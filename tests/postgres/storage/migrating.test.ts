@@ -4,14 +4,13 @@ import { Pool } from "pg";
 import postgres from "postgres4";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { lockOf } from "../../../src/storage/postgres/identifiers.ts";
-import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { migrationsOf, type Step } from "../../../src/storage/postgres/migrations/migrations.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { createOutbox, event, fireAll, receiver, runRelay } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { migratorOf } from "./given.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -21,10 +20,6 @@ const factories = {
   "postgres.js 4": (url: string) => (options: object) => postgres(url, { ...options, onnotice: () => {} }),
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
-
-function migrationsIn(schema: string, patienceMs?: number, more: readonly Step[] = []): Migrator {
-  return new Migrator(schema, statementsOf(schema), patienceMs, [...migrationsOf(schema), ...more]);
-}
 
 for (const [driver, factory] of Object.entries(factories)) {
   describe(`migrating, Postgres ${version}, ${driver}`, () => {
@@ -41,7 +36,7 @@ for (const [driver, factory] of Object.entries(factories)) {
       });
       try {
         await locked.promise;
-        await assert.rejects(migrationsIn(place.schema, 300).apply(connections), (error: Error) => {
+        await assert.rejects(migratorOf(place.schema, 300).apply(connections), (error: Error) => {
           assert.match(error.message, /Cannot migrate schema "\w+": another session has held a lock for 0\.3 s/);
           assert.match(error.message, /let it finish, or end it, and run "owed migrate \S+" again/);
           return true;
@@ -51,14 +46,14 @@ for (const [driver, factory] of Object.entries(factories)) {
         done.resolve();
         await holder;
       }
-      assert.equal((await migrationsIn(place.schema, 300).apply(connections)).length, migrationsOf("any").length);
+      assert.equal((await migratorOf(place.schema, 300).apply(connections)).length, migrationsOf("any").length);
       await connections.close();
     });
 
     it("times out on a locked table without a partial migration", async () => {
       await using place = await freshSchema(url);
       const connections = new Connections<unknown>(factory(url) as never, null, null);
-      await migrationsIn(place.schema).apply(connections);
+      await migratorOf(place.schema).apply(connections);
       const later: Step = {
         version: NEXT_VERSION,
         name: "later",
@@ -74,7 +69,7 @@ for (const [driver, factory] of Object.entries(factories)) {
         await done.promise;
       });
       await locked.promise;
-      const migrations = migrationsIn(place.schema, 300, [later]);
+      const migrations = migratorOf(place.schema, 300, [later]);
       await assert.rejects(migrations.apply(connections), /another session has held a lock for 0\.3 s/);
       const tables = await place.sql`select to_regclass(${`${place.schema}.later`}) as later`;
       assert.equal(tables[0]!.later, null);
@@ -92,13 +87,13 @@ for (const [driver, factory] of Object.entries(factories)) {
       asRole.username = role;
       const connections = new Connections<unknown>(factory(asRole.href) as never, null, null);
       try {
-        await assert.rejects(migrationsIn(place.schema).apply(connections), (error: Error) => {
+        await assert.rejects(migratorOf(place.schema).apply(connections), (error: Error) => {
           const said = `may not run create table if not exists "${place.schema}".migrations;`;
           assert.ok(error.message.includes(said), error.message);
           assert.match(error.message, /owed migrate \S+ --print/);
           return true;
         });
-        await assert.rejects(migrationsIn(`${place.schema}_2`).apply(connections), (error: Error) => {
+        await assert.rejects(migratorOf(`${place.schema}_2`).apply(connections), (error: Error) => {
           assert.ok(error.message.includes(`may not run create schema "${place.schema}_2"`), error.message);
           return true;
         });
@@ -110,7 +105,7 @@ for (const [driver, factory] of Object.entries(factories)) {
         };
         await place.sql.unsafe(`grant create on schema ${place.schema} to ${role}`);
         await assert.rejects(
-          migrationsIn(place.schema, undefined, [step]).apply(connections),
+          migratorOf(place.schema, undefined, [step]).apply(connections),
           new RegExp(`may not run migration ${NEXT_VERSION} "later"`),
         );
       } finally {
@@ -156,7 +151,7 @@ for (const [driver, factory] of Object.entries(factories)) {
       let migrated = false;
       await load(() => fired >= 50);
       const other = new Connections<unknown>(factory(url) as never, null, null);
-      const migrating = migrationsIn(place.schema, undefined, [later]).apply(other).finally(() => migrated = true);
+      const migrating = migratorOf(place.schema, undefined, [later]).apply(other).finally(() => migrated = true);
       await load(() => migrated);
       await migrating;
       const after = fired + 50;

@@ -4,7 +4,7 @@ import postgres from "postgres4";
 import { expectedOf } from "../../../src/storage/postgres/inspect.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { postgresTraffic } from "../../support/sent_statements.ts";
 import { GivenSchema } from "./given.ts";
 
 for (const { version, url } of postgresUrls()) {
@@ -12,9 +12,15 @@ for (const { version, url } of postgresUrls()) {
     it("the objects parsed from migrations match the migrated schema", async () => {
       await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { sql, schema } = given.place;
-      const rows = await sql.unsafe(statementsOf(schema).drawn.text, [schema]).values();
-      const drawn = rows.map(([part]) => String(part)).filter((part) => !/ (migrations|notes)/.test(part));
-      assert.deepEqual(expectedOf(given.storage.migrations).toSorted(), drawn.toSorted());
+      // An inspection reports only what is missing, so repeat its queries to see all that exists.
+      const existing: string[] = [];
+      for (const { text, values } of await postgresTraffic(url, schema, ({ operations }) => operations.inspect())) {
+        const cells = (await sql.unsafe(text, values).values()).flat().map(String);
+        if (cells.includes("table events")) {
+          existing.push(...cells.filter((cell) => /^\w+ (?!migrations|notes)/.test(cell)));
+        }
+      }
+      assert.deepEqual(expectedOf(given.storage.migrations).toSorted(), existing.toSorted());
     });
 
     it("reports an index whose build failed", async () => {
@@ -26,7 +32,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("reports open transactions and their age at the given time", async () => {
-      await using given = await GivenSchema.migrated(url, "pg");
+      await using given = await GivenSchema.isolated(url, "pg");
       await given.begin(async (client) => {
         await given.note(client, "a");
         const now = BigInt(Date.now() + 3_600_000) * 1000n;
@@ -55,7 +61,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("dead rows are counted by table", async () => {
-      await using given = await GivenSchema.migrated(url, "pg");
+      await using given = await GivenSchema.isolated(url, "pg");
       const ranks = given.table("ranks");
       await given.query(`alter table ${ranks} set (autovacuum_enabled = off)`);
       await given.query(`insert into ${ranks} select 'c', n::text, n, 'm', now() from generate_series(1, 100) n`);

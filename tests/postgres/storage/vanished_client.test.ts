@@ -3,17 +3,15 @@ import { describe, it } from "node:test";
 import { Pool } from "pg";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { migrationsOf } from "../../../src/storage/postgres/migrations/migrations.ts";
-import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { runWrite } from "../../../src/storage/postgres/run_transaction.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { aMessage, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { type DriverName, drivers, GivenSchema } from "./given.ts";
+import { type DriverName, drivers, GivenSchema, migratorOf } from "./given.ts";
 
 const timeoutMs = 100;
 const lease = { worker: "w", leaseMs: 60_000, maxAttempts: 5 };
@@ -125,10 +123,9 @@ for (const { version, url } of postgresUrls()) {
     it("is a minute in a migration", async () => {
       await using given = await GivenSchema.migrated(url, "postgres.js 4");
       const { schema } = given.place;
-      const applied = migrationsOf(schema);
       const sql = `insert into ${given.table("notes")} select ${IDLE_LIMIT}`;
-      const steps = [...applied, { version: applied.length + 1, name: "note", sql, checksum: "any" }];
-      const migrator = new Migrator(schema, statementsOf(schema), undefined, steps);
+      const step = { version: migrationsOf(schema).length + 1, name: "note", sql, checksum: "any" };
+      const migrator = migratorOf(schema, undefined, [step]);
       await migrator.apply(new Connections<unknown>(given.client as never, null, null));
       assert.deepEqual(await given.notes(), ["1min"]);
     });

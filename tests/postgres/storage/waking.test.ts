@@ -2,11 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres";
-import { claimOf } from "../../../src/storage/postgres/claim.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
-import { postgresUrls } from "../../support/databases.ts";
+import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { postgresTraffic, sentToPostgres } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const { url } = postgresUrls()[0]!;
@@ -31,11 +30,17 @@ const ways: Record<string, (schema: string) => { storage: Storage; end(): Promis
   }),
 };
 
-it("wake and claim statements are long enough for postgres.js 3 to flush immediately", () => {
-  const statements = statementsOf("owed");
-  const request = { worker: "w", limit: 1, receivers: [{ key: "r", leaseMs: 1 }], now: undefined };
-  const [positions] = claimOf(request, statements)!.parameters;
-  for (const sent of [statements.wake.text, positions]) assert.ok(String(sent).length >= 1024);
+it("wake and claim statements are long enough for postgres.js 3 to flush immediately", async () => {
+  await using place = await freshSchema(url);
+  const { schema } = place;
+  await postgresStorage(place.sql, { schema }).migrate();
+  const wake = (await postgresTraffic(url, schema, (storage) => storage.wake())).find(({ text }) =>
+    /notify/.test(text)
+  );
+  assert.ok(wake!.text.length >= 1024);
+  const request = { worker: "w", limit: 1, receivers: [{ key: "r", leaseMs: 1 }] };
+  const { values } = await sentToPostgres(url, schema, (storage) => storage.claim(request));
+  assert.ok(values.some((value) => String(value).length >= 1024));
 });
 
 for (const [way, open] of Object.entries(ways)) {
