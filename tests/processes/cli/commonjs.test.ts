@@ -11,7 +11,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 function application(source: string): string {
   const path = join(folder, `${crypto.randomUUID()}.cjs`);
-  const create = `async (storage) => (await import("../../../mod.ts")).createOutbox({ storage, receivers: [] })`;
+  const create = `async (storage) => (await import("../../mod.ts")).createOutbox({ storage, receivers: [] })`;
   writeFileSync(path, `const create = ${create};\n${source}`);
   return path;
 }

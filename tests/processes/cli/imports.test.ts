@@ -18,7 +18,7 @@ for (const path of ["db.ts", "db/index.ts", "mail/index.ts", "typed.ts", "both.j
 function run(source: string): Promise<Ended> {
   const path = join(folder, `${crypto.randomUUID()}.ts`);
   const outbox = `export const outbox = async (storage) => createOutbox({ storage, receivers: await receivers() });`;
-  writeFileSync(path, `import { createOutbox } from "../../../mod.ts"; let receivers = () => []; ${source}\n${outbox}`);
+  writeFileSync(path, `import { createOutbox } from "../../mod.ts"; let receivers = () => []; ${source}\n${outbox}`);
   return relay(["migrate", path]);
 }
 

@@ -114,7 +114,7 @@ export function messagePageTests(backend: Backend): void {
       await using shop = await openShop("libsql", []);
       await receive(shop.outbox, Placed, "orders", "m1", { payload: { id: "a" } });
       const timeline = formatMessageTimeline((await showMessage(shop.outbox, "m1"))[0]!).join("\n");
-      assert.match(timeline, /at .*messages\.test\.ts.*\n +… \d+ frames? in owed/);
+      assert.match(timeline, /at .*messages\.ts.*\n +… \d+ frames? in owed/);
       assert.doesNotMatch(timeline, /src\/consuming/);
       const markup = await (await shop.get("message&id=m1")).text();
       assert.match(
