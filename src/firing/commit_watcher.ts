@@ -10,12 +10,9 @@ import { type AfterCommit, findCommitted, inFiringOrder, startAfterCommit } from
 import { backendOf, LOOKUP_TIMEOUT_MS } from "./open_joins.ts";
 import { captureScope } from "./scope.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
+import { realTimers } from "../util/clock.ts";
 
 const log = logger(["firing"]);
-
-// Captured at load, so that fake timers do not stall the polls.
-const { setTimeout, clearTimeout } = globalThis;
-const monotonic = performance.now.bind(performance);
 
 const MIN_POLL_MS = 5;
 const MAX_POLL_MS = 500;
@@ -60,7 +57,7 @@ export class CommitWatcher {
       const onCommit = one.onCommit.map((receiver) => ({ ...receiver, call: () => inScope(receiver.call) }));
       this.#pending.add({ ...one, onCommit });
     }
-    this.#addedAt = monotonic();
+    this.#addedAt = realTimers.now();
     if (this.#state === "closed") this.#giveUp("the outbox was closed first");
     else this.#schedule();
   }
@@ -89,13 +86,13 @@ export class CommitWatcher {
   /** Most transactions end soon after their last fire, so the interval grows from then. */
   #schedule(): void {
     if (this.#pending.size === 0 || this.#polling || this.#state !== "open") return;
-    const now = monotonic();
+    const now = realTimers.now();
     const quietMs = now - this.#addedAt;
     const delayMs = Math.min(MIN_POLL_MS * 2 ** this.#failures + quietMs / 2, MAX_POLL_MS);
     if (this.#dueAt <= now + delayMs) return;
     this.#cancelTimer();
     this.#dueAt = now + delayMs;
-    this.#timer = setTimeout(() => this.#poll(), delayMs);
+    this.#timer = realTimers.setTimeout(() => this.#poll(), delayMs);
     // A pool that the application has ended looks like an outage, and must not delay the exit.
     if (quietMs <= KEEP_ALIVE_MS && this.#failures === 0) return;
     this.#timer.unref?.();
@@ -103,7 +100,7 @@ export class CommitWatcher {
   }
 
   #cancelTimer(): void {
-    clearTimeout(this.#timer);
+    realTimers.clearTimeout(this.#timer);
     this.#dueAt = Infinity;
     process.off("beforeExit", this.#beforeExit);
   }

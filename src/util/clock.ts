@@ -26,8 +26,21 @@ export interface Timers {
   clearTimeout(timer: unknown): void;
 }
 
-/** Captured before a test can install fake timers, because database connections run in real time. */
-export const realTimers: Timers = { setTimeout: globalThis.setTimeout, clearTimeout: globalThis.clearTimeout };
+/** Timeouts and monotonic time that an application's fake timers do not affect. */
+export interface RealTimers extends Pick<typeof globalThis, "setTimeout" | "clearTimeout"> {
+  /** Monotonic time in milliseconds. */
+  now(): number;
+}
+
+/**
+ * Captured before an application's test can install fake timers, because database connections, locks and the event loop
+ * run in real time. Read its members at each use: owed's own tests replace them to run in virtual time.
+ */
+export const realTimers: RealTimers = {
+  setTimeout: globalThis.setTimeout.bind(globalThis),
+  clearTimeout: globalThis.clearTimeout.bind(globalThis),
+  now: performance.now.bind(performance),
+};
 
 /** Sleeps in real time even under fake timers, for example between database polls. */
 export function realSleep(ms: number, signal?: AbortSignal): Promise<void> {

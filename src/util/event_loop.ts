@@ -1,7 +1,5 @@
 import { setImmediate } from "node:timers";
-
-// Captured at load, so that a fake clock cannot starve the event loop.
-const monotonic = performance.now.bind(performance);
+import { realTimers } from "./clock.ts";
 
 /** How long work may block the event loop. */
 const MAX_BLOCKING_MS = 10;
@@ -14,7 +12,7 @@ let began: number | undefined;
  * use only microtasks, so a long run of them would starve timers, signals, lease renewals and requests.
  */
 export function yieldIfDue(): Promise<void> | undefined {
-  const now = monotonic();
+  const now = realTimers.now();
   if (began === undefined) {
     began = now;
     setImmediate(() => began = undefined);

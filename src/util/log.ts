@@ -4,6 +4,7 @@ import { printRecord, type Properties } from "./console_log.ts";
 import { describeCause, failureCauseOf } from "./failure_policy.ts";
 import { currentOutboxName } from "./outbox_name.ts";
 import { isError } from "./realm.ts";
+import { realTimers } from "./clock.ts";
 
 export type { Logger } from "@logtape/logtape";
 
@@ -78,8 +79,6 @@ export function errorType(error: unknown): string {
   }
 }
 
-const monotonic = performance.now.bind(performance);
-
 const THROTTLE_INTERVAL_MS = 1000;
 
 /** Allows one log line per cause per second, so an outage does not log once per delivery. */
@@ -88,7 +87,7 @@ export class LogThrottle {
 
   /** Returns `level`, or "debug" for a throttled repeat. */
   level<Level extends "warn" | "error">(cause: string, level: Level): Level | "debug" {
-    const now = monotonic();
+    const now = realTimers.now();
     if (now - (this.#lastAt.get(cause) ?? -Infinity) < THROTTLE_INTERVAL_MS) return "debug";
     this.#lastAt.set(cause, now);
     return level;

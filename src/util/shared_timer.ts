@@ -1,4 +1,4 @@
-import { clearTimeout as stop, setTimeout as start } from "node:timers";
+import { clearTimeout, setTimeout } from "node:timers";
 import type { Timers } from "./clock.ts";
 import { Roster } from "./roster.ts";
 
@@ -8,8 +8,14 @@ export interface SharedTimer {
   onTimeout: (() => void) | undefined;
   index: number;
   /** Its own timer, where timers cannot be shared. */
-  native?: ReturnType<typeof start>;
+  native?: ReturnType<typeof setTimeout>;
 }
+
+/** Node's timers, which can be unref'd under every runtime. owed's own tests replace them to run in virtual time. */
+export const nativeTimers: { setTimeout: typeof setTimeout; clearTimeout: typeof clearTimeout } = {
+  setTimeout,
+  clearTimeout,
+};
 
 /**
  * Every statement and transaction has a timeout that rarely expires. A native timer for each measurably slows firing,
@@ -20,7 +26,7 @@ export interface SharedTimer {
  * next full garbage collection, which also slows firing.
  */
 const pending = new Roster<SharedTimer>();
-let timer: ReturnType<typeof start> | undefined;
+let timer: ReturnType<typeof setTimeout> | undefined;
 let firesAt = Infinity;
 
 // workerd drops a timer when the request that started it ends.
@@ -29,7 +35,7 @@ const canShare = globalThis.navigator?.userAgent !== "Cloudflare-Workers";
 /** Calls `onTimeout` after `ms` milliseconds unless cancelled. */
 export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
   const entry: SharedTimer = { endsAt: performance.now() + ms, onTimeout, index: -1 };
-  if (!canShare) return { ...entry, native: start(onTimeout, ms) };
+  if (!canShare) return { ...entry, native: nativeTimers.setTimeout(onTimeout, ms) };
   entry.index = pending.add(entry);
   if (entry.endsAt < firesAt) fireAt(entry.endsAt);
   return entry;
@@ -37,7 +43,7 @@ export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
 
 /** Cancels a timeout. Safe to call twice or after expiry. */
 export function cancelTimer(entry: SharedTimer): void {
-  if (entry.native !== undefined) stop(entry.native);
+  if (entry.native !== undefined) nativeTimers.clearTimeout(entry.native);
   else if (pending.delete(entry.index, entry)) entry.onTimeout = undefined;
 }
 
@@ -48,9 +54,9 @@ export const sharedTimers: Timers = {
 };
 
 function fireAt(time: number): void {
-  if (timer !== undefined) stop(timer);
+  if (timer !== undefined) nativeTimers.clearTimeout(timer);
   firesAt = time;
-  timer = start(fire, Math.max(1, time - performance.now()));
+  timer = nativeTimers.setTimeout(fire, Math.max(1, time - performance.now()));
   timer.unref();
 }
 

@@ -1,24 +1,14 @@
 /**
- * Controls timeouts in tests that use a real database, where `FakeTime` would also stop the driver's timers.
- *
- * Importing this module replaces `performance.now`. To control the modules that capture it as they load, such as
- * SQLite's, import this one first.
+ * Expires timeouts in tests that use a real database or socket, whose drivers cannot run in virtual time.
  * @module
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers";
-import { SLOT_WAIT_TIMEOUT_MS } from "../../src/delivery/admission/admission.ts";
 import { MIGRATION_DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
 import { systemClock } from "../../src/util/clock.ts";
 import { startTimer } from "../../src/util/shared_timer.ts";
-import { turn } from "./fake_time.ts";
-import { takeTime, waitFor } from "./wait_for.ts";
-
-const realNow = performance.now.bind(performance);
-let aheadMs = 0;
-let stoppedAt: number | undefined;
-
-Object.defineProperty(performance, "now", { value: () => (stoppedAt ?? realNow()) + aheadMs, configurable: true });
+import { followSource, moveClock } from "./monotonic_clock.ts";
+import { takeTime, turn, waitFor } from "./wait_for.ts";
 
 /** Longer than any test, and shorter than the default timeout, so that the earliest deadline is this one. */
 const TIMEOUT_MS = 240_000;
@@ -49,7 +39,7 @@ export class ManualTimeout implements Disposable {
 
   /** Runs the timers of this duration. Only they see the later time. */
   expire(): void {
-    aheadMs += TIMEOUT_MS;
+    moveClock(TIMEOUT_MS);
     try {
       for (const [timer, run] of [...this.#timers]) {
         if (!this.#timers.delete(timer)) continue;
@@ -57,7 +47,7 @@ export class ManualTimeout implements Disposable {
         run();
       }
     } finally {
-      aheadMs -= TIMEOUT_MS;
+      moveClock(-TIMEOUT_MS);
     }
   }
 
@@ -78,16 +68,14 @@ export class ManualTimeout implements Disposable {
 
 /** Stops `performance.now()`, so that the library measures only the time that the test adds. */
 export class StoppedClock implements Disposable {
-  constructor() {
-    stoppedAt = Math.floor(realNow());
-  }
+  readonly #stopped = followSource(() => 0);
 
   advance(ms: number): void {
-    aheadMs += ms;
+    moveClock(ms);
   }
 
   [Symbol.dispose](): void {
-    stoppedAt = undefined;
+    this.#stopped[Symbol.dispose]();
   }
 }
 
@@ -95,7 +83,7 @@ export class StoppedClock implements Disposable {
 export async function timingOut<R>(work: Promise<R>, everyMs = 20): Promise<R> {
   const ended = work.then(() => true, () => true);
   while (!await Promise.race([ended, takeTime(everyMs)])) {
-    aheadMs += MIGRATION_DEADLINE_MS;
+    moveClock(MIGRATION_DEADLINE_MS);
     // Makes the shared timer read the clock again.
     startTimer(-Infinity, () => {});
   }
@@ -116,14 +104,4 @@ export function replaceSleep(ms: number, instead: () => Promise<void>): Disposab
   const { sleep } = systemClock;
   systemClock.sleep = (asked, signal) => asked === ms ? instead() : sleep(asked, signal);
   return { [Symbol.dispose]: () => void (systemClock.sleep = sleep) };
-}
-
-/** Keeps a relay from releasing the rows that wait for a slot, as it otherwise would if the machine paused. */
-export function withoutSlotTimeout(): Disposable {
-  const { setTimeout } = globalThis;
-  Object.assign(globalThis, {
-    setTimeout: (run: (...args: unknown[]) => void, ms?: number, ...args: unknown[]) =>
-      setTimeout(run, ms === SLOT_WAIT_TIMEOUT_MS ? TIMEOUT_MS : ms, ...args),
-  });
-  return { [Symbol.dispose]: () => void Object.assign(globalThis, { setTimeout }) };
 }

@@ -8,7 +8,7 @@ import { rabbitmqTasks, workRabbitmqTasks } from "../../../src/brokers/rabbitmq/
 import { brokerUrl } from "../../support/brokers.ts";
 import { startProcess } from "../../support/processes.ts";
 import { replaceSleep } from "../../support/manual_time.ts";
-import { turn } from "../../support/fake_time.ts";
+import { turn } from "../../support/wait_for.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { assertOnce, Fixture } from "../given.ts";

@@ -3,8 +3,9 @@ import { describe, it } from "node:test";
 import { LeaseRenewer } from "../../../src/delivery/lease_renewer.ts";
 import { LeaseLost } from "../../../src/errors.ts";
 import type { Renewal } from "../../../src/storage/storage.ts";
-import { FakeTime, turn } from "../../support/fake_time.ts";
 import { attemptOf, coreOf } from "./given.ts";
+import { turn } from "../../support/wait_for.ts";
+import { VirtualTime } from "../../support/virtual_time.ts";
 
 /** A stub database that can lose chosen leases or fail on demand. */
 class Database {
@@ -12,9 +13,9 @@ class Database {
   readonly taken = new Set<string>();
   down = false;
   #held: Promise<void> | undefined;
-  readonly #time: FakeTime;
+  readonly #time: VirtualTime;
 
-  constructor(time: FakeTime) {
+  constructor(time: VirtualTime) {
     this.#time = time;
   }
 
@@ -36,7 +37,7 @@ class Database {
   };
 }
 
-function given(time: FakeTime, leaseSeconds = 60) {
+function given(time: VirtualTime, leaseSeconds = 60) {
   const database = new Database(time);
   const core = coreOf({ renew: database.renew }, { lease: { seconds: leaseSeconds } });
   return { database, core, leases: new LeaseRenewer(core.storage.renew) };
@@ -44,9 +45,9 @@ function given(time: FakeTime, leaseSeconds = 60) {
 
 describe("leases", () => {
   it("are renewed every third of their length, all in one statement", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
-    leases.add([attemptOf(core, 1).attempt, attemptOf(core, 2).attempt], 0);
+    leases.add([attemptOf(core, 1).attempt, attemptOf(core, 2).attempt], time.origin);
     await time.pass(61_000);
     assert.deepEqual(database.renewals.map(({ at }) => at), [20_000, 40_000, 60_000]);
     assert.deepEqual(database.renewals[0], { at: 20_000, ids: ["1", "2"], leaseMs: [60_000, 60_000] });
@@ -55,24 +56,24 @@ describe("leases", () => {
   });
 
   it("stay alive when one claim is held twice, as by a consumer's retry loop and its handler", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { core, leases } = given(time);
     const attempts = [attemptOf(core, 1).attempt, attemptOf(core, 1).attempt];
-    leases.add(attempts, 0);
+    leases.add(attempts, time.origin);
     await time.pass(21_000);
     assert.deepEqual(
       attempts.map(({ interruption, renewedAt }) => [interruption, renewedAt]),
-      Array(2).fill([undefined, 20_000]),
+      Array(2).fill([undefined, time.origin + 20_000]),
     );
     leases.close();
   });
 
   it("for a task queue are parked together, after any renewal in flight", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const attempts = [1, 2, 3].map((id) => attemptOf(core, id).attempt);
     const [first, second, other] = attempts;
-    leases.add(attempts, 0);
+    leases.add(attempts, time.origin);
     const answer = database.hold();
     await time.pass(20_000);
     const parked = Promise.all([leases.park(first!), leases.park(second!)]);
@@ -89,10 +90,10 @@ describe("leases", () => {
   });
 
   it("are not renewed once their receiver is done", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const { attempt } = attemptOf(core, 1);
-    leases.add([attempt], 0);
+    leases.add([attempt], time.origin);
     leases.delete(attempt);
     await time.pass(120_000);
     assert.deepEqual(database.renewals, []);
@@ -100,10 +101,10 @@ describe("leases", () => {
   });
 
   it("that were taken over abort only their own attempt", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const [stays, goes] = [attemptOf(core, 1), attemptOf(core, 2)];
-    leases.add([stays.attempt, goes.attempt], 0);
+    leases.add([stays.attempt, goes.attempt], time.origin);
     database.taken.add("2");
     await time.pass(20_000);
     assert.equal(stays.interruptions.length, 0);
@@ -115,13 +116,13 @@ describe("leases", () => {
   });
 
   it("of a reclaimed row go to the later claim and abort the earlier attempt", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { core, leases } = given(time);
     const earlier = attemptOf(core, 1);
     const fence = { ...earlier.attempt.delivery.fence, claimedAt: 2_000_000n };
     const later = attemptOf(core, 1, { fence });
-    leases.add([earlier.attempt], 0);
-    leases.add([later.attempt], 0);
+    leases.add([earlier.attempt], time.origin);
+    leases.add([later.attempt], time.origin);
     await time.pass(20_000);
     assert.equal(earlier.interruptions[0]?.kind, "lost");
     assert.equal(later.interruptions.length, 0);
@@ -129,12 +130,12 @@ describe("leases", () => {
   });
 
   it("of a row that its own transaction has locked are kept by that lock", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const { attempt, interruptions } = attemptOf(core, 1);
     attempt.transaction = {} as never;
     database.taken.add("1");
-    leases.add([attempt], 0);
+    leases.add([attempt], time.origin);
     await time.pass(60_000);
     assert.equal(interruptions.length, 0);
     assert.equal(database.renewals.length, 3);
@@ -142,10 +143,10 @@ describe("leases", () => {
   });
 
   it("are retried soon after a failed renewal", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const { attempt, interruptions } = attemptOf(core, 1);
-    leases.add([attempt], 0);
+    leases.add([attempt], time.origin);
     database.down = true;
     await time.pass(20_350);
     assert.deepEqual(database.renewals.map(({ at }) => at), [20_000, 20_100, 20_200, 20_300]);
@@ -160,12 +161,12 @@ describe("leases", () => {
   });
 
   it("are not reported lost if the delivery finished during renewal", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     let answer = (_ids: Set<string>) => {};
     const core = coreOf({ renew: () => new Promise((resolve) => answer = resolve) });
     const leases = new LeaseRenewer(core.storage.renew);
     const { attempt, interruptions } = attemptOf(core, 1);
-    leases.add([attempt], 0);
+    leases.add([attempt], time.origin);
     await time.pass(20_000);
     leases.delete(attempt);
     answer(new Set());
@@ -175,23 +176,23 @@ describe("leases", () => {
   });
 
   it("are renewed earliest deadline first", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const database = new Database(time);
     const long = coreOf({ renew: database.renew }, { lease: { seconds: 600 } });
     const short = coreOf({ renew: database.renew }, { lease: { seconds: 30 } });
     const leases = new LeaseRenewer(long.storage.renew);
-    leases.add([attemptOf(long, 1).attempt], 0);
-    leases.add([attemptOf(short, 2).attempt], 0);
+    leases.add([attemptOf(long, 1).attempt], time.origin);
+    leases.add([attemptOf(short, 2).attempt], time.origin);
     await time.pass(10_000);
     assert.deepEqual(database.renewals.map(({ at }) => at), [10_000]);
     leases.close();
   });
 
   it("are verified before a receiver starts if the event loop was blocked", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     const { attempt, interruptions } = attemptOf(core, 1);
-    leases.add([attempt], 0);
+    leases.add([attempt], time.origin);
     await leases.ensureLive(attempt);
     assert.equal(database.renewals.length, 0, "a lease that is young enough costs no question");
     time.block(50_000);
@@ -203,10 +204,10 @@ describe("leases", () => {
   });
 
   it("count from when the claim was sent", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { database, core, leases } = given(time);
     time.block(15_000);
-    leases.add([attemptOf(core, 1).attempt], 0);
+    leases.add([attemptOf(core, 1).attempt], time.origin);
     await time.pass(5000);
     assert.deepEqual(database.renewals.map(({ at }) => at), [20_000]);
     leases.close();

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Waker } from "../../../src/firing/waker.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
-import { FakeTime } from "../../support/fake_time.ts";
+import { VirtualTime } from "../../support/virtual_time.ts";
 
-function given(time: FakeTime, intervalMs = 100, answer = () => Promise.resolve()) {
+function given(time: VirtualTime, intervalMs = 100, answer = () => Promise.resolve()) {
   const sent: number[] = [];
   const storage = { wake: () => (sent.push(time.now), answer()) } as unknown as Storage;
   return { sent, waker: new Waker(storage, intervalMs) };
@@ -12,14 +12,14 @@ function given(time: FakeTime, intervalMs = 100, answer = () => Promise.resolve(
 
 describe("waker", () => {
   it("sends the first wake at once", () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time);
     waker.wake();
     assert.deepEqual(sent, [0]);
   });
 
   it("sends one for a burst, and one more at the end of the interval", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time);
     for (let i = 0; i < 1000; i++) waker.wake();
     await time.pass(1000);
@@ -29,7 +29,7 @@ describe("waker", () => {
   });
 
   it("is not starved by a steady stream: fires every fifth of the interval", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time);
     for (let i = 0; i < 100; i++) {
       waker.wake();
@@ -40,7 +40,7 @@ describe("waker", () => {
   });
 
   it("fires every 0.2 s with an interval of 0.5 s send at 0, 0.5, 1 s ...: none restarts the interval", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time, 500);
     for (let i = 0; i < 10; i++) {
       waker.wake();
@@ -50,7 +50,7 @@ describe("waker", () => {
   });
 
   it("with an interval of 0, sends each wake when the previous one completes", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time, 0);
     for (let i = 0; i < 5; i++) {
       waker.wake();
@@ -60,7 +60,7 @@ describe("waker", () => {
   });
 
   it("coalesces wakes while the database hangs and sends one when it recovers", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const answers: (() => void)[] = [];
     const { sent, waker } = given(time, 10, () => new Promise<void>((resolve) => answers.push(resolve)));
     for (let i = 0; i < 1000; i++) {
@@ -74,12 +74,13 @@ describe("waker", () => {
     waker.wake();
     const flushing = waker.flush();
     assert.equal(sent.length, 3, "a flush does not queue behind the hung one");
+    await time.pass(1000);
     await flushing;
   });
 
   it("never drops the last wake", async () => {
     for (const lastAt of [1, 50, 99, 100, 101]) {
-      using time = new FakeTime();
+      using time = new VirtualTime();
       const { sent, waker } = given(time);
       waker.wake();
       await time.pass(lastAt);
@@ -91,7 +92,7 @@ describe("waker", () => {
   });
 
   it("flushes a pending wake on close", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time);
     await waker.flush();
     assert.deepEqual(sent, []);
@@ -106,7 +107,7 @@ describe("waker", () => {
   });
 
   it("a flush waits for the wake in flight", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const answer = Promise.withResolvers<void>();
     const { waker } = given(time, 100, () => answer.promise);
     waker.wake();
@@ -120,7 +121,7 @@ describe("waker", () => {
   });
 
   it("never throws", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { sent, waker } = given(time, 100, () => Promise.reject(new Error("connection lost")));
     waker.wake();
     waker.wake();

@@ -6,7 +6,7 @@ import type { StorageOperations } from "../../../src/storage/operations.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { realTimers, timersOf } from "../../../src/util/clock.ts";
 import { coreOf } from "../delivery/given.ts";
-import { turn } from "../../support/fake_time.ts";
+import { turn } from "../../support/wait_for.ts";
 
 describe("upkeep", () => {
   const { signal } = new AbortController();

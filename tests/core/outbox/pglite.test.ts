@@ -2,6 +2,6 @@ import { describe } from "node:test";
 import { openPglite } from "../../suite/storage/open_pglite.ts";
 import { outboxSuite } from "../../suite/outbox/suite.ts";
 
-const harness = { name: "PGlite", isSecondary: true, open: openPglite };
+const harness = { name: "PGlite", isSecondary: true, followsVirtualTime: true, open: openPglite };
 
 describe(harness.name, () => outboxSuite(harness));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SendBatcher } from "../../../src/brokers/shared/send_batcher.ts";
-import { turn } from "../../support/fake_time.ts";
+import { turn } from "../../support/wait_for.ts";
 
 const { signal } = new AbortController();
 

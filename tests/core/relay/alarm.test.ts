@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { systemClock } from "../../../src/util/clock.ts";
 import { Alarm } from "../../../src/relay/alarm.ts";
-import { FakeTime, turn } from "../../support/fake_time.ts";
+import { turn } from "../../support/wait_for.ts";
+import { VirtualTime } from "../../support/virtual_time.ts";
 
 const never = new AbortController().signal;
 
 /** Sleeps, and tells when it is over. */
-function sleeper(time: FakeTime, alarm: Alarm, ms: number, signal: AbortSignal = never) {
+function sleeper(time: VirtualTime, alarm: Alarm, ms: number, signal: AbortSignal = never) {
   const state: { wokeAt: number | undefined } = { wokeAt: undefined };
   void alarm.sleep(ms, signal).then(() => state.wokeAt = time.now);
   return state;
@@ -15,7 +16,7 @@ function sleeper(time: FakeTime, alarm: Alarm, ms: number, signal: AbortSignal =
 
 describe("alarm", () => {
   it("sleeps for the requested time", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const state = sleeper(time, new Alarm(systemClock), 1000);
     await time.pass(999);
     assert.equal(state.wokeAt, undefined);
@@ -24,7 +25,7 @@ describe("alarm", () => {
   });
 
   it("ends the sleep at a wake, and leaves no timer", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const alarm = new Alarm(systemClock);
     const state = sleeper(time, alarm, 1000);
     await time.pass(200);
@@ -36,7 +37,7 @@ describe("alarm", () => {
   });
 
   it("skips the next sleep after an early wake", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const alarm = new Alarm(systemClock);
     alarm.ring();
     const state = sleeper(time, alarm, 1000);
@@ -45,7 +46,7 @@ describe("alarm", () => {
   });
 
   it("clears a pending wake after a poll", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const alarm = new Alarm(systemClock);
     alarm.ring();
     alarm.reset();
@@ -56,7 +57,7 @@ describe("alarm", () => {
   });
 
   it("ends the sleep when the relay stops, before it and during it", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const alarm = new Alarm(systemClock);
     const stopping = new AbortController();
     const during = sleeper(time, alarm, 1000, stopping.signal);

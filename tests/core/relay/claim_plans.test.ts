@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
-import { createClient } from "@libsql/client";
+import { DatabaseSync } from "node:sqlite";
+import { describe } from "node:test";
 import {
   createOutbox,
   deliverPending,
@@ -13,10 +13,9 @@ import {
   type RunRelayOptions,
   type Settings,
 } from "../../../mod.ts";
-import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
-import { turn } from "../../support/fake_time.ts";
-import { withoutSlotTimeout } from "../../support/manual_time.ts";
-import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
+import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
+import { followVirtualTime, itInVirtualTime } from "../../support/virtual_time.ts";
 
 const Placed = event<string>("orders.placed");
 const Shipped = event<string>("orders.shipped");
@@ -26,7 +25,7 @@ const targets = (name: string): string[] => [name[0]!];
 /** An outbox that never polls during a test. Its database claims to allow concurrent deliveries. */
 async function given(receivers: Receiver[], settings: Settings = {}) {
   const stack = new AsyncDisposableStack();
-  const storage = libsqlStorage(stack.adopt(createClient({ url: ":memory:" }), (client) => client.close()));
+  const storage = sqliteStorage(() => followVirtualTime(new DatabaseSync(":memory:")));
   await storage.migrate();
   Object.defineProperty(storage, "capabilities", { value: { ...storage.capabilities, maxConcurrency: 10 } });
   const outbox = stack.use(createOutbox({ storage, receivers, settings: { poll: { minutes: 10 }, ...settings } }));
@@ -60,7 +59,7 @@ function blocking() {
 }
 
 describe("a relay with one slot", () => {
-  it("keeps due order across targets although slots are reserved", async () => {
+  itInVirtualTime("keeps due order across targets although slots are reserved", async () => {
     const seen: string[] = [];
     const book = receiver(Placed, "book", (name) => void seen.push(name), { targets, concurrency: 10 });
     await using app = await given([book], { reservedSlots: 2 });
@@ -71,7 +70,7 @@ describe("a relay with one slot", () => {
     assert.deepEqual(seen, names);
   });
 
-  it("does not spend one of its passes on a claim that it sent ahead and released", async () => {
+  itInVirtualTime("does not spend one of its passes on a claim that it sent ahead and released", async () => {
     const seen: string[] = [];
     const book = receiver(Placed, "book", async (name) => {
       if (seen.push(name) === 1) await waitFor(() => app.counts.releases > 0, { what: "a release" });
@@ -84,7 +83,7 @@ describe("a relay with one slot", () => {
 });
 
 describe("a target that has all but the reserve of its receiver's concurrency", () => {
-  it("is not claimed again and again from a storage that cannot claim by target", async () => {
+  itInVirtualTime("is not claimed again and again from a storage that cannot claim by target", async () => {
     const handler = blocking();
     await using app = await given([receiver(Placed, "book", handler.handle, { targets, concurrency: 2 })]);
     using _ = handler;
@@ -97,7 +96,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     assert.deepEqual([handler.started, app.counts.releases], [["a1"], 1]);
   });
 
-  it("is claimed when its eager delivery ends", async () => {
+  itInVirtualTime("is claimed when its eager delivery ends", async () => {
     const handler = blocking();
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });
     await using app = await given([book]);
@@ -118,7 +117,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
 });
 
 describe("deliverPending with a limit", () => {
-  it("gives a receiver with limits for its targets the share that others leave", async () => {
+  itInVirtualTime("gives a receiver with limits for its targets the share that others leave", async () => {
     const seen: string[] = [];
     const book = receiver(Placed, "book", (name) => void seen.push(name), { targets, perTarget: { concurrency: 1 } });
     await using app = await given([book, receiver(Shipped, "track", () => {})]);
@@ -129,7 +128,7 @@ describe("deliverPending with a limit", () => {
 });
 
 describe("a claim of several queries", () => {
-  it("releases the rows of the earlier ones if one fails", async () => {
+  itInVirtualTime("releases the rows of the earlier ones if one fails", async () => {
     const receivers = [receiver(Placed, "book", () => {}), receiver(Shipped, "track", () => {}, { concurrency: 1 })];
     await using app = await given(receivers);
     await app.fire(Placed("a1"), Shipped("b1"));
@@ -142,8 +141,7 @@ describe("a claim of several queries", () => {
 });
 
 describe("a delivery that has a slot, but waits until outcomes can be recorded again", () => {
-  it("does not start if its lane was suspended meanwhile", async () => {
-    using _timeouts = withoutSlotTimeout();
+  itInVirtualTime("does not start if its lane was suspended meanwhile", async () => {
     const started: string[] = [];
     const [failed, throttled] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const book = receiver(Placed, "book", async (name) => {

@@ -50,7 +50,7 @@ const scenarios: Record<string, () => unknown> = {
   },
   async failures() {
     const { createOutbox, event, fire, receiver, runRelay } = await import("../../../mod.ts");
-    const { withoutSlotTimeout } = await import("../../support/manual_time.ts");
+    const { inVirtualTime } = await import("../../support/virtual_time.ts");
     const Placed = event<{ card: string }>("orders.placed");
     const fail = ({ card }: { card: string }) => Promise.reject(new Error(card));
     await using outbox = createOutbox({
@@ -67,8 +67,7 @@ const scenarios: Record<string, () => unknown> = {
       ],
     });
     for (const _ of [1, 2, 3]) await fire(outbox, Placed({ card: "secret" }));
-    using _ = withoutSlotTimeout();
-    await runRelay(outbox, { passes: 1 });
+    await inVirtualTime(() => runRelay(outbox, { passes: 1 }));
   },
 };
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SessionTimeouts } from "../../../src/storage/postgres/connection/session_timeouts.ts";
-import { FakeTime } from "../../support/fake_time.ts";
+import { VirtualTime } from "../../support/virtual_time.ts";
 
 /** Loses the connection after 90 seconds and `then`. Returns the timeout that explains the loss, if any. */
 function timeoutAfter(then: (timeouts: SessionTimeouts) => void): unknown {
-  using time = new FakeTime();
+  using time = new VirtualTime();
   const timeouts = new SessionTimeouts();
   timeouts.set("1min", null);
   time.block(90_000);

@@ -10,8 +10,8 @@ import { getBuiltinModule, nextTick, versions } from "node:process";
 import nodeTimers from "node:timers";
 import type { Storage } from "../../../src/storage/storage.ts";
 import type { Clock } from "../../../src/util/clock.ts";
-import { turn } from "../../support/fake_time.ts";
 import { Random } from "../random.ts";
+import { turn } from "../../support/wait_for.ts";
 
 /** Far ahead of the database's clock, so that code which ignores the outbox's clock fails. */
 const EPOCH_MS = Date.UTC(2100, 0, 1);

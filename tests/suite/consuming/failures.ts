@@ -16,10 +16,10 @@ import { InboxClaims } from "../../../src/consuming/worker.ts";
 import { boundConsumerOf } from "../../../src/consuming/consumer.ts";
 import { claimParked } from "../../../src/consuming/receive_message.ts";
 import { retry } from "../../../src/consuming/retry.ts";
-import { turn } from "../../support/fake_time.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
 import { message, raw } from "./samples.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
+import { turn } from "../../support/wait_for.ts";
 
 const failing = (error: unknown) => () => {
   throw error;

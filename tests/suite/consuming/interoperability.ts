@@ -20,6 +20,7 @@ import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { hookServer } from "../../support/hook_server.ts";
 import { again, billing, type Cases, dead, type Given, inbox } from "./given.ts";
 import { message, OrderPlaced, raw } from "./samples.ts";
+import { inRealTime } from "../outbox/timing.ts";
 
 const SECRET = `whsec_${Buffer.alloc(32, 7).toString("base64")}`;
 const LONG = "shelf/".repeat(1000);
@@ -109,7 +110,7 @@ export const foreignCases: Cases = {
     }
   },
 
-  "exchanges webhooks with the Standard Webhooks SDK": async (given) => {
+  "exchanges webhooks with the Standard Webhooks SDK": inRealTime(async (given) => {
     const timestamp = new Date(1e12);
     const seen = await received(given, await webhook({ type: "order.placed", timestamp, data: 2, version: "2024-01" }));
     assert.deepEqual([seen.messageId, seen.occurredAt, seen.payload], ["msg_1", timestamp, 2]);
@@ -123,7 +124,7 @@ export const foreignCases: Cases = {
     const { body, headers } = server.hooked[0]!;
     const verified = new Webhook(SECRET).verify(body, headers as Record<string, string>);
     assert.deepEqual(Object(verified).data, { order_id: 88, status: "Zoë" });
-  },
+  }),
 
   "a webhook without a topic is dead until a decoder finds one": async (given) => {
     const sent = await webhook({ kind: "order.placed", payload: 2 });

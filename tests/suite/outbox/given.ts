@@ -6,7 +6,6 @@ import {
   fireAll,
   type Outbox,
   type Receiver,
-  runRelay,
   type RunRelayOptions,
 } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
@@ -17,18 +16,15 @@ import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
+import { type RunningRelay, startRelay } from "../../support/relay.ts";
 
 /** Bounds the wait for background writes, since a test may leave one hanging. */
 const LONGEST_WRITE_MS = 2_000;
 
-/** One topic's test cases, by title. */
-export type Cases = Readonly<Record<string, (given: Given) => Promise<void>>>;
+export type Case = (given: Given) => Promise<void>;
 
-/** A relay that runs in this process. */
-export interface RunningRelay extends AsyncDisposable {
-  /** Stops it, and gives its counts. */
-  stop(): ReturnType<typeof runRelay>;
-}
+/** One topic's test cases, by title. */
+export type Cases = Readonly<Record<string, Case>>;
 
 /** An empty, migrated database with test helpers. */
 export class Given {
@@ -106,22 +102,8 @@ export class Given {
   }
 
   /** Starts a relay; resolves once it listens. */
-  async relay(outbox: Outbox, options: RunRelayOptions = {}): Promise<RunningRelay> {
-    const stop = new AbortController();
-    const ready = Promise.withResolvers<void>();
-    const running = runRelay(outbox, { signal: stop.signal, ...options, onReady: ready.resolve });
-    running.catch(ready.reject);
-    await ready.promise;
-    return {
-      stop: () => {
-        stop.abort();
-        return running;
-      },
-      [Symbol.asyncDispose]: async () => {
-        stop.abort();
-        await running;
-      },
-    };
+  relay(outbox: Outbox, options: RunRelayOptions = {}): Promise<RunningRelay> {
+    return startRelay(outbox, options);
   }
 
   events(): Promise<EventRecord[]> {

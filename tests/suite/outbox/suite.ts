@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { runsTopic } from "../driver_sensitive.ts";
 import type { OpenDatabase, StorageHarness } from "../storage/harness.ts";
-import { type Cases, Given } from "./given.ts";
+import { type Case, type Cases, Given } from "./given.ts";
 import { recordLogs } from "./logs.ts";
 import { topics } from "./topics.ts";
-
-/** Ends a case that hangs. The longest cases take over 30 seconds on a loaded machine. */
-const CASE_TIMEOUT_MS = 120_000;
+import { timeNeededBy } from "./timing.ts";
+import { inVirtualTime } from "../../support/virtual_time.ts";
+import { withinHangLimit } from "../../support/wait_for.ts";
 
 /**
  * Registers every outbox case against one backend. Call it inside a `describe`, so the report names the calling file.
@@ -20,9 +20,8 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
     if (!runsTopic(harness, topic)) continue;
     describe(topic, () => {
       for (const [title, run] of Object.entries(ofTopic)) {
-        const reason = skips.get(`${topic}: ${title}`);
-        const options = reason === undefined ? { timeout: CASE_TIMEOUT_MS } : { skip: reason };
-        it(title, options, () => shared.use(run));
+        if (timeNeededBy(run) === "virtual" && !harness.followsVirtualTime) continue;
+        it(title, { skip: skips.get(`${topic}: ${title}`) ?? false }, () => shared.use(run));
       }
     });
   }
@@ -47,15 +46,20 @@ class SharedDatabase {
     this.#harness = harness;
   }
 
-  async use(run: (given: Given) => Promise<void>): Promise<void> {
+  async use(run: Case): Promise<void> {
     const database = await (this.#database ??= this.#open());
     const random = Math.random;
     Math.random = () => 0.5; // no wait is drawn by chance
     try {
       await database.clear();
-      const given = new Given(database, await recordLogs(), () => this.#harness.open());
-      await run(given);
-      await given.quiet();
+      const logs = await recordLogs();
+      const test = async (): Promise<void> => {
+        const given = new Given(database, logs, () => this.#harness.open());
+        await run(given);
+        await given.quiet();
+      };
+      const isVirtual = this.#harness.followsVirtualTime && timeNeededBy(run) !== "real";
+      await (isVirtual ? inVirtualTime(test) : withinHangLimit(test()));
     } catch (error) {
       await this.close().catch(() => {}); // the case's own error is the one to show
       throw error;

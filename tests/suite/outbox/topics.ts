@@ -94,6 +94,7 @@ import { starvationCases } from "./delivery/starvation.ts";
 import { pausingCases } from "./operations/pause.ts";
 import { waitingCases } from "./operations/waiting.ts";
 import { limitCases } from "./delivery/limits.ts";
+import { each, inRealTime } from "./timing.ts";
 
 /**
  * The cases of some topics.
@@ -120,12 +121,12 @@ export const topics: Readonly<Record<string, Cases>> = {
   "unawaited fires": unawaitedCases,
   "firing outside a transaction": outsideCases,
   joining: joiningCases,
-  signals: signalCases,
+  signals: each(inRealTime, signalCases),
   publishing: publishingCases,
   "also as": alsoAsCases,
   "consumers seen": consumersSeenCases,
-  webhooks: webhookCases,
-  "customer webhooks": customerWebhookCases,
+  webhooks: each(inRealTime, webhookCases),
+  "customer webhooks": each(inRealTime, customerWebhookCases),
   targets: targetCases,
   anyEvent: anyEventCases,
   "the scope": scopeCases,

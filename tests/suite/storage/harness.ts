@@ -44,4 +44,6 @@ export interface StorageHarness {
   readonly writesSuccessAhead?: boolean;
   /** Whether another harness covers this database, so that this one runs only the driver-sensitive topics. */
   readonly isSecondary?: boolean;
+  /** Whether the database runs in this process and reads its time from `Date.now`, so that cases can use virtual time. */
+  readonly followsVirtualTime?: boolean;
 }

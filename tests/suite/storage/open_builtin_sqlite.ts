@@ -4,6 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import type { OpenDatabase } from "./harness.ts";
+import { followVirtualTime } from "../../support/virtual_time.ts";
 
 /** `bun:sqlite` is typed as `DatabaseSync`, because Bun's declarations conflict with Deno's. */
 export interface BuiltinDriver {
@@ -20,14 +21,22 @@ const bun: BuiltinDriver = {
 /** The drivers of this runtime. The shared suites run on the first. */
 export const builtinDrivers: readonly [BuiltinDriver, ...BuiltinDriver[]] = "Bun" in globalThis ? [bun, node] : [node];
 
+/** `node:sqlite` under every runtime, with a clock that follows virtual time. */
+export const virtualTimeDriver: BuiltinDriver = {
+  name: "node:sqlite in virtual time",
+  connect: (path, options) => followVirtualTime(node.connect(path, options)),
+};
+
 const TABLES =
   "select name from sqlite_master where type = 'table' and name like 'owed%' and name not like '%migrations%'";
 
 /** A database in a file. With `queuesWrites`, the test's own writes wait for the outbox's background work. */
-export async function openBuiltinSqlite({ queuesWrites = false } = {}): Promise<OpenDatabase> {
+export async function openBuiltinSqlite(
+  { queuesWrites = false, driver = builtinDrivers[0] } = {},
+): Promise<OpenDatabase> {
   const file = temporaryFile();
   const connect = () => {
-    const db = builtinDrivers[0].connect(file.path);
+    const db = driver.connect(file.path);
     db.exec("pragma journal_mode = wal; pragma synchronous = off; pragma foreign_keys = on");
     return db;
   };

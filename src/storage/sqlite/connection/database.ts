@@ -16,7 +16,7 @@ import {
   leavesCommitUnknown,
   mayHaveApplied,
 } from "../drivers/errors.ts";
-import { LeaseTracker, monotonic } from "./lease_tracker.ts";
+import { LeaseTracker } from "./lease_tracker.ts";
 import { applyMissing, createMigrations, migrationsFor, pendingOf } from "../migrations/migrator.ts";
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
@@ -147,7 +147,7 @@ export class Database<Tx> {
   async write(statements: readonly Statement[], { isClaim = false } = {}): Promise<Row[][]> {
     const ready = await this.ready();
     const { client, shared } = ready;
-    const began = monotonic();
+    const began = realTimers.now();
     const leave = await shared.queue.enter();
     try {
       const renewals = this.leases.due(began);
@@ -210,7 +210,7 @@ export class Database<Tx> {
     // Statements on a file resolve in microtasks. Started in a new task of the event loop, a transaction that awaits
     // nothing else (a migration, inbox bookkeeping) commits before unrelated application code can run.
     if (ready.location.kind === "file") await new Promise((resolve) => setImmediate(resolve));
-    const began = monotonic();
+    const began = realTimers.now();
     try {
       const open = await retryWhileBusy(() => client.begin(setUp), this.#errors.timeoutError("write to"));
       return {
@@ -232,7 +232,7 @@ export class Database<Tx> {
   async #commit(ready: OpenedDatabase<Tx>, open: OpenTransaction<Tx>, began: number, leave: Leave): Promise<void> {
     let isCommitSent = false;
     try {
-      const heldMs = monotonic() - began;
+      const heldMs = realTimers.now() - began;
       if (heldMs > LONG_TRANSACTION_MS) await open.run([{ sql: this.sql.extend, args: [microseconds(heldMs)] }]);
       await this.renewDue(open, began);
       const attempt = async (): Promise<void> => {
@@ -277,7 +277,7 @@ export class Database<Tx> {
   async yielding<R>(work: () => Promise<R>): Promise<R> {
     const { client, shared } = await this.ready();
     return await shared.queue.run(async () => {
-      const began = monotonic();
+      const began = realTimers.now();
       try {
         return await shared.queue.holding(() => client.joining?.(work) ?? work());
       } finally {

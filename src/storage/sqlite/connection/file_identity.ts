@@ -1,8 +1,7 @@
 import { statSync } from "node:fs";
+import { realTimers } from "../../../util/clock.ts";
 
 const CHECK_INTERVAL_MS = 250;
-
-const monotonic = performance.now.bind(performance);
 
 interface Stats {
   readonly dev: number;
@@ -23,7 +22,7 @@ export type FileStatus = "same" | "replaced" | "gone";
 export class FileIdentity {
   readonly #path: string;
   #original: string | undefined;
-  #checkedAt = monotonic();
+  #checkedAt = realTimers.now();
   #status: FileStatus = "same";
 
   constructor(path: string) {
@@ -33,12 +32,12 @@ export class FileIdentity {
 
   /** Whether the last check is stale or found a problem. */
   get isDue(): boolean {
-    return this.#status !== "same" || monotonic() - this.#checkedAt >= CHECK_INTERVAL_MS;
+    return this.#status !== "same" || realTimers.now() - this.#checkedAt >= CHECK_INTERVAL_MS;
   }
 
   /** Compares the path's current device and inode with the original ones. */
   check(): FileStatus {
-    this.#checkedAt = monotonic();
+    this.#checkedAt = realTimers.now();
     const now = identityOf(this.#path);
     if (now !== GONE) this.#original ??= now;
     this.#status = now === GONE ? "gone" : now === this.#original ? "same" : "replaced";

@@ -1,9 +1,7 @@
 import type { Renewal } from "../../storage.ts";
 import type { Fence } from "../../settlement.ts";
 import { claimKey } from "../../shared/settle.ts";
-
-/** Monotonic milliseconds. Captured at load, so that fake timers do not stop it. */
-export const monotonic: () => number = performance.now.bind(performance);
+import { realTimers } from "../../../util/clock.ts";
 
 interface TrackedLease {
   readonly fence: Fence;
@@ -29,7 +27,7 @@ export class LeaseTracker {
 
   /** Starts tracking a claim. */
   claimed(fence: Fence, leaseMs: number): void {
-    const now = monotonic();
+    const now = realTimers.now();
     this.#held.set(claimKey(fence), { fence, leaseMs, requestedAt: now, renewedAt: now, waiting: 0 });
     this.#nextRenewalAt = Math.min(this.#nextRenewalAt, now + leaseMs / 3);
   }
@@ -40,15 +38,15 @@ export class LeaseTracker {
     for (const { fence, leaseMs } of renewals) {
       if (this.#held.get(claimKey(fence))?.leaseMs !== leaseMs) this.claimed(fence, leaseMs);
       const held = this.#held.get(claimKey(fence))!;
-      held.requestedAt = monotonic();
+      held.requestedAt = realTimers.now();
       held.waiting += 1;
       waiting.push(held);
     }
     return (renewed) => {
       for (const held of waiting) {
         held.waiting -= 1;
-        held.requestedAt = monotonic();
-        if (renewed.has(claimKey(held.fence))) held.renewedAt = monotonic();
+        held.requestedAt = realTimers.now();
+        if (renewed.has(claimKey(held.fence))) held.renewedAt = realTimers.now();
         else this.ended(held.fence);
       }
     };
@@ -65,7 +63,7 @@ export class LeaseTracker {
    * whole lease before then: their holder has stopped, and they must lapse.
    */
   due(since: number): Renewal[] {
-    const now = monotonic();
+    const now = realTimers.now();
     if (now < this.#nextRenewalAt) return [];
     this.#nextRenewalAt = Infinity;
     const due: Renewal[] = [];
@@ -88,7 +86,7 @@ export class LeaseTracker {
       const key = claimKey(fence);
       const held = this.#held.get(key);
       if (!held) continue;
-      if (claims.has(key)) held.renewedAt = monotonic();
+      if (claims.has(key)) held.renewedAt = realTimers.now();
       else this.ended(fence);
     }
     for (const held of this.#held.values()) {

@@ -1,8 +1,5 @@
-import { realSleep } from "../../../util/clock.ts";
+import { realSleep, realTimers } from "../../../util/clock.ts";
 import { isBusy } from "../drivers/errors.ts";
-
-// Captured at load, so that fake timers do not stall lock retries.
-const monotonic = performance.now.bind(performance);
 
 /** The total time to wait for a lock. */
 const LOCK_TIMEOUT_MS = 10_000;
@@ -21,13 +18,13 @@ export async function retryWhileBusy<R>(
   timeoutError: (waitedMs: number, cause: unknown) => Error,
   timeoutMs: number = LOCK_TIMEOUT_MS,
 ): Promise<R> {
-  const began = monotonic();
+  const began = realTimers.now();
   for (let wait = FIRST_WAIT_MS;; wait = Math.min(wait * 1.5, LONGEST_WAIT_MS)) {
     try {
       return await work();
     } catch (error) {
       if (!isBusy(error)) throw error;
-      const waited = monotonic() - began;
+      const waited = realTimers.now() - began;
       if (waited >= timeoutMs) throw timeoutError(waited, error);
       await realSleep(wait * (0.5 + Math.random()));
     }

@@ -3,8 +3,9 @@ import { describe, it } from "node:test";
 import type { DurableContext } from "../../../../src/delivery/executor/context.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import type { Acknowledgement, Storage } from "../../../../src/storage/storage.ts";
-import { FakeTime, turn } from "../../../support/fake_time.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
+import { turn } from "../../../support/wait_for.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 
 const silence = () => new Promise<never>(() => {});
 
@@ -35,7 +36,7 @@ function silent() {
 
 describe("the end of an attempt", () => {
   it("times out a hung commit and records no outcome", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { core, attempt, opened, abandoned } = silent();
     await opened;
     attempt.end({ kind: "succeeded" });
@@ -51,7 +52,7 @@ describe("the end of an attempt", () => {
   });
 
   it("times out a statement that the receiver left running", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const { core, attempt, opened } = silent();
     await opened;
     void (attempt.context as DurableContext).fireIn(silence);
@@ -63,7 +64,7 @@ describe("the end of an attempt", () => {
   });
 
   it("is not a failure if it timed out waiting for its transaction", async () => {
-    using _time = new FakeTime();
+    using _time = new VirtualTime();
     const { core, attempt } = asked({ acknowledge: silence });
     await turn();
     const reason = new Error("timeout");
@@ -74,7 +75,7 @@ describe("the end of an attempt", () => {
   });
 
   it("is a failure if it timed out with its transaction open", async () => {
-    using _time = new FakeTime();
+    using _time = new VirtualTime();
     const { core, attempt, opened } = silent();
     await opened;
     const reason = new Error("timeout");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SettlementBatcher } from "../../../../src/delivery/completer/settlement_batcher.ts";
 import type { Answer, Fence, Settlement } from "../../../../src/storage/settlement.ts";
-import { turn } from "../../../support/fake_time.ts";
+import { turn } from "../../../support/wait_for.ts";
 
 const fenceOf = (id: number): Fence => ({ id: String(id), claimedBy: "w", claimedAt: 1n });
 const SUCCEEDED: Settlement = { kind: "succeeded" };

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AttemptTimeouts } from "../../../../src/delivery/executor/attempt_timeouts.ts";
 import { ReceiverTimeout } from "../../../../src/errors.ts";
-import { FakeTime } from "../../../support/fake_time.ts";
 import { attemptOf, coreOf } from "../given.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 
 const core = coreOf({});
 const withTimeout = (seconds: number | null, id = 1) =>
@@ -11,7 +11,7 @@ const withTimeout = (seconds: number | null, id = 1) =>
 
 describe("deadlines", () => {
   it("end an attempt at its timeout, once, and say why", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const deadlines = new AttemptTimeouts();
     const { attempt, interruptions } = withTimeout(5);
     deadlines.add(attempt, performance.now());
@@ -31,7 +31,7 @@ describe("deadlines", () => {
   });
 
   it("default to five minutes and can be disabled", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const deadlines = new AttemptTimeouts();
     const [usual, lifted] = [attemptOf(core, 1), withTimeout(null, 2)];
     deadlines.add(lifted.attempt, performance.now());
@@ -43,7 +43,7 @@ describe("deadlines", () => {
   });
 
   it("share one timer, which is set to the earliest whatever the order", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const deadlines = new AttemptTimeouts();
     const ended: string[] = [];
     for (const seconds of [30, 10, 20, 10]) {
@@ -57,7 +57,7 @@ describe("deadlines", () => {
   });
 
   it("skip a finished attempt and still time out the next", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const deadlines = new AttemptTimeouts();
     const [done, next] = [withTimeout(5, 1), withTimeout(5, 2)];
     deadlines.add(done.attempt, performance.now());
@@ -72,7 +72,7 @@ describe("deadlines", () => {
   });
 
   it("leave no timer behind when they are closed", () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     const deadlines = new AttemptTimeouts();
     deadlines.add(withTimeout(5).attempt, performance.now());
     deadlines.close();

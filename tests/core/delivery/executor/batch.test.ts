@@ -8,8 +8,8 @@ import { callHandler } from "../../../../src/delivery/executor/call_handler.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
 import type { Acknowledgement } from "../../../../src/storage/storage.ts";
-import { FakeTime } from "../../../support/fake_time.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 
 const silence = () => new Promise<never>(() => {});
 
@@ -62,7 +62,7 @@ describe("a batch", () => {
   });
 
   it("times out a hung commit and records no outcome", async () => {
-    using time = new FakeTime();
+    using time = new VirtualTime();
     let abandoned = 0;
     const silent = { finishAll: silence, abandon: () => Promise.resolve(void abandoned++), tx: { doom: silence } };
     const { core, batches, start, follow } = given(

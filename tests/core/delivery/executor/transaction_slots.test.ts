@@ -7,9 +7,9 @@ import { TransactionBudget, TransactionSlots } from "../../../../src/delivery/ex
 import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { temporaryFile } from "../../../support/databases.ts";
-import { FakeTime } from "../../../support/fake_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { attemptOf, coreOf } from "../given.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 
 const slotsFor = (capacity: number, reserved: number, receivers: number) =>
   new TransactionSlots(new TransactionBudget(capacity), receivers, reserved);
@@ -82,7 +82,7 @@ it("keeps its capacity after an aborted wait and a repeated release", async () =
 });
 
 it("a paused timeout keeps its remaining time", async () => {
-  using time = new FakeTime();
+  using time = new VirtualTime();
   const { attempt, interruptions } = attemptOf(coreOf({}, {}, { timeout: { seconds: 5 } }), 1);
   const timeouts = new AttemptTimeouts();
   timeouts.add(attempt, performance.now());

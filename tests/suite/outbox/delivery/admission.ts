@@ -5,6 +5,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const Sent = event<{ to: string; n: number }>("admission.sent", { key: ({ n }) => `key-${n}` });
 const sent = (to: string, count: number) => upTo(count).map((n) => Sent({ to, n }));
@@ -44,17 +45,21 @@ async function deliversBesideHung(given: Given, options: ReceiverOptions, hung: 
 }
 
 export const admissionCases: Cases = {
-  "a healthy target is delivered beside a hung one": (given) => deliversBesideHung(given, {}, 4),
+  "a healthy target is delivered beside a hung one": aboutTime((given) => deliversBesideHung(given, {}, 4)),
 
-  "an ordered receiver's healthy target is delivered beside a hung one": (given) =>
-    deliversBesideHung(given, { ordered: true }, 4),
+  "an ordered receiver's healthy target is delivered beside a hung one": aboutTime((given) =>
+    deliversBesideHung(given, { ordered: true }, 4)
+  ),
 
-  "a hung target does not use up its receiver's limit": (given) =>
-    deliversBesideHung(given, { globalConcurrency: 3 }, 2),
+  "a hung target does not use up its receiver's limit": aboutTime((given) =>
+    deliversBesideHung(given, { globalConcurrency: 3 }, 2)
+  ),
 
-  "a relay keeps to a target's concurrency": (given) => deliversBesideHung(given, { perTarget: { concurrency: 2 } }, 2),
+  "a relay keeps to a target's concurrency": aboutTime((given) =>
+    deliversBesideHung(given, { perTarget: { concurrency: 2 } }, 2)
+  ),
 
-  "a healthy target is not batched with a hung one": async (given) => {
+  "a healthy target is not batched with a hung one": aboutTime(async (given) => {
     const hooked = hook();
     const batched = receiver(Sent, "hook", async (all) => void await Promise.all(all.map(hooked.handle)), {
       targets,
@@ -71,7 +76,7 @@ export const admissionCases: Cases = {
       what: "the healthy deliveries",
     });
     assert.equal(hooked.calls.healthy, 20);
-  },
+  }),
 
   "a target's globalConcurrency holds across outboxes, and survives a lapse": async (given) => {
     const options = { perTarget: { globalConcurrency: 1 } };
@@ -233,7 +238,7 @@ export const admissionCases: Cases = {
     assert.deepEqual(hooked.calls, { hung: 1, a: 1, b: 1 });
   },
 
-  "a rate limit counts a lingering batch from its call": async (given) => {
+  "a rate limit counts a lingering batch from its call": aboutTime(async (given) => {
     const batched = receiver(Sent, "bulk", () => {}, { batch: { max: 2, linger: { seconds: 20 } }, ...hourly(9) });
     const { outbox, clock } = clocked(given, [batched]);
     const usage = async () => (await given.storage.limits!.read(["bulk"], clock.now()))[0]!;
@@ -243,5 +248,5 @@ export const admissionCases: Cases = {
     assert.deepEqual(await relay.stop(), { succeeded: 1 });
     const { starts, nowMs } = await usage();
     assert.deepEqual(starts, [[nowMs, 1]]);
-  },
+  }),
 };

@@ -15,6 +15,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, drawn } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const mailLane: ReceiverOptions = { lane: "mail", giveUpAfter: { days: 2 } };
 const minute = { seconds: 60 } as const;
@@ -62,7 +63,7 @@ function watched(given: Given) {
 }
 
 export const pauseCases: Cases = {
-  "throttling costs one call per pause, not per row": async (given) => {
+  "throttling costs one call per pause, not per row": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     const { outbox, clock } = clocked(given, [mail]);
     await given.fire(outbox, ...upTo(20).map(order));
@@ -77,9 +78,9 @@ export const pauseCases: Cases = {
     assert.deepEqual(await relay.stop(), { failed: 5 });
     // Released rows stayed at the head of the queue.
     assert.deepEqual(provider.calls, [1, 2, 3, 4, 5]);
-  },
+  }),
 
-  "the pause lasts at least the requested time": async (given) => {
+  "the pause lasts at least the requested time": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     const { outbox, clock } = clocked(given, [mail]);
     await given.fire(outbox, order(1), order(2));
@@ -93,9 +94,9 @@ export const pauseCases: Cases = {
     await until(given, "mail failed 0", 2);
     await relay.stop();
     assert.deepEqual(provider.calls, [1, 2]);
-  },
+  }),
 
-  "the pause uses the requested time without jitter": async (given) => {
+  "the pause uses the requested time without jitter": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     const { outbox, clock } = clocked(given, [mail]);
     await drawn(0.99, async () => {
@@ -110,7 +111,7 @@ export const pauseCases: Cases = {
       await relay.stop();
     });
     assert.deepEqual(provider.calls, [1, 2]);
-  },
+  }),
 
   "releases unstarted rows to other workers immediately": async (given) => {
     const { mail, provider } = mailer();
@@ -123,7 +124,7 @@ export const pauseCases: Cases = {
     assert.deepEqual((await given.rows()).map((row) => row.lapses), Array(10).fill(0));
   },
 
-  "finishes running deliveries and starts none until the latest requested time": async (given) => {
+  "finishes running deliveries and starts none until the latest requested time": aboutTime(async (given) => {
     const waits = [{ seconds: 30 }, { seconds: 90 }, { seconds: 10 }];
     const gates = waits.map(() => Promise.withResolvers<void>());
     const calls: number[] = [];
@@ -155,9 +156,9 @@ export const pauseCases: Cases = {
     // The second one asked for 90 s, and its own jitter brings it back later than that.
     await until(given, "mail succeeded 1", 9);
     await relay.stop();
-  },
+  }),
 
-  "sends one probe after the pause and resumes unless it defers": async (given) => {
+  "sends one probe after the pause and resumes unless it defers": aboutTime(async (given) => {
     const { mail: _, provider } = mailer();
     const gate = Promise.withResolvers<void>();
     const mail = onOrder("mail", ({ orderId }) => {
@@ -178,9 +179,9 @@ export const pauseCases: Cases = {
     gate.resolve();
     await until(given, "mail succeeded 1", 20);
     await relay.stop();
-  },
+  }),
 
-  "a probe's ordinary failure resumes the lane": async (given) => {
+  "a probe's ordinary failure resumes the lane": aboutTime(async (given) => {
     const { mail: _, provider } = mailer();
     const mail = onOrder("mail", ({ orderId }) => {
       provider.calls.push(orderId);
@@ -196,9 +197,9 @@ export const pauseCases: Cases = {
     await until(given, "mail succeeded 1", 7);
     await relay.stop();
     assert.deepEqual([await count(given, "mail failed 1"), await count(given, "mail failed 0")], [1, 1]);
-  },
+  }),
 
-  "a row's final deferral also pauses the lane": async (given) => {
+  "a row's final deferral also pauses the lane": aboutTime(async (given) => {
     const { mail, provider } = mailer({ lane: "mail", giveUpAfter: { days: 1 } });
     const { outbox, clock } = clocked(given, [mail]);
     await given.fire(outbox, ...upTo(9).map(order));
@@ -213,9 +214,9 @@ export const pauseCases: Cases = {
     await until(given, "mail dead 0", 4);
     await relay.stop();
     assert.equal(provider.calls.length, 4);
-  },
+  }),
 
-  "a probe that never reaches its receiver is followed by another": async (
+  "a probe that never reaches its receiver is followed by another": aboutTime(async (
     given,
   ) => {
     const calls: number[] = [];
@@ -239,9 +240,9 @@ export const pauseCases: Cases = {
     await until(given, "mail pending 0", 6);
     await relay.stop();
     assert.deepEqual(calls, [1, 3]);
-  },
+  }),
 
-  "a relay serving all lanes pauses only the affected one": async (given) => {
+  "a relay serving all lanes pauses only the affected one": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     const { asked, storage } = watched(given);
     const { outbox, clock } = clocked(given, [mail, onOrder("stock")], { storage });
@@ -259,9 +260,9 @@ export const pauseCases: Cases = {
     await until(given, "mail failed 0", 2);
     await relay.stop();
     assert.deepEqual(provider.calls, [1, 2]);
-  },
+  }),
 
-  "a relay serving only the paused lane makes no claims": async (given) => {
+  "a relay serving only the paused lane makes no claims": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     const { asked, storage } = watched(given);
     const { outbox, clock } = clocked(given, [mail, onOrder("stock")], { storage });
@@ -275,7 +276,7 @@ export const pauseCases: Cases = {
     await clock.pass(minute);
     await until(given, "mail failed 0", 2);
     await relay.stop();
-  },
+  }),
 
   "each relay pauses independently": async (given) => {
     const { mail, provider } = mailer();
@@ -308,7 +309,7 @@ export const pauseCases: Cases = {
     assert.equal((await given.rows())[0]!.claimedBy, "thief");
   },
 
-  "a row that cannot be released is still not attempted": async (given) => {
+  "a row that cannot be released is still not attempted": aboutTime(async (given) => {
     const { mail, provider } = mailer();
     let refused = 0;
     let broken = true;
@@ -335,7 +336,7 @@ export const pauseCases: Cases = {
     await until(given, "mail pending 0", 10);
     await relay.stop();
     assert.deepEqual(provider.calls, [1]);
-  },
+  }),
 
   "counted retries and NotYet pause nothing": async (given) => {
     const errors = [new RetryAfter(minute), new NotYet(later({ hours: 1 }))];
@@ -456,7 +457,7 @@ export const pauseCases: Cases = {
     assert.deepEqual(provider.calls, [1]);
   },
 
-  "orphans are settled while the default lane is paused": async (given) => {
+  "orphans are settled while the default lane is paused": aboutTime(async (given) => {
     const mail = onOrder("mail", () => {
       throw new RetryAfter({ hours: 20 }, { counts: false });
     }, { giveUpAfter: { days: 2 } });
@@ -469,5 +470,5 @@ export const pauseCases: Cases = {
     for (const _minute of upTo(17)) await clock.step({ minutes: 1 });
     await until(given, "gone orphaned 0", 1);
     assert.deepEqual(await relay.stop(), { failed: 1, orphaned: 1 });
-  },
+  }),
 };

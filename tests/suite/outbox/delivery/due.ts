@@ -14,6 +14,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const twoDays = { due: { hours: 48 } } as const;
 type Due = DueFunction<{ orderId: number }>;
@@ -182,7 +183,7 @@ export const dueCases: Cases = {
     assert.deepEqual([after.owed, after.scheduled, after.oldestOwedSince?.getTime()], [1, 0, due]);
   },
 
-  "a relay wakes when it is due": async (given) => {
+  "a relay wakes when it is due": aboutTime(async (given) => {
     const { outbox, clock } = clocked(given, [onOrder("expire", () => {}, { due: { minutes: 10 } })]);
     await using _relay = await given.relay(outbox);
     // Otherwise a loop's first sleep could pass for the one after the fire.
@@ -193,7 +194,7 @@ export const dueCases: Cases = {
     // The poll interval is an hour, so only the due time can end the sleep.
     await clock.pass({ minutes: 1 });
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the moment" });
-  },
+  }),
 
   "deliverOne runs a scheduled row early": async (given) => {
     const outbox = given.outbox([onOrder("expire", () => {}, twoDays)]);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, fire, receiver, runRelay } from "../../../../mod.ts";
-import { withoutSlotTimeout } from "../../../support/manual_time.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const Keyed = event<{ n: number }>("orders.keyed", { key: ({ n }) => `key-${n % 3}` });
 const FAIR = { lanes: { default: { order: "fair" } } } as const;
@@ -50,7 +50,7 @@ export const fairLaneCases: Cases = {
     assert.deepEqual(ran.filter((one) => !one.startsWith("a")).sort(), ["b31", "b32", "c31", "c32"]);
   },
 
-  "a relay serving all lanes keeps fairness and treats other lanes as one group": async (
+  "a relay serving all lanes keeps fairness and treats other lanes as one group": aboutTime(async (
     given,
   ) => {
     const ran: string[] = [];
@@ -60,11 +60,10 @@ export const fairLaneCases: Cases = {
     const receivers = [note("stock", "default"), note("first", "mail"), note("second", "mail")];
     const outbox = given.outbox(receivers, { lanes });
     await given.fire(outbox, order(21));
-    using _ = withoutSlotTimeout();
     await runRelay(outbox, { lane: null, passes: 2, batchSize: 5, concurrency: 1 });
     assert.deepEqual(ran.slice(0, 3).sort(), ["first", "second", "stock"]);
     assert.equal(ran.length, 10);
-  },
+  }),
 
   "a fair lane drains fully, including ordered receivers": async (given) => {
     const ran: string[] = [];

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, receiver, type Storage } from "../../../../mod.ts";
 import type { Heads } from "../../../../src/storage/ordered.ts";
-import { turn } from "../../../support/fake_time.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
+import { aboutTime } from "../timing.ts";
 
 const Step = event<{ key: string; n: number }>("steps.taken", { key: ({ key }) => key });
 
@@ -161,14 +161,14 @@ export const handOverCases: Cases = {
     assert.ok(ran.indexOf("c1") < 24, ran.join());
   },
 
-  "with one slot, keys keep their due order": async (given) => {
+  "with one slot, keys keep their due order": aboutTime(async (given) => {
     const ran: string[] = [];
     const outbox = given.outbox([noting(ran, turn)]);
     await given.fire(outbox, ...upTo(3).flatMap((n) => [Step({ key: "a", n }), Step({ key: "b", n })]));
     await using _relay = await given.relay(outbox, { concurrency: 1 });
     await waitFor(() => ran.length === 6, { what: "both keys" });
     assert.equal(ran.join(" "), "a1 b1 a2 b2 a3 b3");
-  },
+  }),
 
   "a key that is not handed over does not wait for a scan of all waiting keys": async (given) => {
     let claims = 0;

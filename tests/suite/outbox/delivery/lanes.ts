@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { deliverPending, drainOutbox, type ReceiverOptions, runRelay } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
-import { withoutSlotTimeout } from "../../../support/manual_time.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const mailLane: ReceiverOptions = { lane: "mail" };
 
@@ -40,9 +40,8 @@ export const laneCases: Cases = {
     assert.deepEqual(await drainOutbox(outbox), { succeeded: 3 });
   },
 
-  "a relay serves the default lane, a named lane, or all lanes with null": async (given) => {
+  "a relay serves the default lane, a named lane, or all lanes with null": aboutTime(async (given) => {
     const outbox = threeLanes(given);
-    using _ = withoutSlotTimeout();
     const serve = async (lane?: string | null) => {
       await given.fire(outbox, order());
       return await runRelay(outbox, { passes: 1, ...(lane !== undefined && { lane }) });
@@ -51,7 +50,7 @@ export const laneCases: Cases = {
     assert.deepEqual(await serve("sms"), { succeeded: 2 });
     assert.deepEqual(await serve("default"), { succeeded: 2 });
     assert.deepEqual(await serve(null), { succeeded: 1 + 4 + 2 });
-  },
+  }),
 
   "rejects an unknown lane and lists the declared ones": async (given) => {
     const outbox = threeLanes(given);
@@ -87,7 +86,7 @@ export const laneCases: Cases = {
     assert.deepEqual(await deliverPending(process.outbox, { lane: "default" }), { orphaned: 1 });
   },
 
-  "relays also orphan rows in the default lane": async (given) => {
+  "relays also orphan rows in the default lane": aboutTime(async (given) => {
     await given.fire(given.outbox([onOrder("gone", () => {}, mailLane)]), order());
     const { outbox, clock } = clocked(given, [onOrder("stock"), onOrder("mail", () => {}, mailLane)], {
       settings: { orphanAfter: { minutes: 3 } },
@@ -99,7 +98,7 @@ export const laneCases: Cases = {
     await using _all = await given.relay(outbox);
     for (const _ of upTo(5)) await clock.step({ minutes: 1 });
     await waitFor(async () => (await given.row()).status === "orphaned", { what: "the default lane" });
-  },
+  }),
 
   "owed deliveries follow a receiver to its new lane": async (given) => {
     const plain = given.outbox([onOrder("stock")]);

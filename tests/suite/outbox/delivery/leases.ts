@@ -3,9 +3,10 @@ import { cancelDeliveries, deliverPending, fire, LeaseLost, type Outbox } from "
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
-import { clockedWithRealSleeps, type WatchedClock } from "../clocked.ts";
+import { clocked, type RelayClock } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const short = { lease: { milliseconds: 400 } };
 
@@ -16,7 +17,7 @@ async function taken(given: Given, now: bigint): Promise<number> {
 }
 
 /** Advances the clock by over two short leases, and checks that renewals keep every row from another worker. */
-async function outliveLease(given: Given, clock: WatchedClock): Promise<void> {
+async function outliveLease(given: Given, clock: RelayClock): Promise<void> {
   for (const _ of upTo(3)) {
     clock.advance({ milliseconds: 300 });
     const isRenewed = async () =>
@@ -29,8 +30,8 @@ async function outliveLease(given: Given, clock: WatchedClock): Promise<void> {
 const aborted = (signal: AbortSignal) => waitFor(() => signal.aborted, { what: "the signal to abort" });
 
 export const leaseCases: Cases = {
-  "a receiver that takes longer than its lease keeps its row": async (given) => {
-    const { outbox, clock } = clockedWithRealSleeps(given, [
+  "a receiver that takes longer than its lease keeps its row": aboutTime(async (given) => {
+    const { outbox, clock } = clocked(given, [
       onOrder("stock", async (_, ctx) => {
         await outliveLease(given, clock);
         assert.equal(ctx.signal.aborted, false);
@@ -39,10 +40,10 @@ export const leaseCases: Cases = {
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
     assert.deepEqual([(await given.row()).lapses, (await given.row()).attempts], [0, 1]);
-  },
+  }),
 
-  "rows waiting behind a slow receiver stay claimed": async (given) => {
-    const { outbox, clock } = clockedWithRealSleeps(given, [
+  "rows waiting behind a slow receiver stay claimed": aboutTime(async (given) => {
+    const { outbox, clock } = clocked(given, [
       onOrder("stock", async ({ orderId }) => {
         if (orderId === 1) await outliveLease(given, clock);
       }, short),
@@ -50,7 +51,7 @@ export const leaseCases: Cases = {
     await given.fire(outbox, order(1), order(2), order(3));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 3 });
     assert.deepEqual((await given.rows()).map((row) => row.lapses), [0, 0, 0]);
-  },
+  }),
 
   "a transaction that is open longer than the lease keeps its row too": async (given) => {
     const outbox = given.outbox([

@@ -28,6 +28,7 @@ import { ManualTimeout } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
+import { aboutTime } from "../timing.ts";
 
 interface Step {
   readonly key: string | null;
@@ -418,7 +419,7 @@ export const orderedCases: Cases = {
     assert.deepEqual(ran.filter((one) => one[0] === "a"), upTo(40).map((n) => `a${n}`));
   },
 
-  "a hot key costs one claim per delivery": async (given) => {
+  "a hot key costs one claim per delivery": aboutTime(async (given) => {
     const ran: string[] = [];
     const claimed: number[] = [];
     const storage = given.changed({
@@ -435,7 +436,7 @@ export const orderedCases: Cases = {
     await using _relay = await given.relay(outbox);
     await waitFor(() => ran.length === 20, { what: "the key to drain" });
     assert.deepEqual(claimed.slice(0, 19), Array(19).fill(1));
-  },
+  }),
 
   "large payloads are spread over several claims": async (given) => {
     const claimed: number[] = [];

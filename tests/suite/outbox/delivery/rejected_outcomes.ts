@@ -6,6 +6,7 @@ import { dialectOf } from "../../storage/dialect.ts";
 import type { OpenDatabase } from "../../storage/harness.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
@@ -166,7 +167,7 @@ export const rejectedOutcomeCases: Cases = {
     assert.ok(ran.includes(1) && !ran.includes(3), `ran ${ran}`);
   },
 
-  "a relay that can record no outcome is unready and claims nothing until the repair": async (given) => {
+  "a relay that can record no outcome is unready and claims nothing until the repair": aboutTime(async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
     const ran: number[] = [];
@@ -195,5 +196,5 @@ export const rejectedOutcomeCases: Cases = {
     await given.fire(outbox, order(3));
     await waitFor(isUnready, { what: "the probe to fail" });
     assert.deepEqual(await relay.stop(), { succeeded: 2 });
-  },
+  }),
 };

@@ -4,6 +4,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const Changed = event<{ key: string }>("account.changed", { key: ({ key }) => key });
 
@@ -46,7 +47,7 @@ export const starvationCases: Cases = {
     assert.equal(new Set(seen.slice(0, 20)).size, 2, seen.join(""));
   },
 
-  "a row behind the cursor is found although full scans left its receiver out": async (given) => {
+  "a row behind the cursor is found although full scans left its receiver out": aboutTime(async (given) => {
     const seen: number[] = [];
     const limited = onOrder("limited", ({ orderId }) => void seen.push(orderId), {
       rateLimit: { max: 1, per: { seconds: 10 } },
@@ -70,5 +71,5 @@ export const starvationCases: Cases = {
     await clock.pass({ milliseconds: 600 });
     await waitFor(() => seen.length === 2, { what: "the second delivery" });
     assert.deepEqual(seen, [2, 1]);
-  },
+  }),
 };

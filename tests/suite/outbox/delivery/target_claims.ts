@@ -26,6 +26,7 @@ import { range } from "../../storage/samples.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const ACME = { receiver: "hooks", target: "acme" };
 const both = { targets: () => ["acme", "other"] };
@@ -175,7 +176,7 @@ export const targetClaimCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 8 });
   },
 
-  "a relay that cannot claim by target waits at a target's limit": async (given) => {
+  "a relay that cannot claim by target waits at a target's limit": aboutTime(async (given) => {
     let [claims, delivered] = [0, 0];
     const storage = given.changed({
       targets: { ...given.storage.targets!, isIndexed: () => Promise.resolve(false) },
@@ -189,7 +190,7 @@ export const targetClaimCases: Cases = {
     await clock.step({ seconds: 1 });
     assert.ok(claims < 10, `${claims} claims`);
     await waitFor(() => (clock.advance({ minutes: 10 }), delivered === 2), { what: "the next period" });
-  },
+  }),
 
   "a paused target's delivery says so, and holds what is requeued or replayed": async (given) => {
     const outbox = given.outbox([failing("hooks", { ...both, maxAttempts: 1 })]);

@@ -19,10 +19,11 @@ import {
   TaskRefused,
 } from "../../../../mod.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
-import { clocked, clockedWithRealSleeps } from "../clocked.ts";
+import { clocked } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 /** An in-memory queue that keeps serialized messages for the test to read. */
 class Queue implements TaskBackend {
@@ -398,7 +399,7 @@ export const taskSiteCases: Cases = {
     assert.deepEqual([ran, (await given.row()).lapses, (await given.row()).attempts], [1, 1, 1]);
   },
 
-  "a task that takes longer than its lease keeps its row": async (given) => {
+  "a task that takes longer than its lease keeps its row": aboutTime(async (given) => {
     let ran = 0;
     const queue = new Queue();
     const work = async () => {
@@ -411,12 +412,12 @@ export const taskSiteCases: Cases = {
     };
     const receivers = [onOrder("mail", work, task({ lease: { milliseconds: 400 } }))];
     const relay = given.outbox(receivers, { tasks: queue });
-    const { outbox, clock } = clockedWithRealSleeps(given, receivers, { tasks: queue });
+    const { outbox, clock } = clocked(given, receivers, { tasks: queue });
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox), {});
     assert.equal(await deliverTask(outbox, queue.messages[0]!), "succeeded");
     assert.deepEqual([ran, queue.texts.length], [1, 1]);
-  },
+  }),
 
   "a failed enqueue is retried after a short delay": async (given) => {
     let refusals = 2;

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, fire, receiver, ReceiverTimeout } from "../../../../mod.ts";
-import { turn } from "../../../support/fake_time.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 

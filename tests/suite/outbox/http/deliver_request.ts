@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { event, receiver } from "../../../../mod.ts";
 import { coreOf, type Outbox } from "../../../../src/core.ts";
 import { createHealthApp, type CreateHealthAppOptions, type DeliverAnswer } from "../../../../src/http/mod.ts";
-import { turn } from "../../../support/fake_time.ts";
 import { ManualTimeout, StoppedClock } from "../../../support/manual_time.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 import { deliveryStateOf } from "../../../../src/delivery/state.ts";
+import { aboutTime } from "../timing.ts";
 
 const token = "correct-horse-battery";
 const none = { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0 };
@@ -42,7 +42,7 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["stock pending 0"]);
   },
 
-  "delivers due rows and returns counts and the backlog": async (given) => {
+  "delivers due rows and returns counts and the backlog": aboutTime(async (given) => {
     const outbox = given.outbox([onOrder("stock"), failing("mail"), failing("bill", { maxAttempts: 1 })]);
     await given.fire(outbox, order(1), order(2));
     const first = await delivered(outbox);
@@ -52,9 +52,9 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual(first.tooSlow, []);
     const nothing = await delivered(given.outbox([onOrder("stock")]));
     assert.deepEqual([nothing.counts, nothing.more, nothing.nextDueInSeconds], [none, false, null]);
-  },
+  }),
 
-  "also prunes, unless disabled": async (given) => {
+  "also prunes, unless disabled": aboutTime(async (given) => {
     const Consumed = event<null>("test.consumed", { retention: "succeeded" });
     const consume = receiver(Consumed, "consume", () => {});
     const keeping = given.outbox([consume], { settings: { prune: false } });
@@ -62,7 +62,7 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual((await delivered(keeping)).upkeep, { pruned: 0 });
     assert.deepEqual((await delivered(given.outbox([consume]))).upkeep, { pruned: 1 });
     assert.deepEqual(await given.events(), []);
-  },
+  }),
 
   "concurrent requests run each delivery once": async (given) => {
     const ran: number[] = [];
@@ -164,7 +164,7 @@ export const deliverRequestCases: Cases = {
     assert.equal(claims, 0);
   },
 
-  "skips deliveries not expected to finish in time": async (given) => {
+  "skips deliveries not expected to finish in time": aboutTime(async (given) => {
     const outbox = given.outbox([onOrder("report"), onOrder("stock")]);
     await given.fire(outbox, order(1), order(2));
     for (const _ of upTo(3)) deliveryStateOf(coreOf(outbox, "inspect it")).trackDurations().note("report", 60_000);
@@ -175,7 +175,7 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual(rows.map((row) => [row.status, row.attempts, row.lapses]), Array(2).fill(["pending", 0, 0]));
     const patient = await delivered(outbox, "?deadline=2m");
     assert.deepEqual([patient.counts.succeeded, patient.more, patient.tooSlow], [2, false, []]);
-  },
+  }),
 
   "releases the rest of a claim when time runs short": async (given) => {
     using clock = new StoppedClock();

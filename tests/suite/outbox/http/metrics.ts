@@ -6,6 +6,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -81,7 +82,7 @@ export const metricsCases: Cases = {
     assert.equal(seen.get('owed_delivery_lag_seconds_bucket{le="300",receiver="slow"}'), 1);
   },
 
-  "the backlog is shown by receiver, with 0 where nothing is owed": async (given) => {
+  "the backlog is shown by receiver, with 0 where nothing is owed": aboutTime(async (given) => {
     const { outbox, clock } = clocked(given, [onOrder("idle", () => {}), failing("mail", { maxAttempts: 1 })]);
     const app = createHealthApp(outbox, { maxAge: { milliseconds: 1 } });
     const none = await scrape(app);
@@ -102,7 +103,7 @@ export const metricsCases: Cases = {
     assert.equal(sum("owed_deliveries_owed") + sum("owed_deliveries_dead"), 3);
     const ages = ["idle", "mail"].map((one) => seen.get(`owed_oldest_owed_age_seconds{receiver="${one}"}`)!);
     assert.equal(Math.max(...ages), 90);
-  },
+  }),
 
   "unregistered receivers share one label": async (given) => {
     const many = Array.from({ length: 5 }, (_, n) => onOrder(`gone.${n}`));

@@ -9,6 +9,7 @@ import { MigrationsDiffer, runRelay } from "../../../../mod.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, rejection } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -44,7 +45,7 @@ export const probeCases: Cases = {
     assert.deepEqual(await probe(app, "/livez"), [200, { status: "alive", loops: [] }]);
   },
 
-  "/livez fails on a missed heartbeat and recovers on the next": async (given) => {
+  "/livez fails on a missed heartbeat and recovers on the next": aboutTime(async (given) => {
     const hangs = Promise.withResolvers<void>();
     const storage = given.changed({
       announce: async (announcement) => {
@@ -63,7 +64,7 @@ export const probeCases: Cases = {
     assert.deepEqual(await probe(app, "/livez"), late);
     hangs.resolve();
     await waitFor(async () => (await probe(app, "/livez"))[0] === 200, { what: "the loop to go on" });
-  },
+  }),
 
   "/livez fails when one loop has crashed": async (given) => {
     const { clock, broken } = brokenClock((ms) => ms === 60_000); // the wait of the upkeep
@@ -78,7 +79,7 @@ export const probeCases: Cases = {
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the delivery" });
   },
 
-  "a database outage fails /readyz but not /livez": async (given) => {
+  "a database outage fails /readyz but not /livez": aboutTime(async (given) => {
     let isDown = false;
     const down = () => Promise.reject(Object.assign(new Error("password=secret"), { code: "ECONNREFUSED" }));
     const storage = given.changed({
@@ -97,7 +98,7 @@ export const probeCases: Cases = {
     assert.equal((await probe(app, "/livez"))[0], 200);
     isDown = false;
     assert.equal((await probe(app, "/readyz"))[0], 200);
-  },
+  }),
 
   "after a newer migration, running processes stay ready and older relays cannot start": async (given) => {
     let isNewer: boolean | undefined;
@@ -136,7 +137,7 @@ export const probeCases: Cases = {
     assert.equal((await probe(app, "/readyz"))[0], 200);
   },
 
-  "missing privileges make a relay unready but not a process that only fires": async (given) => {
+  "missing privileges make a relay unready but not a process that only fires": aboutTime(async (given) => {
     const missing: MissingRight[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
     let asked = 0;
     let lacks = true;
@@ -168,7 +169,7 @@ export const probeCases: Cases = {
     assert.equal((await visit()).status, 200);
     assert.equal((await probe(createHealthApp(outbox), "/readyz"))[0], 200);
     assert.ok(given.logs.lines("info", "relay").includes("the privileges that a relay needs have been restored"));
-  },
+  }),
 
   "/readyz returns 503 while draining": async (given) => {
     const gate = Promise.withResolvers<void>();

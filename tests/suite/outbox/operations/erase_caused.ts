@@ -25,7 +25,7 @@ import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
 
 const ZOE = { key: "key-zoe" };
-const EXPIRED = { olderThan: { hours: 1 }, now: later({ hours: 2 }) };
+const expired = () => ({ olderThan: { hours: 1 }, now: later({ hours: 2 }) });
 
 /** Each way to run maintenance. */
 const MAINTENANCE: Readonly<Record<string, (given: Given) => Promise<unknown>>> = {
@@ -225,8 +225,8 @@ export const eraseCausedCases: Cases = {
     const outbox = given.outbox([], { storage, events: [Changed] });
     const warnings = () => given.logs.lines("warning").filter((line) => line.includes("could not clean up")).length;
     await change(outbox, "zoe");
-    await assert.rejects(pruneEvents(outbox, EXPIRED), /permission denied/);
-    assert.deepEqual([(await pruneEvents(outbox, { ...EXPIRED, limit: 1 })).events, warnings()], [1, 1]);
+    await assert.rejects(pruneEvents(outbox, expired()), /permission denied/);
+    assert.deepEqual([(await pruneEvents(outbox, { ...expired(), limit: 1 })).events, warnings()], [1, 1]);
 
     const clock = new ManualClock(new Date());
     const consumer = billing(given, () => {}, { outbox: testOutbox({ storage, receivers: [], clock }) });
@@ -258,10 +258,10 @@ export const eraseCausedCases: Cases = {
     const id = await change(outbox, "zoe");
     const child = await effectOf(id, outbox, "child");
     await given.storage.operations.erasure!.eraseEvents([id]);
-    assert.equal((await pruneEvents(outbox, EXPIRED)).events, 0);
+    assert.equal((await pruneEvents(outbox, expired())).events, 0);
     assert.deepEqual((await erase(outbox, ZOE)).causedEventIds, [child]);
     await erase(outbox, { eventIds: [child] });
-    assert.equal((await pruneEvents(outbox, EXPIRED)).events, 2);
+    assert.equal((await pruneEvents(outbox, expired())).events, 2);
   },
 
   "pages through erased events, also those of one transaction and those just finished": async (given) => {

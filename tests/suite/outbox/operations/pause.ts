@@ -15,6 +15,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const MAIL = { receiver: "mail" };
 const nothing = () => {};
@@ -55,7 +56,7 @@ export const pausingCases: Cases = {
     assert.deepEqual((await given.outcomes()).sort(), ["mail pending 0", "sms succeeded 1", "stock succeeded 1"]);
   },
 
-  "a running relay obeys another process's pause within a poll, and its resume at once": async (given) => {
+  "a running relay obeys another process's pause within a poll, and its resume at once": aboutTime(async (given) => {
     const receivers = [onOrder("mail"), onOrder("stock")];
     const { outbox, clock } = clocked(given, receivers, { settings: { poll: { seconds: 1 } } });
     await using _relay = await given.relay(outbox);
@@ -68,7 +69,7 @@ export const pausingCases: Cases = {
     assert.equal((await given.row("mail")).status, "pending");
     await resume(operator, MAIL);
     await waitFor(async () => (await given.row("mail")).status === "succeeded", { what: "the resumed receiver" });
-  },
+  }),
 
   "rows claimed before a pause are released, and the running one finishes": async (given) => {
     const claimed: number[] = [];

@@ -15,11 +15,11 @@ import { type Clock, systemClock } from "../../../../src/util/clock.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import type { StorageOperations } from "../../../../src/storage/operations.ts";
 import type { Storage } from "../../../../src/storage/storage.ts";
-import { turn } from "../../../support/fake_time.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const inDays = (days: number) => later({ hours: 24 * days });
 const Consumed = event<null>("orders.consumed", { retention: "succeeded" });
@@ -263,7 +263,7 @@ export const pruneCases: Cases = {
 };
 
 export const sweepCases: Cases = {
-  "an idle relay prunes once per interval": async (given) => {
+  "an idle relay prunes once per interval": aboutTime(async (given) => {
     const sweeps: number[] = [];
     let batches = 0;
     const storage = pruning(given, async (request, now) => {
@@ -281,9 +281,9 @@ export const sweepCases: Cases = {
       await turn();
     }
     assert.deepEqual(sweeps, [60, 120]);
-  },
+  }),
 
-  "a failed prune waits for the next interval and does not stop the relay": async (given) => {
+  "a failed prune waits for the next interval and does not stop the relay": aboutTime(async (given) => {
     const sweeps: number[] = [];
     const storage = pruning(given, () => {
       sweeps.push(Math.round((clock.monotonic() - start) / 1000));
@@ -304,9 +304,9 @@ export const sweepCases: Cases = {
     const warnings = given.logs.lines("warning", "relay");
     assert.deepEqual(warnings, Array(2).fill("could not prune (Error); trying again later"));
     assert.ok(!given.logs.everything.includes("secret"));
-  },
+  }),
 
-  "deletes expired events and logs the count": async (given) => {
+  "deletes expired events and logs the count": aboutTime(async (given) => {
     const { outbox, clock } = clocked(given, [receiver(Consumed, "stock", () => {})], {
       settings: { poll: { seconds: 30 } },
     });
@@ -317,9 +317,9 @@ export const sweepCases: Cases = {
     await waitFor(async () => (await given.events()).length === 0, { what: "the events to go" });
     const said = () => given.logs.lines("info", "relay").find((line) => line.startsWith("pruned"));
     assert.equal(await waitFor(said, { what: "the line" }), "pruned 2 events with 2 deliveries");
-  },
+  }),
 
-  "the relay of a named lane prunes as well": async (given) => {
+  "the relay of a named lane prunes as well": aboutTime(async (given) => {
     let asked = 0;
     const storage = pruning(
       given,
@@ -332,7 +332,7 @@ export const sweepCases: Cases = {
     await using _relay = await given.relay(outbox, { lane: "mail" });
     await clock.step({ seconds: 30 });
     await waitFor(() => asked === 4, { what: "the sweep" });
-  },
+  }),
 
   "a continuously busy relay does not prune": async (given) => {
     let passes = 0;

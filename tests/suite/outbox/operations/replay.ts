@@ -15,6 +15,7 @@ import {
 } from "../../../../mod.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
+import { takeTime } from "../../../support/wait_for.ts";
 
 /** A fan-out of orders to these targets. */
 const partners = (...targets: string[]) => onOrder("partners", () => {}, { targets: () => targets });
@@ -75,6 +76,7 @@ export const replayCases: Cases = {
     await deliverPending(outbox, { now: later({ hours: 6 }) });
     const dead = await given.row();
     assert.deepEqual([dead.status, dead.attempts, dead.lapses], ["dead", 2, 1]);
+    await takeTime(2); // SQLite's clock counts milliseconds
     assert.deepEqual(await replayEvents(outbox, ids), { reopened: 1, added: 0 });
     const row = await given.row();
     assert.deepEqual([row.status, row.attempts, row.lapses, row.lastError, row.completedAt], [

@@ -11,11 +11,11 @@ import {
   replayEvents,
 } from "../../../../mod.ts";
 import { inProcessBroker } from "../../../../src/testing/in_process_broker.ts";
-import { turn } from "../../../support/fake_time.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, upTo } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const Shipped = event<{ orderId: number; weight: string }>("orders.shipped", {
   version: 3,
@@ -206,7 +206,7 @@ export const publishingCases: Cases = {
     ]);
   },
 
-  "a broker outage uses no attempts and is probed with one message at a time": async (given) => {
+  "a broker outage uses no attempts and is probed with one message at a time": aboutTime(async (given) => {
     let isAway = true;
     let sent = 0;
     const to = broker(() => {
@@ -239,7 +239,7 @@ export const publishingCases: Cases = {
     await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all to be published" });
     assert.deepEqual(await relay.stop().then(({ succeeded }) => succeeded), 20);
     assert.ok((await given.rows()).every(({ attempts }) => attempts === 1));
-  },
+  }),
 
   "a confirm timeout is an outage and uses no attempt": async (given) => {
     const to = broker((_message, signal) => new Promise((resolve) => signal.addEventListener("abort", resolve)));

@@ -4,6 +4,7 @@ import { event, notifyRelay, receiver, runRelay } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const Keyed = event<{ orderId: number }>("orders.keyed", { key: ({ orderId }) => `order-${orderId}` });
 
@@ -194,7 +195,7 @@ export const lifecycleCases: Cases = {
     assert.deepEqual(asked, []);
   },
 
-  "logs an outage and recovery once, and records every delivery once": async (given) => {
+  "logs an outage and recovery once, and records every delivery once": aboutTime(async (given) => {
     let down = false;
     const failing = (verb: string) => async (...args: unknown[]) => {
       if (down) throw new Error("down");
@@ -224,5 +225,5 @@ export const lifecycleCases: Cases = {
       what: "records",
     });
     await waitFor(() => told().filter((line) => line === "info can claim again").length === 1, { what: "its end" });
-  },
+  }),
 };

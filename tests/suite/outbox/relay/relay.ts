@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, MigrationsMissing, receiver, RelayStopped, runRelay } from "../../../../mod.ts";
-import { turn } from "../../../support/fake_time.ts";
-import { withoutSlotTimeout } from "../../../support/manual_time.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, rejection, upTo } from "../given.ts";
 import { clocked } from "../clocked.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 /** Polls so seldom that only a wake can explain what happens. */
 const onlyWoken = { poll: { minutes: 5 } };
@@ -233,13 +232,12 @@ export const relayCases: Cases = {
     assert.match(given.logs.lines("warning", "delivery").join(), /concurrency 50 is more than .* running 2 at a time/);
   },
 
-  "stops after the given number of passes": async (given) => {
+  "stops after the given number of passes": aboutTime(async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     await given.fire(outbox, ...upTo(5).map(order));
-    using _ = withoutSlotTimeout();
     assert.deepEqual(await runRelay(outbox, { passes: 2, batchSize: 2 }), { succeeded: 4 });
     assert.deepEqual((await given.outcomes()).filter((one) => one === "stock pending 0").length, 1);
-  },
+  }),
 
   "starts nothing if the signal is already aborted": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
@@ -353,13 +351,13 @@ export const relayCases: Cases = {
     assert.equal((await listed())[0]!.app, "shop");
   },
 
-  "orphans rows of unregistered receivers": async (given) => {
+  "orphans rows of unregistered receivers": aboutTime(async (given) => {
     await given.fire(given.outbox([onOrder("gone")]), order());
     const { outbox, clock } = clocked(given, [onOrder("stock")], { settings: { orphanAfter: { minutes: 3 } } });
     await using _relay = await given.relay(outbox);
     for (const _ of upTo(5)) await clock.step({ minutes: 1 });
     await waitFor(async () => (await given.row()).status === "orphaned", { what: "the orphan" });
-  },
+  }),
 
   "two relays share work without duplicates": async (given) => {
     const ran: number[] = [];
@@ -473,7 +471,7 @@ export const relayCases: Cases = {
     assert.ok((await given.rows()).every((row) => row.attempts === 1 && row.lapses === 0));
   },
 
-  "backs off while due rows cannot be claimed": async (given) => {
+  "backs off while due rows cannot be claimed": aboutTime(async (given) => {
     let looks = 0;
     const storage = given.changed({
       claim: () => Promise.resolve(void looks++).then(() => []),
@@ -490,7 +488,7 @@ export const relayCases: Cases = {
       await clock.asleepAfter(() => clock.advance({ milliseconds: 1 }));
       assert.equal(looks, before + 1, `after ${milliseconds} ms`);
     }
-  },
+  }),
 
   "releasing unknown claims spares other calls in the same process": async (given) => {
     let lost = false;

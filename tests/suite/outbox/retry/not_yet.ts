@@ -12,6 +12,7 @@ import { clocked } from "../clocked.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const micros = (moment: Date) => BigInt(moment.getTime()) * 1000n;
 
@@ -136,7 +137,7 @@ export const notYetCases: Cases = {
     assert.deepEqual([row.claimedBy, row.dueAt], ["thief", null]);
   },
 
-  "a relay runs the delivery when it is due": async (given) => {
+  "a relay runs the delivery when it is due": aboutTime(async (given) => {
     const { outbox, clock } = clocked(given, [early(() => later({ minutes: 10 }))]);
     await given.fire(outbox, order());
     await deliverPending(outbox);
@@ -144,7 +145,7 @@ export const notYetCases: Cases = {
     // The poll interval is an hour, so only the requested time can end the sleep.
     await clock.pass({ minutes: 20 });
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the moment" });
-  },
+  }),
 
   "an offer expires after 48 hours or at its extended deadline": async (given) => {
     const offers = new Map([[1, later({ hours: 48 })], [2, later({ hours: 48 })]]);

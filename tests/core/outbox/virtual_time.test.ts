@@ -1,0 +1,11 @@
+import { describe } from "node:test";
+import { outboxSuite } from "../../suite/outbox/suite.ts";
+import { openBuiltinSqlite, virtualTimeDriver } from "../../suite/storage/open_builtin_sqlite.ts";
+
+const harness = {
+  name: virtualTimeDriver.name,
+  followsVirtualTime: true,
+  open: () => openBuiltinSqlite({ queuesWrites: true, driver: virtualTimeDriver }),
+};
+
+describe(harness.name, () => outboxSuite(harness));
