@@ -76,7 +76,7 @@ export class VirtualTime implements Disposable {
       this.#queue.next();
       await turn();
     }
-    this.#advancedTo = end;
+    this.#advancedTo = Math.max(this.now, end);
   }
 
   /** Simulates a blocked event loop: the clock advances, but due timers wait for the next `pass`. */
@@ -156,7 +156,12 @@ export function untilIdle(): Promise<void> {
 
 /** Makes a connection read its time from `Date.now`. Of the SQLite drivers, only `node:sqlite` allows this. */
 export function followVirtualTime(database: DatabaseSync): DatabaseSync {
-  database.function("unixepoch", { varargs: true, deterministic: true }, () => Date.now() / 1000);
+  let reading: number | undefined;
+  database.function("unixepoch", { varargs: true, deterministic: true }, () => {
+    // As with SQLite's own function, every call in a statement returns the same time.
+    if (reading === undefined) queueMicrotask(() => reading = undefined);
+    return reading ??= Date.now() / 1000;
+  });
   return database;
 }
 

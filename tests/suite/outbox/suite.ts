@@ -17,10 +17,12 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
   const shared = new SharedDatabase(harness);
   after(() => shared.close());
   for (const [topic, ofTopic] of Object.entries<Cases>(cases)) {
-    if (!runsTopic(harness, topic)) continue;
+    const selected = Object.entries(ofTopic).filter(([, run]) =>
+      timeNeededBy(run) === "virtual" ? harness.followsVirtualTime : runsTopic(harness, topic)
+    );
+    if (selected.length === 0) continue;
     describe(topic, () => {
-      for (const [title, run] of Object.entries(ofTopic)) {
-        if (timeNeededBy(run) === "virtual" && !harness.followsVirtualTime) continue;
+      for (const [title, run] of selected) {
         it(title, { skip: skips.get(`${topic}: ${title}`) ?? false }, () => shared.use(run));
       }
     });

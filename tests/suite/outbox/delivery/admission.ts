@@ -140,7 +140,7 @@ export const admissionCases: Cases = {
     assert.deepEqual(await deliverPending(outbox, { batchSize: 3 }), { failed: 1, succeeded: 6 });
   },
 
-  "a crash suspect runs before a limited receiver's younger rows": async (given) => {
+  "a crash suspect runs before a limited receiver's younger rows": aboutTime(async (given) => {
     const seen: string[] = [];
     const bulk = receiver(Sent, "bulk", () => void seen.push("bulk"), hourly(100));
     const { outbox, clock } = clocked(given, [bulk, onOrder("job", () => void seen.push("job"))]);
@@ -157,7 +157,7 @@ export const admissionCases: Cases = {
     await given.fire(outbox, ...sent("a", 3));
     await deliverPending(outbox);
     assert.deepEqual(seen, ["job", "bulk", "bulk", "bulk"]);
-  },
+  }),
 
   "constant eager firing leaves a rate limit to the backlog": async (given) => {
     const seen: number[] = [];

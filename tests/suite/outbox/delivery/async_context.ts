@@ -20,6 +20,7 @@ import {
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const NUMBERS = upTo(12);
 
@@ -66,7 +67,7 @@ function isolates(calls: number, work: (given: Given, tenants: Tenants) => Promi
 }
 
 function deliveries(path: "relay" | "deliverPending" | "eager" | "task", hasMiddleware: boolean): Cases[string] {
-  return isolates(hasMiddleware ? 6 : 5, async (given, tenants) => {
+  const run = isolates(hasMiddleware ? 6 : 5, async (given, tenants) => {
     const schema = z.number().refine((n) => {
       if (isFired) tenants.set(String(n));
       return true;
@@ -106,6 +107,8 @@ function deliveries(path: "relay" | "deliverPending" | "eager" | "task", hasMidd
     await waitFor(() => failures === NUMBERS.length, { what: "all failures" });
     assert.equal(tenants.storage.getStore(), tenants.caller);
   });
+  // An eager delivery that waits a second for a slot is left to a relay.
+  return path === "eager" ? aboutTime(run) : run;
 }
 
 export const asyncContextCases: Cases = {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { deliverPending, event, receiver, runRelay, type Settings } from "../../../../mod.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
+import { aboutTime } from "../timing.ts";
 
 /** A receiver with an event of its own, which records its calls. */
 function tracked(key: string, work: () => unknown = () => {}) {
@@ -82,7 +83,7 @@ export const isolationCases: Cases = {
     assert.deepEqual(relay.running(), [6]);
   },
 
-  "concurrency 1 keeps the order when rows time out waiting for the slot": async (given) => {
+  "concurrency 1 keeps the order when rows time out waiting for the slot": aboutTime(async (given) => {
     const order: string[] = [];
     const [a, b] = ["a", "b"].map((key) => tracked(key, () => (order.push(key), takeTime(20))));
     await using relay = await start(given, [], [a!, b!], { concurrency: 1 });
@@ -90,7 +91,7 @@ export const isolationCases: Cases = {
     await waitFor(() => order.length === 45, { what: "all deliveries" });
     assert.equal(order.join(""), "a".repeat(25) + "b".repeat(20));
     assert.deepEqual([a!.calls.started, b!.calls.started], [upTo(25), upTo(20)]);
-  },
+  }),
 
   "a slow batch receiver keeps getting full batches": async (given) => {
     const Happened = event<{ n: number }>("export.happened");

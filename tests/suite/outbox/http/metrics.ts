@@ -105,7 +105,7 @@ export const metricsCases: Cases = {
     assert.equal(Math.max(...ages), 90);
   }),
 
-  "unregistered receivers share one label": async (given) => {
+  "unregistered receivers share one label": aboutTime(async (given) => {
     const many = Array.from({ length: 5 }, (_, n) => onOrder(`gone.${n}`));
     const old = given.outbox(many);
     await given.fire(old, order());
@@ -113,7 +113,7 @@ export const metricsCases: Cases = {
     const seen = await scrape(app);
     assert.equal(seen.get('owed_deliveries_owed{receiver="(unlisted)"}'), 5);
     assert.ok(![...seen.keys()].some((name) => name.includes("gone.")));
-  },
+  }),
 
   "counts a lost lease without an outcome": async (given) => {
     const outbox = given.outbox([

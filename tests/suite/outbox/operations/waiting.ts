@@ -18,6 +18,7 @@ import { clocked } from "../clocked.ts";
 import type { Cases } from "../given.ts";
 import { scrape } from "../http/metrics.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const nothing = () => {};
 
@@ -106,7 +107,7 @@ export const waitingCases: Cases = {
     }
   },
 
-  "status, check and metrics report pauses and failures": async (given) => {
+  "status, check and metrics report pauses and failures": aboutTime(async (given) => {
     const receivers = [onOrder("mail"), failing("broken"), failing("lost", { maxAttempts: 1 })];
     const { outbox, clock } = clocked(given, receivers, { settings: { wake: "poll" } });
     await given.fire(outbox, order(1), order(2));
@@ -127,5 +128,5 @@ export const waitingCases: Cases = {
     assert.deepEqual(await findings(), ['info receiver "mail" is paused until resumed', dead]);
     await resume(outbox, { receiver: "mail" });
     assert.deepEqual(await findings(), [dead]);
-  },
+  }),
 };

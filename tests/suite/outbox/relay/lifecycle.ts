@@ -13,7 +13,7 @@ const VERBS = ["claim", "settle", "renew", "nextDue", "strangers", "announce", "
 
 /** Relay startup, shutdown and error recovery. */
 export const lifecycleCases: Cases = {
-  "deleting a claimed event does not affect the rest of the claim": async (
+  "deleting a claimed event does not affect the rest of the claim": aboutTime(async (
     given,
   ) => {
     const ran: number[] = [];
@@ -38,9 +38,9 @@ export const lifecycleCases: Cases = {
     await waitFor(() => ran.includes(4), { what: "what is fired afterwards" });
     await relay.stop();
     assert.deepEqual(await given.outcomes(), Array(3).fill("stock succeeded 1"));
-  },
+  }),
 
-  "releasing does not affect a row that another worker now holds": async (given) => {
+  "releasing does not affect a row that another worker now holds": aboutTime(async (given) => {
     const gate = Promise.withResolvers<void>();
     const outbox = given.outbox([onOrder("stock", () => gate.promise)]);
     await given.fire(outbox, ...upTo(3).map(order));
@@ -60,7 +60,7 @@ export const lifecycleCases: Cases = {
     gate.resolve();
     await stopped;
     for (const row of await given.rows()) assert.deepEqual([row.status, row.claimedBy], ["claimed", "thief"]);
-  },
+  }),
 
   "hung receivers' rows are released uncounted when the grace period ends": async (
     given,
