@@ -4,8 +4,8 @@ import type { ConsumerConfig } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { natsSubscription } from "../../../src/brokers/nats/mod.ts";
 import { durableOf } from "../../../src/brokers/nats/subscription.ts";
-import { replaceSleep } from "../../support/manual_time.ts";
-import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { BrokerClock } from "../broker_clock.ts";
 import { NatsFixture, url } from "./fixture.ts";
 import { message, send, worker } from "../suite.ts";
 
@@ -29,7 +29,7 @@ async function receiveLoadWithRestarts(place: NatsFixture): Promise<void> {
 describe("consuming from NATS", () => {
   it("reports a message as in progress every third of the ack wait", async () => {
     await using place = new NatsFixture(patient);
-    using _ = replaceSleep(3_600_000, () => takeTime(10));
+    using clock = new BrokerClock();
     await using observer = await connect({ servers: url });
     let reports = 0;
     observer.subscribe(`$JS.ACK.${place.stream}.>`, {
@@ -47,10 +47,16 @@ describe("consuming from NATS", () => {
     await waitFor(() => begun === 1, { what: "the message" });
     await using other = await worker(place, "search", { receive });
     const { consumers } = await place.manager();
-    await waitFor(() => reports >= 3, { what: "three reports" });
+    for (const hour of [1, 2, 3]) {
+      clock.advance({ minutes: 59 });
+      await observer.flush();
+      assert.equal(reports, hour - 1);
+      clock.advance({ minutes: 1 });
+      await waitFor(() => reports >= hour, { what: `the report after hour ${hour}` });
+    }
     const { num_redelivered, config } = await consumers.info(place.stream, "search_order_placed");
     gate.resolve();
-    assert.deepEqual([begun, num_redelivered, config.ack_wait], [1, 0, 3 * 3_600e9]);
+    assert.deepEqual([begun, reports, num_redelivered, config.ack_wait], [1, 3, 0, 3 * 3_600e9]);
     await waitFor(() => one.taken.length + other.taken.length === 1, { what: "it to be received" });
   });
 

@@ -7,10 +7,9 @@ import { deliverPending, deliverTask, runRelay, type TaskMessage } from "../../.
 import { rabbitmqTasks, workRabbitmqTasks } from "../../../src/brokers/rabbitmq/tasks.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { startProcess } from "../../support/processes.ts";
-import { replaceSleep } from "../../support/manual_time.ts";
-import { turn } from "../../support/wait_for.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { BrokerClock } from "../broker_clock.ts";
 import { assertOnce, Fixture } from "../given.ts";
 
 const url = brokerUrl("AMQP_URL");
@@ -168,16 +167,22 @@ describe("RabbitMQ tasks", () => {
     const outbox = place.outbox(bench.tasks);
     await place.fire(outbox);
     await deliverPending(outbox);
-    const steps: string[] = [];
-    using _ = replaceSleep(1_000, () => turn().then(() => void steps.push("wait")));
+    using clock = new BrokerClock();
+    let tries = 0;
     const { stop } = await bench.work((message) => {
       // libSQL over HTTP reports network errors as TypeError.
-      if (steps.push("try") < 5) throw new TypeError("fetch failed");
+      if (++tries < 3) throw new TypeError("fetch failed");
       return deliverTask(outbox, message);
     });
+    for (const failures of [1, 2]) {
+      await waitFor(() => tries >= failures, { what: `failure ${failures}` });
+      clock.advance({ milliseconds: 999 });
+      assert.deepEqual([await bench.waiting(), tries], [0, failures], "The worker still holds the message");
+      clock.advance({ milliseconds: 1 });
+    }
     assert.deepEqual(await place.all(outbox, "succeeded"), [1]);
     await stop();
-    assert.deepEqual(steps, ["try", "wait", "try", "wait", "try"]);
+    assert.equal(tries, 3);
     assert.match(logs.lines("warning", "tasks")[0]!, /\(TypeError\); it is given back to the broker/);
   });
 
