@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Hono } from "hono";
 import type { Browser, Page } from "playwright-core";
-import { deliverPending, fire, fireAll, type Outbox, receiver, runRelay } from "../../mod.ts";
+import { deliverPending, fire, fireAll, type Outbox, receiver } from "../../mod.ts";
 import { createDashboard } from "../../src/dashboard/mod.ts";
 import { serveApp } from "../../src/http/serve.ts";
+import { startRelay } from "../support/relay.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { launchChromium } from "../support/chromium.ts";
 import { DISTANT_BACKOFF, openShop, Placed, TOKEN } from "../suite/dashboard/fixture.ts";
@@ -59,7 +60,7 @@ describe("the dashboard in Chromium", () => {
     }, { maxAttempts: 2, backoff: { base: { milliseconds: 1 } } });
     await using shop = await openShop("postgres", [mail]);
     const place = (...ids: string[]) => fireAll(shop.outbox, ids.map((id) => Placed({ id })));
-    const relay = runRelay(shop.outbox);
+    await using relay = await startRelay(shop.outbox);
     await using server = await serveBehindProxy(shop.outbox);
     await using page = await browser.newPage();
     const { follow, press, see, seeStat } = controlsOf(page);
@@ -104,7 +105,7 @@ describe("the dashboard in Chromium", () => {
     await press("Sign out");
     await page.getByLabel("Token").waitFor();
     await shop.outbox.close();
-    assert.equal((await relay).succeeded, 5);
+    assert.equal((await relay.stop()).succeeded, 5);
   });
 
   it("repairs one customer of 500 without touching the others", async () => {
@@ -126,7 +127,7 @@ describe("the dashboard in Chromium", () => {
         what: `${count} deliveries to be attempted`,
         everyMs: 100,
       });
-    const relay = runRelay(shop.outbox);
+    await using relay = await startRelay(shop.outbox);
     await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);
     await attempted(1000);
     const beforePause = await others();
@@ -168,7 +169,7 @@ describe("the dashboard in Chromium", () => {
     assert.deepEqual(await others(), beforeResume);
     assert.deepEqual(beforeResume.slice(0, 998), beforePause);
     await shop.outbox.close();
-    await relay;
+    await relay.stop();
   });
 
   it("keeps a selection and a half-typed filter while live", async () => {

@@ -4,7 +4,7 @@ import { fireAll } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { exitOf, kinds } from "../processes/e2e/deployment.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
-import { type StartedProcess, startProcess } from "../support/processes.ts";
+import { type StartedProcess, startRelayProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Called, GLOBAL_CONCURRENCY, outbox as bind, RATE } from "./limits_app.ts";
 
@@ -29,18 +29,22 @@ describe("limits across relay processes", () => {
       const { storage } = await openStorage(url);
       const outbox = stack.use(bind(storage));
       await storage.migrate();
-      const start = (lanes: string, env = {}) =>
-        stack.use(startProcess(new URL("../../relay.ts", import.meta.url), {
-          args: [new URL("limits_app.ts", import.meta.url).pathname, "--no-http", ...lanes.split(" ")],
-          env: { DATABASE_URL: url, ...env },
-        }));
+      const start = async (lanes: string, env = {}) =>
+        stack.use(
+          await startRelayProcess({
+            args: [new URL("limits_app.ts", import.meta.url).pathname, "--no-http", ...lanes.split(" ")],
+            env: { DATABASE_URL: url, ...env },
+          }),
+        );
 
       await outbox.transaction((tx) => fireAll(tx, calls(5)));
-      const victim = start("--lane capped", { PROOF_HANGS: "1" });
+      const victim = await start("--lane capped", { PROOF_HANGS: "1" });
       await waitFor(() => peakOf([victim]) === GLOBAL_CONCURRENCY, { what: "every slot to be taken" });
       victim.kill("SIGKILL");
-      const relays = ["--lane capped --lane rated", "--lane capped,rated", "--all-lanes"].map((lanes) => start(lanes));
-      await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
+      const relays: StartedProcess[] = [];
+      for (const lanes of ["--lane capped --lane rated", "--lane capped,rated", "--all-lanes"]) {
+        relays.push(await start(lanes));
+      }
       await outbox.transaction((tx) => fireAll(tx, calls(75)));
       const isDone = async () =>
         linesOf(relays, "rated").length >= RATE &&

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { exitCodes } from "../../src/cli/exit_codes.ts";
 
 import { exitOf } from "../processes/e2e/deployment.ts";
-import { type Runtime, type StartedProcess, startProcess } from "../support/processes.ts";
+import { RELAY_READY, type Runtime, type StartedProcess, startProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { readState } from "./database_state.ts";
 import { claimWindow, expectations, FROZEN_MS, outbox as bind } from "./app.ts";
@@ -132,7 +132,7 @@ export async function storm(kind: BackendName, { seed, faults, onFault }: StormO
     return stack.use(
       new Slot(
         () => startProcess(script("../../relay.ts"), { runtime, args, env: { ...env, ...oddity } }),
-        "the relay is ready",
+        RELAY_READY,
       ),
     );
   });

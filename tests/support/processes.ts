@@ -65,6 +65,32 @@ export function startProcess(script: string | URL, options: StartOptions = {}): 
   return startExecutable(runtimePath(runtime), { ...options, args: [...before, path, ...args] });
 }
 
+/** What the `owed` command logs once its relay listens for notifications and handles signals. */
+export const RELAY_READY = "the relay is ready";
+
+/** Resolves once a process has written a line for each pattern, by default `ready`. Kills it on failure. */
+export async function whenReady(started: StartedProcess, ...patterns: (string | RegExp)[]): Promise<StartedProcess> {
+  try {
+    for (const pattern of patterns.length > 0 ? patterns : [/^ready$/]) await started.line(pattern);
+    return started;
+  } catch (error) {
+    await started[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+export interface RelayProcessOptions extends StartOptions {
+  /** The outboxes to wait for, if the application exports several. */
+  outboxes?: string[];
+}
+
+/** Runs the `owed` command as a relay, and resolves once it is ready. `OWED_LOG` must not hide the level `info`. */
+export function startRelayProcess({ outboxes, ...options }: RelayProcessOptions): Promise<StartedProcess> {
+  const env = { OWED_LOG: "info", ...options.env };
+  const started = startProcess(new URL("../../relay.ts", import.meta.url), { ...options, env });
+  return whenReady(started, ...outboxes?.map((name) => `[${name}] ${RELAY_READY}`) ?? [RELAY_READY]);
+}
+
 /** Like {@link startProcess}, for an executable. */
 export function startExecutable(path: string, options: Omit<StartOptions, "runtime" | "permissions">): StartedProcess {
   const child = spawn(path, options.args ?? [], {

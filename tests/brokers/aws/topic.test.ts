@@ -16,7 +16,6 @@ import {
   publish,
   replayEvents,
   runConsumer,
-  runRelay,
   TopicUnavailable,
 } from "../../../mod.ts";
 import { snsBroker, sqsBroker } from "../../../src/brokers/aws/mod.ts";
@@ -24,6 +23,7 @@ import type { Broker, OutgoingMessage } from "../../../src/messaging/broker.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { startMoto } from "../../support/moto.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { brokerSuite, message, send, worker } from "../suite.ts";
 import { awsError, AwsFixture, clientsAt, intercept } from "./fixture.ts";
@@ -162,9 +162,9 @@ describe("publishing to SNS and SQS", { skip }, () => {
     await using outbox = await outboxOn(place.broker);
     const events = [1, 2, 3].flatMap((n) => ["a", "b"].map((key) => Changed({ key, n })));
     await outbox.transaction((tx) => fireAll(tx, events));
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
-    await waitFor(() => one.taken.length === 6, { what: "every event" }).finally(() => (stop.abort(), relay));
+    await using relay = await startRelay(outbox);
+    await waitFor(() => one.taken.length === 6, { what: "every event" });
+    await relay.stop();
     const payloads = one.bodies.map((body) => (body as { payload: { key: string; n: number } }).payload);
     const order = ["a", "b"].map((key) => payloads.filter((payload) => payload.key === key).map(({ n }) => n));
     assert.deepEqual([hasFailed, order], [true, [[1, 2, 3], [1, 2, 3]]]);

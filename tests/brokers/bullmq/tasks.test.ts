@@ -7,7 +7,7 @@ import { deliverPending, deliverTask, type Outbox, type TaskMessage, TaskRefused
 import { bullmqTasks } from "../../../src/tasks/bullmq.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { freePort } from "../../support/free_port.ts";
-import { startProcess } from "../../support/processes.ts";
+import { startProcess, whenReady } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { assertOnce, Fixture } from "../given.ts";
@@ -199,11 +199,10 @@ describe("BullMQ on a real Redis", () => {
   it("runs in a new worker process with only the documented imports", async () => {
     await using place = await Fixture.new();
     await using bench = new Bench();
-    await using worker = startProcess(new URL("../worker.ts", import.meta.url), {
+    await using worker = await whenReady(startProcess(new URL("../worker.ts", import.meta.url), {
       args: ["bullmq", url, bench.name, place.url],
-    });
+    }));
     const outbox = place.outbox(bench.tasks);
-    await worker.line("ready");
     await place.fire(outbox, 3);
     assert.deepEqual(await deliverPending(outbox), {});
     assert.deepEqual(await place.all(outbox, "succeeded"), [1, 1, 1]);

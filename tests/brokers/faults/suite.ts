@@ -12,7 +12,6 @@ import {
   handle,
   publish,
   runConsumer,
-  runRelay,
   type Subscription,
 } from "../../../mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
@@ -21,6 +20,7 @@ import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { describeCause, type FailureCause } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freePort } from "../../support/free_port.ts";
+import { startRelay } from "../../support/relay.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
@@ -195,7 +195,7 @@ async function startApplication({ broker, subscription }: Clients, onHandled: (n
       running[0]!.catch(reject);
     });
   }
-  running.push(runRelay(outbox, { signal: stop.signal }));
+  const relay = await startRelay(outbox);
   const health = createHealthApp(outbox);
   const rows = () => outbox.storage.findDeliveries({});
   return {
@@ -214,7 +214,7 @@ async function startApplication({ broker, subscription }: Clients, onHandled: (n
     },
     async [Symbol.asyncDispose]() {
       stop.abort();
-      await Promise.all(running);
+      await Promise.all([...running, relay.stop()]);
       await outbox.close();
       client.close();
     },

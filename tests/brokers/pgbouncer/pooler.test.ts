@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import { createOutbox, event, fireAll, receiver, replayEvents, runRelay } from "../../../mod.ts";
+import { createOutbox, event, fireAll, receiver, replayEvents } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { hostileTexts } from "../../suite/storage/samples.ts";
@@ -10,6 +10,7 @@ import { newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgresjs.ts";
 import { startPgbouncer } from "../../support/pgbouncer.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
@@ -84,8 +85,7 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
           ],
           settings: { poll: { milliseconds: 200 } },
         });
-        const stop = new AbortController();
-        const relay = runRelay(outbox, { signal: stop.signal, concurrency: 3 });
+        const relay = await startRelay(outbox, { concurrency: 3 });
         const deaf = () =>
           logs.lines("warning", "storage").filter((line) => /LISTEN on .* receives no notifications/.test(line));
         try {
@@ -106,8 +106,7 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
           await outbox.transaction((tx) => fireAll(tx, [Placed({ text: "polled" })]));
           await waitFor(() => ran.includes("polled"), { what: "the poll", everyMs: 5 });
         } finally {
-          stop.abort();
-          await relay;
+          await relay.stop();
           await outbox.close();
           await close();
         }

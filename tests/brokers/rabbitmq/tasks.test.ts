@@ -3,10 +3,11 @@ import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
 import { type ChannelModel, connect } from "amqplib";
-import { deliverPending, deliverTask, runRelay, type TaskMessage } from "../../../mod.ts";
+import { deliverPending, deliverTask, type TaskMessage } from "../../../mod.ts";
 import { rabbitmqTasks, workRabbitmqTasks } from "../../../src/brokers/rabbitmq/tasks.ts";
 import { brokerUrl } from "../../support/brokers.ts";
-import { startProcess } from "../../support/processes.ts";
+import { startProcess, whenReady } from "../../support/processes.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { BrokerClock } from "../broker_clock.ts";
@@ -333,28 +334,20 @@ describe("RabbitMQ tasks", () => {
     const script = new URL("../worker.ts", import.meta.url);
     const args = ["rabbitmq", url, bench.queue, place.url];
     const outbox = place.outbox(bench.tasks);
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
-    try {
-      {
-        await using dies = startProcess(script, { args: [...args, "hang"] });
-        await dies.line("ready");
-        await place.fire(outbox);
-        await dies.line("runs 1");
-        dies.kill("SIGKILL");
-        await dies.exited;
-      }
-      // The redelivered message carries a stale claim. Lease expiry recovers the delivery.
-      await using worker = startProcess(script, { args });
-      await worker.line("ready");
-      await place.lapse(outbox);
-      assert.deepEqual(await place.all(outbox, "succeeded"), [1]);
-      assert.equal((await place.rows(outbox))[0]!.lapses, 1);
-      await worker.line("runs 1");
-      assert.deepEqual(worker.stdout.filter((line) => line.startsWith("runs")), ["runs 1"]);
-    } finally {
-      stop.abort();
-      await relay;
+    await using _relay = await startRelay(outbox);
+    {
+      await using dies = await whenReady(startProcess(script, { args: [...args, "hang"] }));
+      await place.fire(outbox);
+      await dies.line("runs 1");
+      dies.kill("SIGKILL");
+      await dies.exited;
     }
+    // The redelivered message carries a stale claim. Lease expiry recovers the delivery.
+    await using worker = await whenReady(startProcess(script, { args }));
+    await place.lapse(outbox);
+    assert.deepEqual(await place.all(outbox, "succeeded"), [1]);
+    assert.equal((await place.rows(outbox))[0]!.lapses, 1);
+    await worker.line("runs 1");
+    assert.deepEqual(worker.stdout.filter((line) => line.startsWith("runs")), ["runs 1"]);
   });
 });

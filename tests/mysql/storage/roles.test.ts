@@ -22,7 +22,6 @@ import {
   requeueDead,
   resume,
   retryParked,
-  runRelay,
   type Storage,
 } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
@@ -31,6 +30,7 @@ import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase, type MysqlDatabase, queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const EVERYTHING = { prunes: true, ordered: true, limited: true };
@@ -133,11 +133,9 @@ describe("generated roles, MySQL", () => {
     assert.deepEqual(await retryParked(billing), ["processed"]);
     await requeueDead(outbox, { receivers: ["ordered"] });
     await replayEvents(outbox, [id!]);
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
+    await using relay = await startRelay(outbox);
     await waitFor(async () => (await login.storage.health()).owed === 0, { what: "the deliveries" });
-    stop.abort();
-    await relay;
+    await relay.stop();
     assert.deepEqual((await checkOutbox(outbox)).filter(({ level }) => level === "error"), []);
     await erase(outbox, { key: "order-1" });
     await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
@@ -198,11 +196,9 @@ describe("missing privileges, MySQL", () => {
     await using producer = createOutbox({ storage: mysqlStorage(database.pool, { prefix }), receivers });
     await producer.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
     await using outbox = createOutbox({ storage, receivers });
-    const stop = new AbortController();
-    const relay = runRelay(outbox, { signal: stop.signal });
-    await waitFor(async () => (await producer.storage.health()).owed === 0, { what: "the deliveries" })
-      .finally(() => stop.abort());
-    await relay;
+    await using relay = await startRelay(outbox);
+    await waitFor(async () => (await producer.storage.health()).owed === 0, { what: "the deliveries" });
+    await relay.stop();
     await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
     assert.deepEqual([await count(login, "events"), await count(login, "dedupe_keys")], [0, 0]);
     assert.deepEqual(logs.lines("error"), []);

@@ -13,7 +13,6 @@ import {
   publish,
   receiver,
   runConsumer,
-  runRelay,
   type Tx,
 } from "../../../mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
@@ -21,6 +20,7 @@ import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { inTransactionOf, queryOnce } from "../../support/mysql.ts";
 import { catchUp, startMysqlPair, switchOver } from "../../support/mysql_replication.ts";
+import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 
@@ -158,8 +158,10 @@ async function startApp(stack: AsyncDisposableStack, setup: typeof SETUPS[number
       "account.deposited": handle(Deposited, (made, ctx) => record(ctx.client, "consumer", made, ctx.attempt)),
     },
   });
-  start((signal) => runRelay(worker, { signal }));
-  start((signal) => runConsumer(statements, broker, { signal, concurrency: 2 }));
+  stack.use(await startRelay(worker));
+  const subscribed = Promise.withResolvers<void>();
+  start((signal) => runConsumer(statements, broker, { signal, concurrency: 2, onReady: subscribed.resolve }));
+  await subscribed.promise;
   const stopDeposits = start(async (signal) => {
     while (!signal.aborted) {
       if (confirmed.length - booked < MAX_BACKLOG) await Promise.all(ACCOUNTS.map(deposit));

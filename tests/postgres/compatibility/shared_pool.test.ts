@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import { createOutbox, event, fireAll, receiver, runRelay } from "../../../mod.ts";
+import { createOutbox, event, fireAll, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const Imported = event<number>("row.imported");
@@ -28,10 +29,10 @@ for (const eager of [false, true]) {
     );
     await outbox.storage.migrate();
     await outbox.transaction((tx) => fireAll(tx, Array.from({ length: 20 }, (_, id) => Imported(id))));
-    const relay = eager ? undefined : runRelay(outbox);
+    const relay = eager ? undefined : await startRelay(outbox);
     await waitFor(() => done === 20, { what: "every delivery" });
     await outbox.close();
-    await relay;
+    await relay?.stop();
     assert.ok(most < 10, `${most} handlers ran at once`);
   });
 }

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres4";
-import { createOutbox, event, fire, receiver, runRelay } from "../../../mod.ts";
+import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import type { StorageOperations } from "../../../src/storage/operations.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
@@ -63,8 +64,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
         receivers,
         settings,
       });
-      const stop = new AbortController();
-      const relay = runRelay(outbox, { signal: stop.signal });
+      await using relay = await startRelay(outbox);
       await waitFor(() => failed > 0, { what: "the sweep to be given up" });
       hangs = false;
       proxy.heal();
@@ -72,8 +72,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       await owner.transaction((tx) => fire(tx, Placed({ n: 1 })));
       await waitFor(() => ran.length === 1, { what: "the delivery, once the database answers" });
       await waitFor(() => swept >= 4, { what: "another sweep" });
-      stop.abort();
-      await relay;
+      await relay.stop();
       assert.deepEqual([ran, most, running], [[1], 1, 0]);
     });
 
@@ -97,11 +96,9 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
         receivers: [receiver(Placed, "stock", () => {})],
         settings: { poll: { milliseconds: 20 }, pruneEvery: { milliseconds: 50 } },
       });
-      const stop = new AbortController();
-      const relay = runRelay(outbox, { signal: stop.signal });
+      await using relay = await startRelay(outbox);
       await waitFor(() => isSweeping, { what: "the sweep" });
-      stop.abort();
-      assert.deepEqual(await relay, {});
+      assert.deepEqual(await relay.stop(), {});
       proxy.heal();
     });
   }

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import postgres from "postgres4";
-import { checkOutbox, createOutbox, fire, runRelay } from "../../../mod.ts";
+import { checkOutbox, createOutbox, fire } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { onOrder, order } from "../../suite/outbox/samples.ts";
 import { freshSchema, postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 for (const { version, url } of postgresUrlsOfOtherDrivers()) {
@@ -26,8 +27,7 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
       const receivers = [onOrder("mail", () => void delivered++)];
       const restricted = stack.use(createOutbox({ storage: postgresStorage(client, { schema }), receivers }));
 
-      const stop = new AbortController();
-      const relays = Promise.all([owner, restricted].map((outbox) => runRelay(outbox, { signal: stop.signal })));
+      const relays = [stack.use(await startRelay(owner)), stack.use(await startRelay(restricted))];
       const count = async () => (await owner.storage.heartbeats!.read())!.length;
       await waitFor(async () => /could not write a heartbeat .*42501/.test(logs.everything) && await count() === 1, {
         what: "both relays to try a heartbeat",
@@ -35,8 +35,7 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
       await restricted.transaction((tx) => fire(tx, order()));
       await waitFor(() => delivered === 1, { what: "the delivery" });
       assert.deepEqual((await checkOutbox(restricted)).filter(({ id }) => /^[PSW]/.test(id)), []);
-      stop.abort();
-      await relays;
+      for (const relay of relays) await relay.stop();
       await waitFor(async () => await count() === 0, { what: "the heartbeat's removal" });
     },
   );

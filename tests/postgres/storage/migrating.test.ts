@@ -6,9 +6,10 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { lockOf } from "../../../src/storage/postgres/identifiers.ts";
 import { migrationsOf, type Step } from "../../../src/storage/postgres/migrations/migrations.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import { createOutbox, event, fireAll, receiver, runRelay } from "../../../mod.ts";
+import { createOutbox, event, fireAll, receiver } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { migratorOf } from "./given.ts";
 
@@ -130,8 +131,7 @@ for (const [driver, factory] of Object.entries(factories)) {
         storage,
         receivers: [receiver(Fired, "count", ({ n }) => void ran.push(n))],
       });
-      const stop = new AbortController();
-      const relay = runRelay(outbox, { signal: stop.signal });
+      await using relay = await startRelay(outbox);
       let fired = 0;
       const load = async (until: () => boolean) => {
         while (!until()) {
@@ -157,8 +157,7 @@ for (const [driver, factory] of Object.entries(factories)) {
       const after = fired + 50;
       await load(() => fired >= after);
       await waitFor(async () => (await storage.health()).owed === 0, { what: "all to be paid" });
-      stop.abort();
-      await relay;
+      await relay.stop();
       assert.deepEqual([ran.length, new Set(ran).size], [fired, fired]);
       assert.deepEqual([...logs.lines("warning"), ...logs.lines("error")], []);
       await other.close();

@@ -11,11 +11,11 @@ import {
   pause,
   receiver,
   resume,
-  runRelay,
 } from "../../../mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 
@@ -130,13 +130,11 @@ for (const { version, url } of postgresUrls()) {
       const ran: number[] = [];
       await using outbox = given.asRole(ran);
       assert.deepEqual(await outbox.storage.operations.missingRights({ prunes: true, ordered: false }), []);
-      const stop = new AbortController();
-      const relay = runRelay(outbox, { signal: stop.signal });
+      await using relay = await startRelay(outbox);
       // Those that succeeded go, and the one that died stays.
       await waitFor(async () => (await owner.storage.findEvents({})).length === 1, { what: "the prune" });
       assert.equal((await ready(outbox))[0], 200);
-      stop.abort();
-      assert.deepEqual(await relay, { succeeded: 2, dead: 1 });
+      assert.deepEqual(await relay.stop(), { succeeded: 2, dead: 1 });
       await outbox.storage.operations.rememberSuccesses();
       const { announced } = await owner.storage.operations.inspect();
       assert.deepEqual(announced.map(({ receiverKey }) => receiverKey), ["note"]);
@@ -179,10 +177,7 @@ for (const { version, url } of postgresUrls()) {
       await using outbox = given.asRole();
       // This process is at most a producer.
       assert.equal((await ready(outbox))[0], 200);
-      const stop = new AbortController();
-      const listening = Promise.withResolvers<void>();
-      const relay = runRelay(outbox, { signal: stop.signal, onReady: listening.resolve });
-      await listening.promise;
+      await using relay = await startRelay(outbox);
       const [status, text] = await ready(outbox);
       assert.equal(status, 503);
       assert.match(text, /this process may not update and delete deliveries; nor insert and delete history/);
@@ -196,8 +191,7 @@ for (const { version, url } of postgresUrls()) {
       ]);
       await given.granted(needed);
       await waitFor(async () => (await ready(outbox))[0] === 200, { what: "the relay's next claim to make it ready" });
-      stop.abort();
-      await relay;
+      await relay.stop();
     });
 
     it("a role whose transactions are read-only may not write", async () => {

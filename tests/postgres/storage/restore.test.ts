@@ -15,7 +15,7 @@ import {
 } from "../../../mod.ts";
 import { freshDatabase, postgresUrls } from "../../support/databases.ts";
 import { postgresBinaries } from "../../support/postgres_binaries.ts";
-import { change, Changed, consume, Shop, startRelay } from "./restored_shop.ts";
+import { change, Changed, consume, Shop, startAndStopRelay } from "./restored_shop.ts";
 
 const binaries = postgresBinaries(postgresUrls().at(-1)!.version, process.getuid?.() === 0);
 
@@ -60,7 +60,7 @@ describe("after pg_dump and a restore", () => {
     assert.deepEqual(await producer.storage.pendingMigrations(), []);
     await producer.transaction((tx) => fire(tx, Changed({ state: "paid" }), { dedupeKey: "paid" }));
     assert.deepEqual(await checkOutbox(relay), []);
-    await startRelay(relay);
+    await startAndStopRelay(relay);
     await pause(relay, { receiver: "sync" });
     assert.deepEqual(await deliverPending(relay), {});
     await resume(relay, { receiver: "sync" });

@@ -115,7 +115,7 @@ export function consume(billing: Consumer, state: string): Promise<ConsumeOutcom
 }
 
 /** Starts a relay and stops it before its first claim. */
-export async function startRelay(outbox: Outbox): Promise<void> {
+export async function startAndStopRelay(outbox: Outbox): Promise<void> {
   const stop = new AbortController();
   await runRelay(outbox, { signal: stop.signal, onReady: () => stop.abort() });
 }

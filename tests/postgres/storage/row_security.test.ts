@@ -4,7 +4,7 @@ import { deliverOne, deliverPending, deliverTask, pruneEvents, runConsumer, runR
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
-import { change, consume, drivers, levelsOf, Shop, startRelay } from "./restored_shop.ts";
+import { change, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const ENABLE = "alter table {}.events enable row level security";
@@ -48,8 +48,8 @@ describe("row-level security", () => {
       await shop.run(`${ENABLE}; ${sql}`);
       const relay = shop.open("relay");
       assert.deepEqual(await levelsOf(relay, "P002"), level ? [level] : []);
-      if (level === "error") await assert.rejects(startRelay(relay), /row-level security on \S+events denies/);
-      else await startRelay(relay);
+      if (level === "error") await assert.rejects(startAndStopRelay(relay), /row-level security on \S+events denies/);
+      else await startAndStopRelay(relay);
       if (level === "error" || level === "warning") await shop.repair(relay, "P002");
       assert.deepEqual(await deliverPending(relay), { succeeded: 1 });
     });
@@ -81,7 +81,7 @@ describe("row-level security", () => {
       assert.equal((await relay.storage.operations.rowSecurity!("consumer")).length, tables.length);
       for (
         const start of [
-          () => startRelay(relay),
+          () => startAndStopRelay(relay),
           () => deliverPending(relay),
           () => deliverOne(relay, "1"),
           () => deliverTask(relay, { v: 1, deliveryId: "1", claimedBy: "relay", claimedAt: "1" }),
@@ -90,7 +90,7 @@ describe("row-level security", () => {
         ]
       ) await assert.rejects(start, /row-level security.*create policy/s);
       await shop.repair(relay, "P002");
-      await startRelay(relay);
+      await startAndStopRelay(relay);
       await deliverPending(relay);
       await consume(billing, "billed");
       assert.deepEqual(shop.seen, ["paid", "billed"]);

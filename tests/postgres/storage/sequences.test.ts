@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkOutbox, deliverOne, deliverPending, deliverTask, fire, replayEvents, runRelay } from "../../../mod.ts";
+import { checkOutbox, deliverOne, deliverPending, deliverTask, fire, replayEvents } from "../../../mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { change, Changed, consume, drivers, levelsOf, Shop, startRelay } from "./restored_shop.ts";
+import { change, Changed, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const BEHIND = /deliveries_id_seq is behind/;
@@ -31,7 +32,7 @@ for (const mayRead of [true, false]) {
         await assert.rejects(deliverPending(after), BEHIND);
         await assert.rejects(deliverOne(after, "1"), BEHIND);
         assert.deepEqual(await levelsOf(after, "S004"), ["error"]);
-        const refusal = await startRelay(after).then(() => "", String);
+        const refusal = await startAndStopRelay(after).then(() => "", String);
         assert.match(refusal, BEHIND);
         const repair = refusal.split("\n")[1]!;
         await shop.run(repair);
@@ -57,7 +58,7 @@ for (const mayRead of [true, false]) {
       }
       await shop.run(RESET);
       const logs = await recordLogs();
-      await startRelay(relay);
+      await startAndStopRelay(relay);
       assert.match(logs.lines("error").join(), BEHIND);
       assert.deepEqual(await shop.run("select id from {}.deliveries"), []);
     });
@@ -75,7 +76,7 @@ for (const mayRead of [true, false]) {
         const logs = await recordLogs();
         assert.equal(await consume(billing, "bad"), "dead");
         assert.match(logs.lines("error").join(), new RegExp(`${table}_id_seq is behind`));
-        await startRelay(relay);
+        await startAndStopRelay(relay);
         await shop.repair(relay, "S004");
         assert.equal(await consume(billing, "bad"), "dead");
       });
@@ -114,7 +115,7 @@ describe("a running relay whose sequence falls behind", () => {
       const settings = { poll: { milliseconds: 20 }, ...!hasOutage && { orphanAfter: { seconds: 1 } } };
       const relay = shop.open("relay", { ordered: true }, settings);
       const readiness = async () => await (await createHealthApp(relay).request("/readyz")).text();
-      await new Promise<void>((onReady, reject) => runRelay(relay, { onReady }).catch(reject));
+      await using _running = await startRelay(relay);
       if (hasOutage) {
         await shop.run("alter table {}.ordered_turns rename to away");
         await waitFor(() => logs.everything.includes("cannot claim"), { what: "a claim to fail" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { startProcess } from "../../support/processes.ts";
+import { startProcess, startRelayProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { relay } from "../../support/cli/command.ts";
 
@@ -20,7 +20,7 @@ describe("owed --dashboard", () => {
   ];
   for (const { flags, ...expected } of cases) {
     it(`controls access and keeps probes open with ${flags[0] ?? "no flag"}`, async () => {
-      await using running = startProcess(new URL("../../../relay.ts", import.meta.url), {
+      await using running = await startRelayProcess({
         args: ["--port", "0", ...flags],
         env: { DATABASE_URL: ":memory:", OWED_DASHBOARD_TOKEN: token },
       });

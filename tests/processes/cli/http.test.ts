@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { describe, it } from "node:test";
-import { type StartedProcess, startProcess } from "../../support/processes.ts";
+import { type StartedProcess, startRelayProcess } from "../../support/processes.ts";
 import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { type Deployment, exitOf, kinds, metricsAfter, openDeployment } from "../e2e/deployment.ts";
+import { exitOf, kinds, metricsAfter, openDeployment } from "../e2e/deployment.ts";
 import { app, relay } from "../../support/cli/command.ts";
 
 const token = "correct-horse-battery";
@@ -34,17 +34,12 @@ async function statuses(url: string, ...paths: string[]): Promise<number[]> {
   }));
 }
 
-async function working(here: Deployment): Promise<{ running: StartedProcess; url: string }> {
-  const running = here.relay({ env: { OWED_DELIVER_TOKEN: token } });
-  return { running, url: await served(running) };
-}
-
 for (const kind of kinds) {
   describe(`relay HTTP endpoints on ${kind}`, () => {
     it("report liveness, readiness and metrics", async () => {
       await using here = await openDeployment(kind);
-      const { running, url } = await working(here);
-      await using _running = running;
+      await using running = await here.relay({ env: { OWED_DELIVER_TOKEN: token } });
+      const url = await served(running);
       assert.deepEqual(await statuses(url, "/livez", "/readyz", "/healthz", "/nothing"), [200, 200, 200, 404]);
       await here.work(5);
       await here.all("reserve", "succeeded");
@@ -68,7 +63,7 @@ for (const kind of kinds) {
     it("report draining after SIGTERM, and open connections do not delay exit", async () => {
       await using here = await openDeployment(kind);
       await here.work(1);
-      await using running = here.relay({ env: { JOURNEY_HOLDS: "until told" } });
+      await using running = await here.relay({ env: { JOURNEY_HOLDS: "until told" } });
       const url = await served(running);
       await running.line("holding reserve");
       const kept = await Promise.all([keptAlive(url), keptAlive(url), keptAlive(url)]);
@@ -85,29 +80,28 @@ for (const kind of kinds) {
 
 describe("the relay's HTTP address", () => {
   const start = (args: string[], env: Record<string, string> = {}) =>
-    startProcess(new URL("../../../relay.ts", import.meta.url), {
+    startRelayProcess({
       args: [app("function"), ...args],
       env: { DATABASE_URL: ":memory:", ...env },
     });
 
   it("is taken from the arguments before the environment", async () => {
     const [port, other] = [await freePort(), await freePort()];
-    await using byArgument = start(["--port", String(port)], { OWED_PORT: String(other) });
+    await using byArgument = await start(["--port", String(port)], { OWED_PORT: String(other) });
     assert.equal(await served(byArgument), `http://127.0.0.1:${port}`);
-    await using byVariable = start([], { OWED_PORT: String(other), OWED_HOST: "::1" });
+    await using byVariable = await start([], { OWED_PORT: String(other), OWED_HOST: "::1" });
     const url = await served(byVariable);
     assert.equal(url, `http://[::1]:${other}`);
     assert.deepEqual(await statuses(url, "/readyz"), [200]);
   });
 
   it("is not bound with --no-http", async () => {
-    await using running = start(["--no-http"], { OWED_PORT: "1" });
-    await running.line("the relay is ready");
+    await using running = await start(["--no-http"], { OWED_PORT: "1" });
     assert.ok(!running.stderr.some((line) => line.includes("probes and metrics")));
   });
 
   it("a port in use fails startup with a short error", async () => {
-    await using first = start(["--port", "0"]);
+    await using first = await start(["--port", "0"]);
     const { port } = new URL(await served(first));
     const ended = await relay([app("function"), "--port", port]);
     assert.equal(
@@ -126,7 +120,7 @@ describe("the relay's HTTP address", () => {
 
   it("the permissions of the relay's task suffice", async (t) => {
     if (!("Deno" in globalThis)) return t.skip("permissions are Deno's");
-    await using running = startProcess("relay.ts", {
+    await using running = await startRelayProcess({
       args: [app("function")],
       cwd: new URL("../../..", import.meta.url).pathname,
       env: { DATABASE_URL: ":memory:" },

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { startProcess } from "../../support/processes.ts";
+import { startRelayProcess } from "../../support/processes.ts";
 import { app } from "../../support/cli/command.ts";
 
 function startRelay(name: string, env: Record<string, string> = {}) {
-  return startProcess(new URL("../../../relay.ts", import.meta.url), {
+  return startRelayProcess({
     args: [app(name), "--no-http", "--grace", "1h"],
-    env: { DATABASE_URL: ":memory:", OWED_LOG: "info", ...env },
+    env: { DATABASE_URL: ":memory:", ...env },
   });
 }
 
 for (const [ending, env, code] of [["exits", { HANDLER_EXITS: "1" }, 7], ["returns", {}, 0]] as const) {
   it(`an application's signal handler that ${ending} runs after the drain`, async () => {
-    await using relay = startRelay("signal_handlers", env);
+    await using relay = await startRelay("signal_handlers", env);
     await relay.line("started");
     relay.kill("SIGTERM");
     await relay.line("finishing running work");
@@ -24,8 +24,7 @@ for (const [ending, env, code] of [["exits", { HANDLER_EXITS: "1" }, 7], ["retur
 }
 
 it("a relay keeps delivering after the reader of its log has gone", async () => {
-  await using relay = startRelay("failing");
-  await relay.line("the relay is ready");
+  await using relay = await startRelay("failing");
   relay.closeStderr();
   for (const line of ["first", "second", "third"]) {
     await relay.write(`${line}\n`);

@@ -8,7 +8,7 @@ import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
 import { message, OrderPlaced } from "../../suite/consuming/samples.ts";
 import { Source } from "../../suite/consuming/source.ts";
 import { freshDatabase } from "../../support/databases.ts";
-import { startProcess } from "../../support/processes.ts";
+import { startRelayProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { app, relay } from "../../support/cli/command.ts";
 
@@ -19,7 +19,7 @@ it("owed workers lists a relay and a busy consumer, and a killed relay becomes l
   const clock = new ManualClock();
   await using outbox = testOutbox({ storage, receivers: [], clock });
   const env = { DATABASE_URL: place.url };
-  await using running = startProcess(new URL("../../../relay.ts", import.meta.url), {
+  await using running = await startRelayProcess({
     args: [app("ordered"), "--no-http", "--concurrency", "3"],
     env,
   });

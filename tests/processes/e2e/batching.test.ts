@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fireAll } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import { startProcess } from "../../support/processes.ts";
+import { startRelayProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { Item, outbox as bind } from "./batching_app.ts";
@@ -26,28 +26,34 @@ for (const kind of kinds) {
         await query("create table items (n integer not null)");
         const items = Array.from({ length: ITEMS }, (_, n) => Item({ n }));
         await outbox.transaction((tx) => fireAll(tx, items));
-        const relay = (runtime: "deno" | "bun", hangsAt = "") =>
-          stack.use(startProcess(new URL("../../../relay.ts", import.meta.url), {
-            runtime,
-            args: [new URL("./batching_app.ts", import.meta.url).pathname, "--batch-size", "50", "--concurrency", "2"],
-            env: { DATABASE_URL: url, HANGS_AT: hangsAt },
-          }));
+        const relay = async (runtime: "deno" | "bun", hangsAt = "") =>
+          stack.use(
+            await startRelayProcess({
+              runtime,
+              args: [
+                new URL("./batching_app.ts", import.meta.url).pathname,
+                "--batch-size",
+                "50",
+                "--concurrency",
+                "2",
+              ],
+              env: { DATABASE_URL: url, HANGS_AT: hangsAt },
+            }),
+          );
         // Start them in turn, so each still finds a batch to hang in.
-        const killed = relay("deno", "4");
+        const killed = await relay("deno", "4");
         await killed.line("hangs");
         killed.kill("SIGKILL");
         // On SQLite a frozen transaction would hold the write lock and block every other relay.
-        const frozen = relay("bun", kind === "Postgres" ? "4" : "");
+        const frozen = await relay("bun", kind === "Postgres" ? "4" : "");
         if (kind === "Postgres") {
           await frozen.line("hangs");
           frozen.kill("SIGSTOP");
         }
-        const last = relay("deno");
+        const last = await relay("deno");
         const settled = async () => (await storage.health()).owed === 0;
         await waitFor(settled, { what: "nothing to be owed", everyMs: 100 });
         frozen.kill("SIGCONT");
-        // One relay may do all the work while the other starts, and cannot handle a signal yet.
-        for (const one of [frozen, last]) await one.line("the relay is ready");
         for (const one of [frozen, last]) one.kill("SIGTERM");
         for (const one of [frozen, last]) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
         const counted = await query("select n from items order by n");

@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import process from "node:process";
-import { runtimePath, startExecutable } from "../../support/processes.ts";
+import { RELAY_READY, runtimePath, startExecutable, whenReady } from "../../support/processes.ts";
 import { exitOf, kinds, metricsAfter, openDeployment, runs } from "./deployment.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -47,10 +47,13 @@ describe("a compiled relay", () => {
       it(`delivers on ${kind} and serves HTTP when built by ${name}`, async () => {
         await using here = await openDeployment(kind);
         await here.work(3);
-        await using relay = startExecutable(file(), {
-          cwd: folder,
-          env: { DATABASE_URL: here.url, NODE_PATH: nativeModules() },
-        });
+        await using relay = await whenReady(
+          startExecutable(file(), {
+            cwd: folder,
+            env: { DATABASE_URL: here.url, NODE_PATH: nativeModules() },
+          }),
+          RELAY_READY,
+        );
         const line = await relay.line("probes and metrics at");
         await here.all("reserve", "succeeded");
         await here.all("mail", "succeeded");

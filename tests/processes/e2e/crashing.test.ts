@@ -9,12 +9,12 @@ for (const kind of kinds) {
     it("after kill -9 mid-delivery, another relay applies the effect once", async () => {
       await using here = await openDeployment(kind);
       await here.work(3);
-      await using victim = here.relay({ env: { JOURNEY_HOLDS: "1" } });
+      await using victim = await here.relay({ env: { JOURNEY_HOLDS: "1" } });
       await victim.line("holding reserve");
       victim.kill("SIGKILL");
       await victim.exited;
       await here.lapse();
-      await using heir = here.relay();
+      await using heir = await here.relay();
       await here.all("reserve", "succeeded");
       await here.all("mail", "succeeded");
       const effects = await here.query("select n from effects order by n");
@@ -33,7 +33,7 @@ for (const kind of kinds) {
       const isDead = async () => (await here.rows("kill"))[0]?.status === "dead";
       while (true) {
         assert.ok(deaths < 5, "It kills no more often than its lapses allow");
-        await using relay = here.relay();
+        await using relay = await here.relay();
         let hasDied = false;
         relay.exited.then(() => hasDied = true);
         await waitFor(() => hasDied || isDead(), { what: "a death", everyMs: 50 });
@@ -49,7 +49,7 @@ for (const kind of kinds) {
       assert.match(killer?.lastError ?? "", /lapse|outcome|lease/i);
       assert.equal(killer?.attempts, 0, "No attempt is recorded that did not end");
       assert.equal(deaths, 4, "maxLapses is 3: the fourth claim that lapses is the last");
-      await using last = here.relay();
+      await using last = await here.relay();
       for (const receiver of ["reserve", "mail"]) await here.all(receiver, "succeeded");
       assert.equal((await here.query("select n from effects")).length, 10);
       assert.equal(runs(last).filter((run) => run.startsWith("kill")).length, 0);

@@ -7,7 +7,7 @@ import { ledgerOf } from "../../proof/app.ts";
 import { checkInvariants, formatViolations } from "../../proof/checker.ts";
 import { directSqlOf, tablesOf } from "../../proof/ledger.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import { type Runtime, startProcess, thisRuntime } from "../../support/processes.ts";
+import { type Runtime, startProcess, startRelayProcess, thisRuntime } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { GONE, outbox as bind, type Release } from "./deploying_app.ts";
@@ -25,14 +25,11 @@ for (const kind of kinds) {
       await storage.migrate();
       await ledgerOf(storage).create();
       await using outbox = bind(storage, "new");
-      const start = (release: Release, script: URL, args: string[] = []) =>
-        startProcess(script, {
-          runtime: runtimes[release],
-          args,
-          env: { DATABASE_URL: database.url, JOURNEY_RELEASE: release },
-        });
-      const startRelay = (release: Release) =>
-        start(release, new URL("../../../relay.ts", import.meta.url), [app.pathname]);
+      const optionsOf = (release: Release) => ({
+        runtime: runtimes[release],
+        env: { DATABASE_URL: database.url, JOURNEY_RELEASE: release },
+      });
+      const startRelay = (release: Release) => startRelayProcess({ ...optionsOf(release), args: [app.pathname] });
       const statuses = async () => {
         const rows = await storage.findDeliveries({});
         return new Set(rows.map(({ receiverKey, status }) => `${receiverKey} ${status}`));
@@ -42,11 +39,11 @@ for (const kind of kinds) {
           completedAt !== null || !isOf(receiverKey)
         );
 
-      await using oldRelay = startRelay("old");
-      await using oldFirer = start("old", app);
+      await using oldRelay = await startRelay("old");
+      await using oldFirer = startProcess(app, optionsOf("old"));
       await oldFirer.line("fired 20");
-      await using newRelay = startRelay("new");
-      await using newFirer = start("new", app);
+      await using newRelay = await startRelay("new");
+      await using newFirer = startProcess(app, optionsOf("new"));
       await newFirer.line("fired 20");
       // The last old producer outlives the old relay.
       oldRelay.kill("SIGTERM");
@@ -69,11 +66,9 @@ for (const kind of kinds) {
       const ended = [...await statuses()].filter((one) => !/ (succeeded|pending)$/.test(one));
       assert.deepEqual(ended, [], "What the new release does not know waits for the old one");
 
-      await using drain = startRelay("old");
+      await using drain = await startRelay("old");
       await waitFor(paid(() => true), { what: "the old release to do the rest" });
       for (const relay of [drain, newRelay]) {
-        // A relay that is still starting cannot handle a signal.
-        await relay.line("the relay is ready");
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
       }

@@ -1,9 +1,17 @@
 import { fireAll, type Outbox } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import { type Exit, type StartedProcess, type StartOptions, startProcess } from "../../support/processes.ts";
+import {
+  type Exit,
+  type StartedProcess,
+  type StartOptions,
+  startProcess,
+  startRelayProcess,
+} from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute, outbox as bind, Poison, Work } from "./app.ts";
+
+const APP = new URL("./app.ts", import.meta.url).pathname;
 
 export type Kind = "Postgres" | "libSQL";
 export const kinds: readonly Kind[] = ["Postgres", "libSQL"];
@@ -14,8 +22,10 @@ export interface Deployment extends AsyncDisposable {
   /** The same database, for sessions that are not named as a relay's. */
   readonly ownUrl: string;
   readonly outbox: Outbox;
-  /** Starts a relay process for the test application. */
-  relay(options?: Pick<StartOptions, "runtime" | "args" | "env">): StartedProcess;
+  /** Starts a relay process for the test application, and resolves once it is ready. */
+  relay(options?: Pick<StartOptions, "runtime" | "args" | "env">): Promise<StartedProcess>;
+  /** Starts `owed --once --json` for the test application. */
+  deliverOnce(): StartedProcess;
   /** Fires work for `reserve` and `mail`. */
   work(count: number): Promise<void>;
   poison(): Promise<void>;
@@ -50,10 +60,15 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
     query,
     rows,
     relay: ({ runtime, args = [], env = {} } = {}) =>
-      startProcess(new URL("../../../relay.ts", import.meta.url), {
+      startRelayProcess({
         ...(runtime ? { runtime } : {}),
-        args: [new URL("./app.ts", import.meta.url).pathname, ...args],
+        args: [APP, ...args],
         env: { DATABASE_URL: database, ...env },
+      }),
+    deliverOnce: () =>
+      startProcess(new URL("../../../relay.ts", import.meta.url), {
+        args: [APP, "--once", "--json"],
+        env: { DATABASE_URL: database },
       }),
     work: (count) =>
       outbox.transaction((tx) => fireAll(tx, Array.from({ length: count }, (_, n) => Work({ n })))).then(() => {}),

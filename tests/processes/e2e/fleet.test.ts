@@ -11,11 +11,9 @@ for (const kind of kinds) {
       await using here = await openDeployment(kind);
       const env = { JOURNEY_TAKES_MS: "3", JOURNEY_MAX_LAPSES: "10" };
       const options = { args: ["--batch-size", "10"], env };
-      await using stopped = here.relay(options);
-      await using killed = here.relay(options);
-      await using heir = here.relay({ ...options, env: { ...env, DATABASE_URL: here.ownUrl } });
-      const relays = [stopped, killed, heir];
-      await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
+      await using stopped = await here.relay(options);
+      await using killed = await here.relay(options);
+      await using heir = await here.relay({ ...options, env: { ...env, DATABASE_URL: here.ownUrl } });
       const script = new URL("./firer.ts", import.meta.url);
       const firer = (from: number, to: number) =>
         startProcess(script, { args: [`${from}`, `${to}`], env: { DATABASE_URL: here.url } });

@@ -6,10 +6,9 @@ import { exitOf, openDeployment, runs } from "./deployment.ts";
 
 it("a relay survives its Postgres backends being terminated under load", async () => {
   await using here = await openDeployment("Postgres");
-  await using relay = here.relay({
+  await using relay = await here.relay({
     env: { JOURNEY_TAKES_MS: "10", JOURNEY_LEASE_MS: "1000", JOURNEY_MAX_LAPSES: "20" },
   });
-  await relay.line("the relay is ready");
   await here.work(200);
   for (const ran of [20, 60, 100]) {
     await waitFor(() => runs(relay).length >= ran, { what: `${ran} deliveries to run` });

@@ -14,13 +14,13 @@ import {
   publish,
   receiver,
   runConsumer,
-  runRelay,
 } from "../../../mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { startPostgres, startStandby, switchOver } from "../../support/postgres_server.ts";
+import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 
@@ -148,7 +148,7 @@ async function startApp(url: string) {
     stack.defer(stop);
     return stop;
   };
-  await start((options) => runRelay(outbox, options));
+  stack.use(await startRelay(outbox));
   await start((options) => runConsumer(statements, broker, options));
   const stopDeposits = await start(async ({ signal, onReady }) => {
     onReady();

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fireAll } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import { type StartedProcess, startProcess } from "../../support/processes.ts";
+import { type StartedProcess, startRelayProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { outbox as bind, Step } from "./ordered_app.ts";
@@ -39,18 +39,20 @@ for (const kind of kinds) {
           await outbox.transaction((tx) => fireAll(tx, steps));
           stepsPerKey += ROUND;
         };
+        const relay = async (runtime: "deno" | "bun") =>
+          stack.use(
+            await startRelayProcess({
+              runtime,
+              args: [new URL("./ordered_app.ts", import.meta.url).pathname, "--batch-size", "20"],
+              env: { DATABASE_URL: url, JOURNEY_TAKES_MS: "1" },
+            }),
+          );
+        const [killed, ...others] = [await relay("deno"), await relay("bun"), await relay("deno")];
         await fireRound();
         await fireRound();
-        const relay = (runtime: "deno" | "bun") =>
-          stack.use(startProcess(new URL("../../../relay.ts", import.meta.url), {
-            runtime,
-            args: [new URL("./ordered_app.ts", import.meta.url).pathname, "--batch-size", "20"],
-            env: { DATABASE_URL: url, JOURNEY_TAKES_MS: "1" },
-          }));
-        const [killed, ...others] = [relay("deno"), relay("bun"), relay("deno")];
         const allWork = async () => {
           if (began(killed!) > 200 && others.every((one) => began(one) > 0)) return true;
-          // A relay that starts early could leave nothing for the others.
+          // One relay can take all the work.
           if (others.reduce((sum, one) => sum + began(one), began(killed!)) >= KEYS * stepsPerKey) await fireRound();
           return false;
         };

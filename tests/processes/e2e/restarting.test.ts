@@ -14,10 +14,9 @@ it("two relays survive Postgres restarts under load without loss or duplication"
   await using server = await startPostgres(postgresUrls().at(-1)!.version);
   await using here = await openDeployment("Postgres", server.url);
   const env = { JOURNEY_TAKES_MS: "10", JOURNEY_LEASE_MS: "1500", JOURNEY_MAX_LAPSES: "20" };
-  await using one = here.relay({ env });
-  await using two = here.relay({ env });
+  await using one = await here.relay({ env });
+  await using two = await here.relay({ env });
   const relays = [one, two];
-  await Promise.all(relays.map((relay) => relay.line("the relay is ready")));
 
   const committed: number[] = [];
   const perhaps: number[] = [];

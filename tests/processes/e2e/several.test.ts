@@ -4,7 +4,7 @@ import postgres from "postgres";
 import { fire, outboxHealth } from "../../../mod.ts";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres } from "../../support/postgres_server.ts";
-import { startProcess } from "../../support/processes.ts";
+import { startRelayProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { make, Placed } from "./several_app.ts";
 
@@ -40,12 +40,15 @@ async function openShard(name: string, cleanup: AsyncDisposableStack) {
 it("two relays serve three Postgres servers while one is killed and restarted", { timeout: 240_000 }, async () => {
   await using cleanup = new AsyncDisposableStack();
   const [a, b, c] = [await openShard("a", cleanup), await openShard("b", cleanup), await openShard("c", cleanup)];
-  const startRelay = () =>
-    cleanup.use(startProcess(new URL("../../../relay.ts", import.meta.url), {
-      args: [new URL("several_app.ts", import.meta.url).pathname],
-      env: { SHARD_URLS: JSON.stringify({ a: a.server.url, b: b.server.url, c: c.server.url }), OWED_LOG: "info" },
-    }));
-  const first = startRelay();
+  const startRelay = async (...outboxes: string[]) =>
+    cleanup.use(
+      await startRelayProcess({
+        outboxes,
+        args: [new URL("several_app.ts", import.meta.url).pathname],
+        env: { SHARD_URLS: JSON.stringify({ a: a.server.url, b: b.server.url, c: c.server.url }) },
+      }),
+    );
+  const first = await startRelay("a", "b", "c");
   for (const shard of [a, b, c]) await shard.place().then(shard.expectAllHandledOnce);
 
   // The lock keeps deliveries in their transactions until the server dies.
@@ -56,9 +59,8 @@ it("two relays serve three Postgres servers while one is killed and restarted", 
   await waitFor(isBlocked, { what: "a delivery to be running" });
   await b.server.stop("immediate");
 
-  const second = startRelay();
+  const second = await startRelay("a", "c");
   await second.line(/\[b\] could not .*start/);
-  for (const name of ["a", "c"]) await second.line(`[${name}] the relay is ready`);
   for (const shard of [a, c]) await shard.place().then(shard.expectAllHandledOnce);
   const url = /http:\/\/127\.0\.0\.1:\d+/.exec(await second.line("probes and metrics at"))![0];
   const isDegraded = async () => (await (await fetch(`${url}/readyz`)).json()).status === "degraded";

@@ -8,9 +8,8 @@ import { exitOf, type Kind, kinds, openDeployment, runs } from "./deployment.ts"
 async function share(kind: Kind, runtimes: readonly [Runtime, Runtime]): Promise<void> {
   await using here = await openDeployment(kind);
   const options = { args: ["--batch-size", "5"], env: { JOURNEY_TAKES_MS: "4" } };
-  await using one = here.relay({ ...options, runtime: runtimes[0] });
-  await using two = here.relay({ ...options, runtime: runtimes[1] });
-  await Promise.all([one.line("the relay is ready"), two.line("the relay is ready")]);
+  await using one = await here.relay({ ...options, runtime: runtimes[0] });
+  await using two = await here.relay({ ...options, runtime: runtimes[1] });
   let pieces = 0;
   // A polling relay can miss a whole batch, so keep firing until both have delivered.
   await waitFor(async () => {

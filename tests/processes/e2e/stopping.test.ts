@@ -8,8 +8,7 @@ for (const kind of kinds) {
   describe(`stopping a relay on ${kind}`, () => {
     it("SIGTERM finishes running deliveries, releases the rest and exits with 0", async () => {
       await using here = await openDeployment(kind);
-      await using relay = here.relay({ args: ["--concurrency", "4", "--json"], env: { JOURNEY_TAKES_MS: "30" } });
-      await relay.line("the relay is ready");
+      await using relay = await here.relay({ args: ["--concurrency", "4", "--json"], env: { JOURNEY_TAKES_MS: "30" } });
       await here.work(200);
       await waitFor(() => runs(relay).length >= 20, { what: "20 deliveries to run" });
       relay.kill("SIGTERM");
@@ -23,7 +22,7 @@ for (const kind of kinds) {
       assert.equal(JSON.parse(relay.stdout.at(-1)!).succeeded, succeeded, "The count is printed");
       assert.ok(succeeded < 400, "There was a rest");
 
-      await using next = here.relay({ args: ["--once", "--json"] });
+      await using next = here.deliverOnce();
       assert.deepEqual(await exitOf(next), { code: 0, signal: null });
       assert.equal(JSON.parse(next.stdout.at(-1)!).succeeded, 400 - succeeded, "The rest can be claimed at once");
       await requireInvariants(here, Array.from({ length: 200 }, (_, n) => n));
@@ -32,7 +31,7 @@ for (const kind of kinds) {
     it("a signal duplicated by npm or deno task counts once", async () => {
       await using here = await openDeployment(kind);
       await here.work(1);
-      await using relay = here.relay({ env: { JOURNEY_TAKES_MS: "500" } });
+      await using relay = await here.relay({ env: { JOURNEY_TAKES_MS: "500" } });
       await waitFor(() => runs(relay).length > 0, { what: "a receiver to run" });
       for (const _ of [1, 2]) relay.kill("SIGINT");
       assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
@@ -41,7 +40,7 @@ for (const kind of kinds) {
     it("a second signal exits with 128 + signal, and the row is reclaimed after its lease", async () => {
       await using here = await openDeployment(kind);
       await here.work(1);
-      await using relay = here.relay({ env: { JOURNEY_HOLDS: "1" } });
+      await using relay = await here.relay({ env: { JOURNEY_HOLDS: "1" } });
       await relay.line("holding reserve");
       relay.kill("SIGINT");
       await relay.line("stopping at");
@@ -53,7 +52,7 @@ for (const kind of kinds) {
       assert.deepEqual(await here.query("select * from effects"), [], "The receiver's work was rolled back");
 
       await here.lapse();
-      await using next = here.relay();
+      await using next = await here.relay();
       await here.all("reserve", "succeeded");
       assert.equal((await here.rows("reserve"))[0]?.lapses, 1);
       assert.equal((await here.query("select * from effects")).length, 1);
@@ -64,7 +63,7 @@ for (const kind of kinds) {
     it("--grace aborts unfinished deliveries without counting the attempt", async () => {
       await using here = await openDeployment(kind);
       await here.work(1);
-      await using relay = here.relay({ args: ["--grace", "200ms"], env: { JOURNEY_HOLDS: "1" } });
+      await using relay = await here.relay({ args: ["--grace", "200ms"], env: { JOURNEY_HOLDS: "1" } });
       await relay.line("holding reserve");
       relay.kill("SIGTERM");
       assert.deepEqual(await exitOf(relay), { code: 0, signal: null });

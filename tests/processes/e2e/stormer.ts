@@ -3,15 +3,16 @@
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
-import { fire, runRelay } from "../../../mod.ts";
+import { fire } from "../../../mod.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
+import { startRelay } from "../../support/relay.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { outbox as bind, Work } from "./app.ts";
 
 const storage = await applicationStorage();
 const outbox = bind(storage);
-const stop = new AbortController();
-const relay = runRelay(outbox, { signal: stop.signal, onReady: () => console.log("ready") });
+const relay = await startRelay(outbox);
+console.log("ready");
 
 async function fireRange(from: number, to: number): Promise<void> {
   for (let n = from; n < to; n++) await outbox.transaction((tx) => fire(tx, Work({ n })));
@@ -27,6 +28,5 @@ for await (const line of createInterface({ input: process.stdin })) {
   const [from, to] = line.split(" ").map(Number) as [number, number];
   await Promise.all([fireRange(from, to), runTimers(from)]);
 }
-stop.abort();
-await relay;
+await relay.stop();
 await outbox.close();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
-import { startProcess } from "../../support/processes.ts";
+import { startProcess, whenReady } from "../../support/processes.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, openDeployment, runs } from "./deployment.ts";
 
@@ -12,11 +12,10 @@ const EACH = 12;
 it("libSQL: heavy lock contention causes no event loop stall, loss or duplication", async () => {
   await using here = await openDeployment("libSQL");
   const start = (runtime: "deno" | "bun") =>
-    startProcess(new URL("./stormer.ts", import.meta.url), { runtime, env: { DATABASE_URL: here.url } });
-  await using one = start("deno");
-  await using other = start("bun");
+    whenReady(startProcess(new URL("./stormer.ts", import.meta.url), { runtime, env: { DATABASE_URL: here.url } }));
+  await using one = await start("deno");
+  await using other = await start("bun");
   const both = [one, other];
-  await Promise.all(both.map((each) => each.line("ready")));
   using stack = new DisposableStack();
   const locker = stack.adopt(new DatabaseSync(here.url.slice("file:".length)), (database) => database.close());
   locker.exec("pragma busy_timeout = 60000");

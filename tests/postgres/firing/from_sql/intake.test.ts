@@ -24,7 +24,7 @@ import { sqlIntake } from "../../../../src/delivery/sql_intake.ts";
 import { postgresStorage } from "../../../../src/storage/postgres/mod.ts";
 import { drainOutbox, inProcessBroker } from "../../../../src/testing/mod.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
-import { startProcess } from "../../../support/processes.ts";
+import { startProcess, whenReady } from "../../../support/processes.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { openShop, psql } from "./shop.ts";
 
@@ -255,12 +255,12 @@ describe("sqlIntake", () => {
       ${"update orders set step = step + 1;".repeat(5)}`,
     );
     const start = (...args: string[]) =>
-      startProcess(new URL("relay.ts", import.meta.url), { args: [url, schema, ...args] });
-    await using doomed = start("hang");
+      whenReady(startProcess(new URL("relay.ts", import.meta.url), { args: [url, schema, ...args] }));
+    await using doomed = await start("hang");
     await doomed.line("hanging");
     doomed.kill();
-    await using _first = start();
-    await using _second = start();
+    await using _first = await start();
+    await using _second = await start();
     const isDone = async () => (await sql.unsafe(`table ${schema}.deliveries`)).length === 0;
     await waitFor(isDone, { what: "all deliveries" });
     const rows = await sql.unsafe(`select array_agg(step order by n) as steps from ${schema}.seen group by id`);

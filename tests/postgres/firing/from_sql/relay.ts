@@ -18,8 +18,9 @@ const see = receiver(Stepped, "see", async ({ id, step }, ctx: DeliveryContext<P
   },
 });
 
-await runRelay(createOutbox({
+const outbox = createOutbox({
   storage: postgresStorage<PoolClient>((options) => new Pool({ connectionString, ...options }), { schema }),
   receivers: [sqlIntake(), see],
   settings: { poll: { milliseconds: 50 }, ...hang && { lease: { seconds: 2 } } },
-}));
+});
+await runRelay(outbox, { onReady: () => console.log("ready") });
