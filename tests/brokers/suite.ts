@@ -6,7 +6,7 @@ import { BrokerUnavailable } from "../../mod.ts";
 import { decodeEnvelope, isUnreadable } from "../../src/messaging/decode_envelope.ts";
 import { hostileTexts } from "../suite/storage/samples.ts";
 import { type Broker as BrokerVariable, startBroker } from "../support/brokers.ts";
-import { takeTime, waitFor } from "../support/wait_for.ts";
+import { HANG_LIMIT_MS, takeTime, waitFor } from "../support/wait_for.ts";
 
 /** An empty, private exchange or stream. */
 export interface BrokerFixture extends AsyncDisposable {
@@ -45,7 +45,7 @@ export function message(body: unknown, changed: Partial<OutgoingMessage> = {}): 
 
 /** Sends messages, and fails if confirmation times out. */
 export function send(broker: Broker, ...messages: OutgoingMessage[]): Promise<void[]> {
-  const signal = AbortSignal.timeout(10_000);
+  const signal = AbortSignal.timeout(HANG_LIMIT_MS);
   return Promise.all(messages.map((one) => broker.send(one, { signal })));
 }
 
@@ -295,7 +295,8 @@ export function crashSuite(name: string, variable: BrokerVariable, openAt: (url:
 export async function untilSent(broker: Broker, one: OutgoingMessage): Promise<void> {
   for (;;) {
     try {
-      await send(broker, one);
+      // A send that a crash leaves unanswered is repeated, so this timeout fails no test.
+      await broker.send(one, { signal: AbortSignal.timeout(10_000) });
       return;
     } catch (error) {
       assert.ok(isOutage(error), String(error));

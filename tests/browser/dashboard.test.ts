@@ -6,15 +6,19 @@ import { deliverPending, fire, fireAll, type Outbox, receiver } from "../../mod.
 import { createDashboard } from "../../src/dashboard/mod.ts";
 import { serveApp } from "../../src/http/serve.ts";
 import { startRelay } from "../support/relay.ts";
-import { waitFor } from "../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../support/wait_for.ts";
 import { launchChromium } from "../support/chromium.ts";
 import { DISTANT_BACKOFF, openShop, Placed, TOKEN } from "../suite/dashboard/fixture.ts";
 
 /** A line of an accessibility tree for a control that has no name. */
 const UNNAMED_CONTROL = /^\s*- (button|link|checkbox|textbox|combobox|searchbox)(?! ")/m;
 
-/** A live page backs off after a slow refresh, so a loaded machine may need more than the default 30 seconds. */
-const AFTER_REFRESH = { timeout: 90_000 };
+/** Opens a page whose waits end only at the hang limit. */
+async function openPage(browser: Browser, options?: Parameters<Browser["newPage"]>[0]): Promise<Page> {
+  const page = await browser.newPage(options);
+  page.setDefaultTimeout(HANG_LIMIT_MS);
+  return page;
+}
 
 /** Serves the dashboard behind a proxy that rewrites both host and path. */
 async function serveBehindProxy(outbox: Outbox) {
@@ -40,9 +44,9 @@ function controlsOf(page: Page) {
   return {
     follow: (name: string) => page.getByRole("link", { name, exact: true }).click(),
     press: (name: string) => page.getByRole("button", { name, exact: true }).click(),
-    see: (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor(AFTER_REFRESH),
+    see: (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor(),
     seeStat: (name: string, value: string) =>
-      page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(AFTER_REFRESH),
+      page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(),
   };
 }
 
@@ -62,7 +66,7 @@ describe("the dashboard in Chromium", () => {
     const place = (...ids: string[]) => fireAll(shop.outbox, ids.map((id) => Placed({ id })));
     await using relay = await startRelay(shop.outbox);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage();
+    await using page = await openPage(browser);
     const { follow, press, see, seeStat } = controlsOf(page);
     await signIn(page, server.url);
     const problems: string[] = [];
@@ -133,7 +137,7 @@ describe("the dashboard in Chromium", () => {
     const beforePause = await others();
 
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage();
+    await using page = await openPage(browser);
     const { follow, press, see } = controlsOf(page);
     const customer = page.getByRole("article").first();
     const act = (name: string) => customer.getByRole("link", { name, exact: true }).click();
@@ -176,7 +180,7 @@ describe("the dashboard in Chromium", () => {
     await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
     await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage();
+    await using page = await openPage(browser);
     await page.clock.install();
     const { press, see } = controlsOf(page);
     await signIn(page, `${server.url}?page=deliveries&status=pending`);
@@ -211,7 +215,7 @@ describe("the dashboard in Chromium", () => {
   it("waits ten times as long as a slow refresh took", async () => {
     await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage();
+    await using page = await openPage(browser);
     await page.clock.install({ time: 0 });
     await page.clock.pauseAt(3_600_000);
     await signIn(page, server.url);
@@ -233,7 +237,7 @@ describe("the dashboard in Chromium", () => {
   it("keeps keyboard focus across a refresh, and warns when refreshing fails", async () => {
     await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage();
+    await using page = await openPage(browser);
     const { see, seeStat } = controlsOf(page);
     await signIn(page, server.url);
     await page.getByRole("link", { name: "mail" }).focus();
@@ -254,7 +258,7 @@ describe("the dashboard in Chromium", () => {
     const id = await fire(shop.outbox, Placed({ id: long }));
     await deliverPending(shop.outbox);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await browser.newPage({ viewport: { width: 360, height: 740 }, javaScriptEnabled: false });
+    await using page = await openPage(browser, { viewport: { width: 360, height: 740 }, javaScriptEnabled: false });
     await signIn(page, server.url);
     const queries = [
       ...["overview", "failures", "events", "deliveries", "deliveries&since=soon", "targets", "workers", "erase"],

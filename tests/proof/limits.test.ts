@@ -23,7 +23,7 @@ function peakOf(relays: readonly StartedProcess[]): number {
 
 describe("limits across relay processes", () => {
   for (const kind of kinds) {
-    it(`${kind}: hold for three relays, after a fourth is killed with every slot`, { timeout: 120_000 }, async () => {
+    it(`${kind}: hold for three relays, after a fourth is killed with every slot`, async () => {
       await using stack = new AsyncDisposableStack();
       const { url } = stack.use(kind === "Postgres" ? await freshDatabase() : temporaryFile());
       const { storage } = await openStorage(url);

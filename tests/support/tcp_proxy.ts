@@ -78,7 +78,8 @@ export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
       });
       from.on("error", () => {});
       from.on("close", () => {
-        open.delete(connection);
+        // The client of a silenced connection does not learn that the server has closed it.
+        if (from === client || !connection.isSilent) open.delete(connection);
         if (!connection.isSilent) to.destroy();
       });
     }

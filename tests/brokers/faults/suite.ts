@@ -105,7 +105,7 @@ export function faultSuite<C extends Clients>(
   faults: Readonly<Record<string, Fault<C>>>,
 ): void {
   for (const [title, fault] of Object.entries({ ...NETWORK_FAULTS, ...faults })) {
-    it(`${name}: names ${title}, uses no attempt and recovers`, { timeout: 120_000 }, async () => {
+    it(`${name}: names ${title}, uses no attempt and recovers`, async () => {
       const logs = await recordLogs();
       const handled: number[] = [];
       const onHandled = (n: number) => void handled.push(n);

@@ -13,7 +13,7 @@ import {
 import { type Broker, BrokerUnavailable, PermanentFailure, TopicUnavailable } from "../../../mod.ts";
 import { kafkaBroker, type KafkaProducer, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
 import { brokerUrl } from "../../support/brokers.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, message, send, worker } from "../suite.ts";
 import { SESSION_TIMEOUT_MS } from "./mock_cluster.ts";
 
@@ -28,7 +28,13 @@ function client(address = new URL(url).host, sockets = new Set<Socket>()): Kafka
     sockets.add(socket);
     return socket;
   };
-  return new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry, connectionTimeout: 3000, socketFactory });
+  return new Kafka({
+    brokers: [address],
+    logLevel: logLevel.NOTHING,
+    retry,
+    connectionTimeout: HANG_LIMIT_MS,
+    socketFactory,
+  });
 }
 
 const producerOf = (kafka: Kafka, options?: ProducerConfig) =>

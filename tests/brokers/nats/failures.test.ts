@@ -6,7 +6,7 @@ import { BrokerUnavailable, PermanentFailure, TopicUnavailable } from "../../../
 import { natsBroker, natsSubscription } from "../../../src/brokers/nats/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freePort } from "../../support/free_port.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { isUnavailable, NatsFixture } from "./fixture.ts";
 import { startNats } from "./server.ts";
 import { crashSuite, message, send, untilSent, worker } from "../suite.ts";
@@ -101,8 +101,10 @@ describe("NATS stream failures", () => {
     await using first = await node(0);
     await using _second = await node(1);
     await using _third = await node(2);
+    // The cluster answers no request until it has elected a leader.
+    await using impatient = new NatsFixture({ server: first.url, requestTimeoutMs: 2000 });
     await using place = new NatsFixture({ server: first.url });
-    await untilSent(place.publisher({ replicas: 3 }), message(1));
+    await untilSent(impatient.publisher({ stream: place.stream, replicas: 3 }), message(1));
     const { config, state } = await (await place.manager()).streams.info(place.stream);
     assert.deepEqual([config.num_replicas, state.messages], [3, 1]);
   });
@@ -182,7 +184,7 @@ describe("NATS stream failures", () => {
   });
 });
 
-crashSuite("NATS", "NATS_URL", (server) => new NatsFixture({ server }));
+crashSuite("NATS", "NATS_URL", (server) => new NatsFixture({ server, requestTimeoutMs: 2000 }));
 
 describe("a dedicated NATS server", () => {
   it("reports that JetStream is disabled", async () => {
@@ -201,7 +203,7 @@ describe("a dedicated NATS server", () => {
   it("reports missing permissions without the password", async () => {
     await using server = await startNats({ users: true });
     const asUser = async (user: string, pass = "s3cret") =>
-      jetstream(await connect({ servers: server.url, user, pass }), { timeout: 1000 });
+      jetstream(await connect({ servers: server.url, user, pass }), { timeout: HANG_LIMIT_MS });
     const one = (user: string, pass?: string) => natsBroker(() => asUser(user, pass), { headers });
     await assert.rejects(
       send(one("admin", "wr0ng"), message(1)),

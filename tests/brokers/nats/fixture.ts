@@ -8,12 +8,15 @@ import {
 } from "../../../src/brokers/nats/mod.ts";
 import { BrokerUnavailable } from "../../../mod.ts";
 import { brokerUrl } from "../../support/brokers.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import type { BrokerFixture } from "../suite.ts";
 
 export const url = brokerUrl("NATS_URL");
 
 export interface NatsFixtureOptions {
   readonly server?: string;
+  /** For tests in which the server leaves requests unanswered. */
+  readonly requestTimeoutMs?: number;
   readonly connection?: ConnectionOptions;
   readonly subscribing?: NatsSubscriptionOptions;
 }
@@ -30,15 +33,16 @@ export class NatsFixture implements BrokerFixture {
   }
 
   async client() {
-    const { server = url } = this.#options;
+    const { server = url, requestTimeoutMs = HANG_LIMIT_MS } = this.#options;
     const connection = await connect({
       servers: server,
+      timeout: HANG_LIMIT_MS,
       maxReconnectAttempts: -1,
       reconnectTimeWait: 100,
       ...this.#options.connection,
     });
     this.#connections.push(connection);
-    return jetstream(connection, { timeout: 2000 });
+    return jetstream(connection, { timeout: requestTimeoutMs });
   }
 
   publisher(options: Partial<NatsBrokerOptions> = {}) {

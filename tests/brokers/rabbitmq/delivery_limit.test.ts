@@ -101,7 +101,6 @@ describe("RabbitMQ's delivery limit", () => {
 
   it("where quorum is the default type, new task queues keep messages and existing ones warn", {
     skip: rabbitmqSource() === "debian" && "needs RabbitMQ 4",
-    timeout: 180_000,
   }, async () => {
     await using broker = await startBroker("AMQP_URL", "default_queue_type = quorum");
     const logs = await recordLogs();

@@ -6,7 +6,7 @@ import { BrokerUnavailable, PermanentFailure, TopicUnavailable } from "../../../
 import { rabbitmqBroker, rabbitmqSubscription } from "../../../src/brokers/rabbitmq/mod.ts";
 import { decodeEnvelope } from "../../../src/messaging/decode_envelope.ts";
 import { brokerUrl, startBroker } from "../../support/brokers.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, crashSuite, message, send, untilSent, worker } from "../suite.ts";
 
 const url = brokerUrl("AMQP_URL");
@@ -59,7 +59,7 @@ const CLIENTS = {
       recovery: true,
       noDelay: true,
       keepAlive: true,
-      timeout: 20_000,
+      timeout: HANG_LIMIT_MS,
       clientProperties: { connection_name: "shop" },
     }),
 };

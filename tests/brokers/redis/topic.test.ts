@@ -9,7 +9,7 @@ import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, crashSuite, message, send, worker } from "../suite.ts";
 
 const url = brokerUrl("REDIS_URL");
@@ -71,7 +71,13 @@ const CLIENT_OPTIONS: RedisOptions[] = [
   {},
   { enableAutoPipelining: true, keyPrefix: "app:", lazyConnect: true, stringNumbers: true, protocol: 2 },
   { enableAutoPipelining: true, enableOfflineQueue: false, protocol: 3, replyMapping: "resp3" },
-  { enableOfflineQueue: false, lazyConnect: true, keyPrefix: "app:", enableReadyCheck: false, commandTimeout: 20_000 },
+  {
+    enableOfflineQueue: false,
+    lazyConnect: true,
+    keyPrefix: "app:",
+    enableReadyCheck: false,
+    commandTimeout: HANG_LIMIT_MS,
+  },
 ];
 
 for (const options of CLIENT_OPTIONS) {

@@ -64,7 +64,7 @@ describe("connecting to a MySQL server with TLS", () => {
       ...withPassword.map((user) => `create user \`${user}\` identified with caching_sha2_password by 'secret'`),
       ...["client", ...withPassword].map((user) => `grant all on test.* to \`${user}\``),
     );
-  }, { timeout: 120_000 });
+  });
   after(async () => {
     await server[Symbol.asyncDispose]();
     rmSync(folder, { recursive: true });

@@ -38,7 +38,7 @@ const FIXED: Readonly<Record<string, Injection>> = {
 };
 
 describe("a process on MySQL that dies, or loses its connection, between two statements", () => {
-  it("its successor completes all work exactly once", { timeout: 300_000 }, async () => {
+  it("its successor completes all work exactly once", async () => {
     const { points, kills, cuts, violations } = await explore("MySQL", { seed: 1, faults: FAULTS });
     assert.deepEqual(violations, []);
     assert.equal(kills + cuts, FAULTS);

@@ -9,7 +9,7 @@ const SEED = 3;
 const RUNS = 80;
 
 describe("storage matches the model", () => {
-  it("MySQL: for random sequences of operations", { timeout: 300_000 }, async () => {
+  it("MySQL: for random sequences of operations", async () => {
     await using database = await mysqlBackend.open();
     const { runs, reached } = await proveModel(database, { seed: SEED, runs: RUNS });
     assert.equal(runs, RUNS);

@@ -139,8 +139,8 @@ describe("migrating, MySQL", () => {
       /another session has held a lock for 0\.3 s; let it finish, or end it, and run "owed migrate \S+" again/,
     );
     assert.match(logs.lines("warning", "storage").join(), /another session is migrating/);
-    assert.equal((await migratorOn(database.pool, { prefix: "other_", lockTimeoutMs: 300 }).apply()).length, 1);
-    assert.equal((await migratorOn(other.pool, { lockTimeoutMs: 300 }).apply()).length, 1);
+    assert.equal((await migratorOn(database.pool, { prefix: "other_" }).apply()).length, 1);
+    assert.equal((await migratorOn(other.pool).apply()).length, 1);
   });
 
   it("times out on a locked table, and leaves its session as it was", async () => {

@@ -40,40 +40,36 @@ const MAX_BACKLOG = 6;
 const Deposited = event<Deposit>("account.deposited", { key: ({ account }) => `${account}` });
 const Audited = event<null>("account.audited");
 
-it(
-  "busy applications, relays and consumers follow a switchover, and use no attempt",
-  { timeout: 300_000 },
-  async () => {
-    await using servers = await startMysqlPair();
-    const { primary: old, replica: promoted } = servers;
-    await using address = await tcpProxy(old.url);
-    await using stack = new AsyncDisposableStack();
-    const apps: Awaited<ReturnType<typeof startApp>>[] = [];
-    for (const setup of SETUPS) apps.push(await startApp(stack, setup, address.url));
-    const each = (work: (app: typeof apps[number]) => Promise<unknown>) => Promise.all(apps.map(work));
-    await each((app) => app.expectProgress(old.url));
-    await each((app) => app.beginAudits());
+it("busy applications, relays and consumers follow a switchover, and use no attempt", async () => {
+  await using servers = await startMysqlPair();
+  const { primary: old, replica: promoted } = servers;
+  await using address = await tcpProxy(old.url);
+  await using stack = new AsyncDisposableStack();
+  const apps: Awaited<ReturnType<typeof startApp>>[] = [];
+  for (const setup of SETUPS) apps.push(await startApp(stack, setup, address.url));
+  const each = (work: (app: typeof apps[number]) => Promise<unknown>) => Promise.all(apps.map(work));
+  await each((app) => app.expectProgress(old.url));
+  await each((app) => app.beginAudits());
 
-    await switchOver(servers);
-    await each(async (app) => {
-      app.resumeAudits();
-      await app.expectProbes(/"unavailable".*read-only/);
-      await app.expectRejectedDeposits();
-    });
+  await switchOver(servers);
+  await each(async (app) => {
+    app.resumeAudits();
+    await app.expectProbes(/"unavailable".*read-only/);
+    await app.expectRejectedDeposits();
+  });
 
-    address.moveTo(promoted.url);
-    await each(async (app) => {
-      const failedBefore = app.errors.length;
-      await app.expectProgress(promoted.url);
-      assert.ok(app.errors.length - failedBefore <= POOL_SIZE, "no connection fails more than one deposit");
-      await app.expectProbes(/"ready"/);
-      await app.expectEverythingOnce(promoted.url);
-    });
-    // Nothing was committed on the demoted server alone, and it replicates what followed.
-    await catchUp(promoted, old);
-    await catchUp(old, promoted);
-  },
-);
+  address.moveTo(promoted.url);
+  await each(async (app) => {
+    const failedBefore = app.errors.length;
+    await app.expectProgress(promoted.url);
+    assert.ok(app.errors.length - failedBefore <= POOL_SIZE, "no connection fails more than one deposit");
+    await app.expectProbes(/"ready"/);
+    await app.expectEverythingOnce(promoted.url);
+  });
+  // Nothing was committed on the demoted server alone, and it replicates what followed.
+  await catchUp(promoted, old);
+  await catchUp(old, promoted);
+});
 
 /** Starts a stream of deposits, and a relay and a consumer with other connections, in a database of their own. */
 async function startApp(stack: AsyncDisposableStack, setup: typeof SETUPS[number], address: string) {

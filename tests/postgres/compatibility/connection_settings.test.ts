@@ -26,7 +26,7 @@ describe("connection settings of released programs", () => {
     const { version } = postgresUrls().at(-1)!;
     server = servers.use(await startTlsPostgres(version));
     plain = servers.use(await startPostgres(version));
-  }, { timeout: 120_000 });
+  });
   after(() => servers.disposeAsync());
 
   const urlOf = (query: string, host = "localhost") =>

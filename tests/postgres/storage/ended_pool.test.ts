@@ -4,7 +4,7 @@ import postgres from "postgres";
 import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 
 const { url } = postgresUrls()[0]!;
 const SELECT = { name: "select", text: "select 1" };
@@ -33,7 +33,7 @@ describe("an ended postgres.js 3 pool", () => {
       let closes = 0;
       // The driver asks for its delay whenever a connection has closed.
       const backoff = () => (closes++, lost.resolve(), 0.5);
-      const sql = postgres(proxy.url, { max: 1, backoff, connect_timeout: 5 });
+      const sql = postgres(proxy.url, { max: 1, backoff, connect_timeout: HANG_LIMIT_MS / 1000 });
       const client = adaptPostgresJs(sql);
       await (user === "listener" ? sql.listen("orders", () => {}) : client.run(SELECT, [], false));
       proxy.cut("end");

@@ -8,9 +8,10 @@ import type { Storage } from "../../../src/storage/storage.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { timingOut } from "../../support/manual_time.ts";
 import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 
 const Placed = event<{ n: number }>("orders.placed");
 // Version 3 never awaits its query for types, whose failure after a cut would end the process.
@@ -30,14 +31,23 @@ function withVerbs<T extends object>(target: T, verbs: Partial<T>): T {
   });
 }
 
+/** Times out the calls that still meet silent connections, ever less often, so that healthy calls can finish. */
+async function outlasting(work: Promise<unknown>): Promise<void> {
+  const ended = work.then(() => true, () => true);
+  for (let patienceMs = 100; !await Promise.race([ended, takeTime(patienceMs)]); patienceMs *= 2) {
+    await timingOut(takeTime(2), 0);
+  }
+  await work;
+}
+
 describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
   for (const driver of ["postgres.js 4", "pg"] as const) {
     it(`recovers from a hung prune without overlapping runs, ${driver}`, async () => {
       await using place = await freshSchema(url);
       await using proxy = await tcpProxy(url);
-      const connect = (url: string, ms?: number) =>
-        new PostgresStorage(new Connections<unknown>(factories[driver](url) as never, null, null, ms), place.schema);
-      const storage = connect(proxy.url, 1_000);
+      const connect = (url: string) =>
+        new PostgresStorage(new Connections<unknown>(factories[driver](url) as never, null, null), place.schema);
+      const storage = connect(proxy.url);
       await storage.migrate();
       let [running, most, failed, swept] = [0, 0, 0, 0];
       let hangs = true;
@@ -65,13 +75,16 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
         settings,
       });
       await using relay = await startRelay(outbox);
-      await waitFor(() => failed > 0, { what: "the sweep to be given up" });
+      await waitFor(() => running > 0, { what: "the sweep" });
+      await timingOut(waitFor(() => failed > 0, { what: "the sweep to be given up" }));
       hangs = false;
       proxy.heal();
+      await outlasting(waitFor(() => swept >= 4, { what: "another sweep" }));
+      // No call times out from here on, so the delivery's claim cannot be lost.
+      proxy.closeSilenced();
       await using owner = createOutbox({ storage: connect(url), receivers });
       await owner.transaction((tx) => fire(tx, Placed({ n: 1 })));
       await waitFor(() => ran.length === 1, { what: "the delivery, once the database answers" });
-      await waitFor(() => swept >= 4, { what: "another sweep" });
       await relay.stop();
       assert.deepEqual([ran, most, running], [[1], 1, 0]);
     });
@@ -80,7 +93,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       await using place = await freshSchema(url);
       await using proxy = await tcpProxy(url);
       const storage = new PostgresStorage(
-        new Connections<unknown>(factories[driver](proxy.url) as never, null, null, 1_000),
+        new Connections<unknown>(factories[driver](proxy.url) as never, null, null),
         place.schema,
       );
       await storage.migrate();
@@ -98,7 +111,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       });
       await using relay = await startRelay(outbox);
       await waitFor(() => isSweeping, { what: "the sweep" });
-      assert.deepEqual(await relay.stop(), {});
+      assert.deepEqual(await timingOut(relay.stop()), {});
       proxy.heal();
     });
   }

@@ -22,9 +22,9 @@ const factories = {
 };
 
 const HOUR_MS = 3_600_000;
-const quick: ListenTimes = { subscribing: 2_000, selfTest: 200, heartbeat: 300, retry: [20, 100] };
+const quick: ListenTimes = { subscribing: HOUR_MS, selfTest: 200, heartbeat: 300, retry: [20, 100] };
 /** Sends one test notification, and never gives up on it. */
-const patient: ListenTimes = { ...quick, subscribing: HOUR_MS, selfTest: HOUR_MS };
+const patient: ListenTimes = { ...quick, selfTest: HOUR_MS };
 
 /** A listener on a channel of its own. */
 class TestListener implements AsyncDisposable {

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Pool } from "pg";
+import { Client, type ClientConfig, Pool } from "pg";
+import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { describePools } from "../../suite/storage/postgres_pools.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { StoppedClock } from "../../support/manual_time.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 
 for (const [driver, postgres] of Object.entries(postgresJsVersions)) describePools(driver, postgres);
@@ -32,7 +34,19 @@ it("names the cause when the server allows no connection, and recovers", async (
   const { sql, schema: role } = place;
   await sql.unsafe(`create role ${role} login password 'test' connection limit 0`);
   const connectionString = Object.assign(new URL(place.url), { username: role, password: "test" }).href;
-  const connections = new Connections((options) => new Pool({ connectionString, ...options }), null, null, 4_000);
+  // Only attempts to connect take time, so the retries end well before the deadline.
+  using clock = new StoppedClock();
+  class SlowClient extends Client {
+    constructor(config?: ClientConfig) {
+      super(config);
+      clock.advance(DEADLINE_MS / 10);
+    }
+  }
+  const connections = new Connections(
+    (options) => new Pool({ connectionString, Client: SlowClient, ...options }),
+    null,
+    null,
+  );
   const claim = () => connections.hot("claim", { name: "one", text: "select 1" }, []);
   try {
     await assert.rejects(claim(), /^DatabaseUnreachable: Cannot claim: .* has too many connections \(53300\)/);

@@ -5,6 +5,7 @@ import { expectedOf } from "../../../src/storage/postgres/inspect.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresTraffic } from "../../support/sent_statements.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
 
 for (const { version, url } of postgresUrls()) {
@@ -55,7 +56,7 @@ for (const { version, url } of postgresUrls()) {
           ({ max }) => postgres(max === 1 ? listener : url, { max, onnotice: () => {} }),
           { schema },
         );
-        assert.equal(await storage.operations.hears(hears ? 10_000 : 300), hears);
+        assert.equal(await storage.operations.hears(hears ? HANG_LIMIT_MS : 300), hears);
         await storage.close();
       }
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { it } from "node:test";
-import { deliverPending, fire, fireAll } from "../../../mod.ts";
+import { drainOutbox, fireAll } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
@@ -67,12 +67,12 @@ it("a rate-limited requeue stops cleanly on the first signal and reports progres
   const { storage } = await openStorage(file.url);
   await storage.migrate();
   await using outbox = bind(storage);
-  await outbox.transaction(async (tx) => {
-    for (const n of [1, 2, 3]) await fire(tx, Noted({ n }));
-  });
-  await deliverPending(outbox);
+  // At one a second, these outlast any pause of the test.
+  const dead = 200;
+  await outbox.transaction((tx) => fireAll(tx, Array.from({ length: dead }, (_, n) => Noted({ n }))));
+  await drainOutbox(outbox);
   const statuses = async () => (await storage.findDeliveries({ receiverKey: "fail" })).map(({ status }) => status);
-  assert.deepEqual(await statuses(), ["dead", "dead", "dead"]);
+  assert.deepEqual(await statuses(), Array(dead).fill("dead"));
   // A batch a second: it waits for nearly all of the time.
   await using command = startProcess(new URL("../../../relay.ts", import.meta.url), {
     args: ["requeue", app("function"), "--rate", "1", "--receiver", "fail", "--json"],
@@ -85,5 +85,5 @@ it("a rate-limited requeue stops cleanly on the first signal and reports progres
   assert.deepEqual(await command.exited, { code: 0, signal: null });
   const pending = (await statuses()).filter((status) => status === "pending").length;
   assert.deepEqual(JSON.parse(command.stdout.join("\n")), { requeued: pending, dryRun: false });
-  assert.ok(pending < 3, `It went on to its end: ${pending} are owed again`);
+  assert.ok(pending < dead, `It went on to its end: ${pending} are owed again`);
 });

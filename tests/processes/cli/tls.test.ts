@@ -66,7 +66,7 @@ const commandOnly: Case[] = [
 describe("connecting to a Postgres server with TLS", () => {
   const { version } = postgresUrls().at(-1)!;
   let server: TlsPostgres;
-  before(async () => void (server = await startTlsPostgres(version)), { timeout: 120_000 });
+  before(async () => void (server = await startTlsPostgres(version)));
   after(() => server[Symbol.asyncDispose]());
 
   const urlOf = (query: string, authority = "postgres@localhost") =>

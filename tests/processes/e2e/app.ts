@@ -10,6 +10,13 @@ export const Poison = event<{ n: number }>("journey.poison");
 /** Environment variables configure the receivers, so two relays can behave differently. */
 const takesMs = Number(env.JOURNEY_TAKES_MS ?? 0);
 const holds = env.JOURNEY_HOLDS;
+let freeAttempts = Number(env.JOURNEY_WAITS_AFTER ?? Infinity);
+let inputEnded: Promise<unknown> | undefined;
+
+/** Once the free attempts are used up, waits until stdin ends. */
+async function waitIfTold(): Promise<void> {
+  if (freeAttempts-- <= 0) await (inputEnded ??= once(process.stdin.resume(), "end"));
+}
 
 /** Prints an attempt's progress to stdout. */
 function tell(what: string, ctx: DeliveryContext): void {
@@ -21,6 +28,7 @@ function tell(what: string, ctx: DeliveryContext): void {
  */
 const reserve = receiver(Work, "reserve", async (work, ctx) => {
   tell("ran", ctx);
+  await waitIfTold();
   const { client } = await ctx.transaction();
   await execute(client, `insert into effects (n, attempt) values (${work.n}, ${ctx.attempt})`);
   if (holds) {
@@ -34,6 +42,7 @@ const reserve = receiver(Work, "reserve", async (work, ctx) => {
 /** Works outside of the database. */
 const mail = receiver(Work, "mail", async (_work, ctx) => {
   tell("ran", ctx);
+  await waitIfTold();
   if (takesMs > 0) await takeTime(takesMs);
 });
 

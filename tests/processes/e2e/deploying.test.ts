@@ -8,7 +8,7 @@ import { checkInvariants, formatViolations } from "../../proof/checker.ts";
 import { directSqlOf, tablesOf } from "../../proof/ledger.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { type Runtime, startProcess, startRelayProcess, thisRuntime } from "../../support/processes.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { GONE, outbox as bind, type Release } from "./deploying_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
@@ -52,7 +52,7 @@ for (const kind of kinds) {
         const there = await statuses();
         return GONE.every((key) => there.has(`${key} pending`));
       };
-      await waitFor(isLeft, { what: "something that only the old release can do" });
+      await waitFor(isLeft, { what: "something that only the old release can do", everyMs: 100 });
       for (const firer of [oldFirer, newFirer]) {
         firer.endInput();
         assert.deepEqual(await exitOf(firer), { code: 0, signal: null }, firer.stderr.join("\n"));
@@ -62,18 +62,18 @@ for (const kind of kinds) {
         await retryNow(outbox, { includeScheduled: true });
         return await paid((key) => !GONE.includes(key))();
       };
-      await waitFor(isDone, { what: "the new release to do what it can" });
+      await waitFor(isDone, { what: "the new release to do what it can", everyMs: 100 });
       const ended = [...await statuses()].filter((one) => !/ (succeeded|pending)$/.test(one));
       assert.deepEqual(ended, [], "What the new release does not know waits for the old one");
 
       await using drain = await startRelay("old");
-      await waitFor(paid(() => true), { what: "the old release to do the rest" });
+      await waitFor(paid(() => true), { what: "the old release to do the rest", everyMs: 100 });
       for (const relay of [drain, newRelay]) {
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
       }
       const beside = directSqlOf({ storage, table: tablesOf(storage), execute });
-      const account = await readState(outbox, beside, { leaseAndPollMs: 5_050 });
+      const account = await readState(outbox, beside, { leaseAndPollMs: HANG_LIMIT_MS + 50 });
       assert.deepEqual(formatViolations(checkInvariants(account, { transactional: ["stock"], longestWaitMs: 0 })), []);
       assert.deepEqual([...new Set(account.rows.map(({ status }) => status))], ["succeeded"]);
     });

@@ -6,7 +6,7 @@ import process from "node:process";
 import { createOutbox, type DeliveryContext, event, fire, type Outbox, receiver, type Storage } from "../../../mod.ts";
 import { ledgerOf } from "../../proof/app.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 
 export type Release = "old" | "new";
 
@@ -52,7 +52,7 @@ export function outbox(storage: Storage, release: Release = process.env.JOURNEY_
     storage,
     receivers,
     release,
-    settings: { poll: { milliseconds: 50 }, lease: { seconds: 5 }, maxAttempts: 1 },
+    settings: { poll: { milliseconds: 50 }, lease: { milliseconds: HANG_LIMIT_MS }, maxAttempts: 1 },
     aroundDelivery: async (ctx, next) => {
       await ledger.began(ctx);
       await next();
@@ -65,9 +65,13 @@ async function fireUntilTold(release: Release): Promise<void> {
   const storage = await applicationStorage();
   await using firing = outbox(storage, release);
   const ledger = ledgerOf(storage);
-  // Leaves out the shared receiver, whose new rows the old relay postpones by 30 seconds.
-  const ownBacklog = async (): Promise<number> =>
-    (await storage.health()).receivers.find(({ receiverKey }) => receiverKey === OWED[release][0])?.owed ?? 0;
+  // Leaves out the shared receiver, whose new rows the old relay postpones by 30 seconds. Takes the smallest backlog,
+  // so that each of the others is owed something while this release's relay is away.
+  const ownBacklog = async (): Promise<number> => {
+    const { receivers } = await storage.health();
+    const owedTo = (key: string) => receivers.find(({ receiverKey }) => receiverKey === key)?.owed ?? 0;
+    return Math.min(...OWED[release].filter((key) => key !== "stock").map(owedTo));
+  };
   let ended = false;
   process.stdin.on("end", () => ended = true).resume();
   for (let n = 0; !ended; n++) {

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { startProcess } from "../../support/processes.ts";
+import { fireAll } from "../../../mod.ts";
+import { type StartedProcess, startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { Work } from "./app.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
 
@@ -19,10 +21,23 @@ for (const kind of kinds) {
         startProcess(script, { args: [`${from}`, `${to}`], env: { DATABASE_URL: here.url } });
       await using one = firer(0, 150);
       await using two = firer(150, 300);
-      await waitFor(() => runs(stopped).length > 5, { what: "the first relay to work" });
+      let total = 300;
+      // The other relays can take all the work, so more is fired whenever none is left.
+      const working = (relay: StartedProcess, what: string) =>
+        waitFor(async () => {
+          if (runs(relay).length > 5) return true;
+          if (
+            [one, two].every(({ stdout }) => stdout.includes("fired 150")) &&
+            (await here.outbox.storage.health()).owed === 0
+          ) {
+            await here.outbox.transaction((tx) => fireAll(tx, Array.from({ length: 50 }, () => Work({ n: total++ }))));
+          }
+          return false;
+        }, { what });
+      await working(stopped, "the first relay to work");
       stopped.kill("SIGTERM");
       assert.deepEqual(await exitOf(stopped), { code: 0, signal: null });
-      await waitFor(() => runs(killed).length > 5, { what: "the second relay to work" });
+      await working(killed, "the second relay to work");
       killed.kill("SIGKILL");
       for (const process of [one, two]) {
         await process.line("fired 150");
@@ -33,7 +48,7 @@ for (const kind of kinds) {
       for (const receiver of ["reserve", "mail"]) await here.all(receiver, "succeeded");
       heir.kill("SIGTERM");
       assert.deepEqual(await exitOf(heir), { code: 0, signal: null });
-      await requireInvariants(here, Array.from({ length: 300 }, (_, n) => n));
+      await requireInvariants(here, Array.from({ length: total }, (_, n) => n));
       // The stopped relay finished its attempts, so only the killed relay's may be repeated.
       const again = runs(stopped).filter((run) => runs(killed, heir).includes(run));
       assert.deepEqual(again, []);

@@ -38,85 +38,81 @@ const book = receiver(Deposited, "ledger", async (deposit, ctx) => {
   await record((await ctx.transaction()).client, "receiver", deposit);
 }, { ordered: true });
 
-it(
-  "a busy application survives a dump and restore, a switchover and a logical move",
-  { timeout: 300_000 },
-  async () => {
-    const { version } = postgresUrls().at(-1)!;
-    await using original = await startPostgres(version, "replicated");
-    await using restored = await startPostgres(version, "replicated");
-    await using standby = await startStandby(restored);
-    await using subscriber = await startPostgres(version, "replicated");
-    {
-      await using owner = open(original.url);
-      await owner.storage.migrate();
-      await query(
-        original.url,
-        `create table accounts (account int primary key, n int not null default 0);
+it("a busy application survives a dump and restore, a switchover and a logical move", async () => {
+  const { version } = postgresUrls().at(-1)!;
+  await using original = await startPostgres(version, "replicated");
+  await using restored = await startPostgres(version, "replicated");
+  await using standby = await startStandby(restored);
+  await using subscriber = await startPostgres(version, "replicated");
+  {
+    await using owner = open(original.url);
+    await owner.storage.migrate();
+    await query(
+      original.url,
+      `create table accounts (account int primary key, n int not null default 0);
       insert into accounts select unnest(array[${ACCOUNTS}]);
       create table effects (id serial primary key, source text, account int, n int)`,
-      );
-      await createRoles(original.url);
-      await using _app = await startApp(original.url);
-      await progress(original.url);
-    }
-
-    await leaveBacklog(original.url);
-    await original.run("pg_dump", "--format=custom", "--no-acl", "--file=shop.dump", original.url);
-    await original.run("pg_restore", "--exit-on-error", `--dbname=${restored.url}`, "shop.dump");
-    await createRoles(restored.url);
-    assert.deepEqual(await errors(restored.url), []);
-    {
-      await using address = await tcpProxy(restored.url);
-      await using app = await startApp(address.url);
-      await progress(restored.url);
-
-      await switchOver(restored, standby);
-      await app.probe(/read-only/);
-      address.moveTo(standby.url);
-      await progress(standby.url);
-      await app.probe(/"ready"/);
-
-      await standby.run("pg_dump", "--format=custom", "--schema-only", "--no-acl", "--file=shop.dump", standby.url);
-      await standby.run("pg_restore", "--exit-on-error", `--dbname=${subscriber.url}`, "shop.dump");
-      await createRoles(subscriber.url);
-      await query(standby.url, "create publication move for all tables");
-      await query(subscriber.url, `create subscription move connection '${standby.url}' publication move`);
-      await until(subscriber.url, "(select bool_and(srsubstate = 'r') from pg_subscription_rel)");
-      await progress(subscriber.url);
-    }
-    await leaveBacklog(standby.url);
-    const [end] = await query(standby.url, "select pg_current_wal_lsn() as lsn");
-    await until(
-      standby.url,
-      `(select confirmed_flush_lsn >= '${end!.lsn}' from pg_replication_slots where slot_name = 'move')`,
     );
-    await query(subscriber.url, "drop subscription move");
-    await query(subscriber.url, "select setval('effects_id_seq', max(id)) from effects");
-    // Some hosting providers do this to every new table.
-    await query(subscriber.url, "alter table owed.events enable row level security");
+    await createRoles(original.url);
+    await using _app = await startApp(original.url);
+    await progress(original.url);
+  }
 
-    await assert.rejects(startApp(subscriber.url), /sequence|row-level security/);
-    const findings = await errors(subscriber.url);
-    assert.deepEqual([...new Set(findings.map(({ id }) => id))], ["P002", "S004"]);
-    for (const { hint } of findings) await query(subscriber.url, hint.replace(/^Run: /, ""));
-    assert.deepEqual(await errors(subscriber.url), []);
+  await leaveBacklog(original.url);
+  await original.run("pg_dump", "--format=custom", "--no-acl", "--file=shop.dump", original.url);
+  await original.run("pg_restore", "--exit-on-error", `--dbname=${restored.url}`, "shop.dump");
+  await createRoles(restored.url);
+  assert.deepEqual(await errors(restored.url), []);
+  {
+    await using address = await tcpProxy(restored.url);
+    await using app = await startApp(address.url);
+    await progress(restored.url);
 
-    await using app = await startApp(subscriber.url);
+    await switchOver(restored, standby);
+    await app.probe(/read-only/);
+    address.moveTo(standby.url);
+    await progress(standby.url);
+    await app.probe(/"ready"/);
+
+    await standby.run("pg_dump", "--format=custom", "--schema-only", "--no-acl", "--file=shop.dump", standby.url);
+    await standby.run("pg_restore", "--exit-on-error", `--dbname=${subscriber.url}`, "shop.dump");
+    await createRoles(subscriber.url);
+    await query(standby.url, "create publication move for all tables");
+    await query(subscriber.url, `create subscription move connection '${standby.url}' publication move`);
+    await until(subscriber.url, "(select bool_and(srsubstate = 'r') from pg_subscription_rel)");
     await progress(subscriber.url);
-    await app.stopDeposits();
-    await until(subscriber.url, "not exists (select from owed.deliveries)");
-    await until(subscriber.url, "(select count(*) from effects) >= (select 2 * sum(n) from accounts)");
-    const deposits = await query(
-      subscriber.url,
-      "select account, generate_series(1, n) as n from accounts order by 1, 2",
-    );
-    const effects = (source: string, order: string) =>
-      query(subscriber.url, `select account, n from effects where source = '${source}' order by account, ${order}`);
-    assert.deepEqual(await effects("receiver", "id"), deposits, "each deposit is booked once, in order");
-    assert.deepEqual(await effects("consumer", "n"), deposits, "each deposit is consumed once");
-  },
-);
+  }
+  await leaveBacklog(standby.url);
+  const [end] = await query(standby.url, "select pg_current_wal_lsn() as lsn");
+  await until(
+    standby.url,
+    `(select confirmed_flush_lsn >= '${end!.lsn}' from pg_replication_slots where slot_name = 'move')`,
+  );
+  await query(subscriber.url, "drop subscription move");
+  await query(subscriber.url, "select setval('effects_id_seq', max(id)) from effects");
+  // Some hosting providers do this to every new table.
+  await query(subscriber.url, "alter table owed.events enable row level security");
+
+  await assert.rejects(startApp(subscriber.url), /sequence|row-level security/);
+  const findings = await errors(subscriber.url);
+  assert.deepEqual([...new Set(findings.map(({ id }) => id))], ["P002", "S004"]);
+  for (const { hint } of findings) await query(subscriber.url, hint.replace(/^Run: /, ""));
+  assert.deepEqual(await errors(subscriber.url), []);
+
+  await using app = await startApp(subscriber.url);
+  await progress(subscriber.url);
+  await app.stopDeposits();
+  await until(subscriber.url, "not exists (select from owed.deliveries)");
+  await until(subscriber.url, "(select count(*) from effects) >= (select 2 * sum(n) from accounts)");
+  const deposits = await query(
+    subscriber.url,
+    "select account, generate_series(1, n) as n from accounts order by 1, 2",
+  );
+  const effects = (source: string, order: string) =>
+    query(subscriber.url, `select account, n from effects where source = '${source}' order by account, ${order}`);
+  assert.deepEqual(await effects("receiver", "id"), deposits, "each deposit is booked once, in order");
+  assert.deepEqual(await effects("consumer", "n"), deposits, "each deposit is consumed once");
+});
 
 function open(url: string, user = "postgres"): Outbox {
   const connectionString = Object.assign(new URL(url), { username: user }).href;

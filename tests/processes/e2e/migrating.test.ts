@@ -23,7 +23,7 @@ async function migrateTenAtOnce(url: string): Promise<void> {
 }
 
 describe("ten concurrent runs of owed migrate", () => {
-  it("succeed and apply each migration once on Postgres", { timeout: 60_000 }, async () => {
+  it("succeed and apply each migration once on Postgres", async () => {
     const { url } = postgresUrls().at(-1)!;
     const name = `owed_migrating_${randomUUID().slice(0, 8)}`;
     const sql = postgres(url, { max: 1, onnotice: () => {} });
@@ -38,7 +38,7 @@ describe("ten concurrent runs of owed migrate", () => {
     }
   });
 
-  it("succeed and apply each migration once on a libSQL file", { timeout: 60_000 }, async () => {
+  it("succeed and apply each migration once on a libSQL file", async () => {
     await using file = temporaryFile();
     await migrateTenAtOnce(file.url);
   });

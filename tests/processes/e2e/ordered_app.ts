@@ -1,6 +1,6 @@
 import { env } from "node:process";
 import { createOutbox, event, type Outbox, receiver, type Storage } from "../../../mod.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, takeTime } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 
 /** One step of a key, numbered within it. */
@@ -22,10 +22,9 @@ export function outbox(storage: Storage): Outbox {
     storage,
     receivers: [walk],
     settings: {
-      lease: { milliseconds: 1500 },
+      lease: { milliseconds: HANG_LIMIT_MS },
       poll: { milliseconds: 50 },
       backoff: { base: { milliseconds: 5 }, cap: { milliseconds: 20 } },
-      maxLapses: 10,
       timeout: null,
     },
   });

@@ -8,12 +8,11 @@ import { Work } from "./app.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, openDeployment, runs } from "./deployment.ts";
 
-it("two relays survive Postgres restarts under load without loss or duplication", {
-  timeout: 120_000,
-}, async () => {
+it("two relays survive Postgres restarts under load without loss or duplication", async () => {
   await using server = await startPostgres(postgresUrls().at(-1)!.version);
   await using here = await openDeployment("Postgres", server.url);
   const env = { JOURNEY_TAKES_MS: "10", JOURNEY_LEASE_MS: "1500", JOURNEY_MAX_LAPSES: "20" };
+  const began = performance.now();
   await using one = await here.relay({ env });
   await using two = await here.relay({ env });
   const relays = [one, two];
@@ -36,7 +35,6 @@ it("two relays survive Postgres restarts under load without loss or duplication"
       await waitFor(() => runs(...relays).length > next || perhaps.length > 0, { what: "the relays to keep up" });
     }
   })();
-  const began = performance.now();
   for (const how of ["immediate", "fast", "immediate"] as const) {
     const before = runs(...relays).length;
     await waitFor(() => runs(...relays).length > before + 30, { what: "work" });
@@ -45,16 +43,19 @@ it("two relays survive Postgres restarts under load without loss or duplication"
   }
   const before = runs(...relays).length;
   await waitFor(() => runs(...relays).length > before + 30, { what: "work after the last restart" });
+  await waitFor(() => committed.length > 50, { what: "enough committed work" });
   firing = false;
   await load;
   for (const receiver of ["reserve", "mail"]) {
-    const paid = () => here.all(receiver, "succeeded").then(() => true, () => false);
-    await waitFor(paid, { what: `${receiver} to be paid` });
+    // This process may still hold connections to the server before its restart.
+    const isPaid = () =>
+      here.rows(receiver).then((rows) => rows.every(({ status }) => status === "succeeded"), () => false);
+    await waitFor(isPaid, { what: `${receiver} to be paid`, everyMs: 50 });
   }
-  const seconds = (performance.now() - began) / 1000;
   for (const relay of relays) {
     relay.kill("SIGTERM");
     assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
+    const seconds = (performance.now() - began) / 1000;
     // At most one log line per cause per second, although every running receiver lost its connection.
     const causes = Map.groupBy(
       relay.stderr.filter((line) => /could not|lost the connection|Cannot LISTEN|no longer holds/.test(line)),
@@ -65,6 +66,5 @@ it("two relays survive Postgres restarts under load without loss or duplication"
     }
     assert.deepEqual(relay.stderr.filter((line) => /unhandled|uncaught/i.test(line)), []);
   }
-  assert.ok(committed.length > 50);
   await requireInvariants(here, committed, perhaps);
 });

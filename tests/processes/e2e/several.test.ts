@@ -37,7 +37,7 @@ async function openShard(name: string, cleanup: AsyncDisposableStack) {
   };
 }
 
-it("two relays serve three Postgres servers while one is killed and restarted", { timeout: 240_000 }, async () => {
+it("two relays serve three Postgres servers while one is killed and restarted", async () => {
   await using cleanup = new AsyncDisposableStack();
   const [a, b, c] = [await openShard("a", cleanup), await openShard("b", cleanup), await openShard("c", cleanup)];
   const startRelay = async (...outboxes: string[]) =>

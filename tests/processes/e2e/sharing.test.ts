@@ -14,6 +14,7 @@ async function share(kind: Kind, runtimes: readonly [Runtime, Runtime]): Promise
   // A polling relay can miss a whole batch, so keep firing until both have delivered.
   await waitFor(async () => {
     if (pieces >= 150 && runs(one).length > 0 && runs(two).length > 0) return true;
+    if (pieces >= 150 && (await here.outbox.storage.health()).owed > 0) return false;
     await here.work(50);
     pieces += 50;
     return false;

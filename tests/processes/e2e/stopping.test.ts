@@ -8,10 +8,15 @@ for (const kind of kinds) {
   describe(`stopping a relay on ${kind}`, () => {
     it("SIGTERM finishes running deliveries, releases the rest and exits with 0", async () => {
       await using here = await openDeployment(kind);
-      await using relay = await here.relay({ args: ["--concurrency", "4", "--json"], env: { JOURNEY_TAKES_MS: "30" } });
+      await using relay = await here.relay({
+        args: ["--concurrency", "4", "--json"],
+        env: { JOURNEY_WAITS_AFTER: "20" },
+      });
       await here.work(200);
-      await waitFor(() => runs(relay).length >= 20, { what: "20 deliveries to run" });
+      await waitFor(() => runs(relay).length > 20, { what: "a delivery to wait" });
       relay.kill("SIGTERM");
+      await relay.line("stopping at");
+      relay.endInput();
       assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
 
       const rows = [...await here.rows("reserve"), ...await here.rows("mail")];
