@@ -4,14 +4,19 @@ import { describe, it } from "node:test";
 import postgres from "postgres4";
 import { createOutbox, deliverPending, erase, event, fireAll, pruneEvents, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { postgresUrls } from "../../support/databases.ts";
+import { isolatedSchema } from "./given.ts";
 
 const Changed = event<null>("user.changed", { key: () => "zoe" });
 
 /** Fires events of one person. Uses one connection, so that its counters can be flushed. */
-async function openWithEvents(url: string, length: number, receivers: Parameters<typeof createOutbox>[0]["receivers"]) {
+async function openWithEvents(
+  serverUrl: string,
+  length: number,
+  receivers: Parameters<typeof createOutbox>[0]["receivers"],
+) {
   const stack = new AsyncDisposableStack();
-  const { schema } = stack.use(await freshSchema(url));
+  const { schema, url } = stack.use(await isolatedSchema(serverUrl));
   const sql = stack.adopt(postgres(url, { max: 1, onnotice() {} }), (sql) => sql.end());
   const outbox = stack.use(createOutbox({ storage: postgresStorage(sql, { schema }), receivers, events: [Changed] }));
   await outbox.storage.migrate();

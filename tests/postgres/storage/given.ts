@@ -72,8 +72,8 @@ export class GivenSchema implements AsyncDisposable {
   }
 
   /** Like `migrated`, in a database of its own; see `isolatedSchema`. */
-  static async isolated(url: string, driver: DriverName): Promise<GivenSchema> {
-    return await GivenSchema.#migrate(new GivenSchema(await isolatedSchema(url), driver, 4));
+  static async isolated(url: string, driver: DriverName, max = 4): Promise<GivenSchema> {
+    return await GivenSchema.#migrate(new GivenSchema(await isolatedSchema(url), driver, max));
   }
 
   static async #migrate(given: GivenSchema): Promise<GivenSchema> {

@@ -3,8 +3,9 @@ import { describe, it } from "node:test";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { succeeded } from "../../suite/storage/samples.ts";
-import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
+import { isolatedSchema } from "./given.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -34,7 +35,7 @@ for (const { version, url } of postgresUrls()) {
   describe(`the plans of ordered claims, Postgres ${version}`, () => {
     for (const [shape, { keyOf, wait, heads, age = "1 hour", reads = 8_000 }] of Object.entries(SHAPES)) {
       it(`a claim reads few rows, only through indexes, with ${shape}`, async () => {
-        await using place = await freshSchema(url);
+        await using place = await isolatedSchema(url);
         const { schema, sql } = place;
         const storage = postgresStorage(sql, { schema });
         await storage.migrate();
@@ -57,10 +58,10 @@ for (const { version, url } of postgresUrls()) {
           maxBytes: 8_000_000,
         };
         const options = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
-        const relay = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
+        const relay = postgres(place.url, { max: 1, onnotice: () => {}, connection: { options } as never });
         try {
           const checkPlan = async (name: string, call: StorageCall): Promise<void> => {
-            const { text, values } = await dryRun(url, schema, call);
+            const { text, values } = await dryRun(place.url, schema, call);
             let rows: postgres.Row[] = [];
             await relay.begin(async (tx) => {
               rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);

@@ -30,8 +30,12 @@ async function pauseAtTheTurns(given: GivenSchema): Promise<void> {
 for (const { version, url } of postgresUrls()) {
   describe(`concurrent ordered claims, Postgres ${version}`, () => {
     it("a claim that another one has overtaken takes nothing, though its row is free", async () => {
-      await using given = await GivenSchema.migrated(url, "postgres.js 4", 6);
-      const paused = postgres(url, { max: 2, onnotice: () => {}, connection: { application_name: "paused" } });
+      await using given = await GivenSchema.isolated(url, "postgres.js 4", 6);
+      const paused = postgres(given.place.url, {
+        max: 2,
+        onnotice: () => {},
+        connection: { application_name: "paused" },
+      });
       const slow = postgresStorage(paused, { schema: given.place.schema });
       const fire = async (tx: Parameters<Storage["append"]>[0], key: string): Promise<string> => {
         const event = anEvent({ key });
@@ -51,7 +55,8 @@ for (const { version, url } of postgresUrls()) {
           early = await fire(tx, "k");
           await given.storage.transaction((other) => fire(other, "k"));
           taking = heads(slow, "slow");
-          const waits = `select 1 from pg_locks where locktype = 'advisory' and objid = ${LOCK} and not granted`;
+          const waits = `select 1 from pg_locks where locktype = 'advisory' and objid = ${LOCK} and not granted
+            and database = (select oid from pg_database where datname = current_database())`;
           const isPaused = async () => (await given.query(waits)).length > 0;
           await waitFor(isPaused, { what: "the slow claim to look at the turns" });
         });

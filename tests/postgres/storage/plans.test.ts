@@ -4,7 +4,7 @@ import postgres, { type Sql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { ClaimRequest } from "../../../src/storage/storage.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
-import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
 
@@ -62,7 +62,7 @@ for (const { version, url } of postgresUrls()) {
     const receivers = Array.from({ length: 10 }, (_, index) => `r${index}`);
 
     before(async () => {
-      place = await freshSchema(url);
+      place = await isolatedSchema(url);
       const storage = postgresStorage(place.sql, { schema: place.schema });
       await storage.migrate();
       // Analyze with nothing owed, then add 100,000 rows of another lane ahead of 1,000 of this one.
@@ -100,7 +100,7 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("reads each claimed row about once when many receivers alternate", async () => {
-      await using given = await freshSchema(url);
+      await using given = await isolatedSchema(url);
       const { schema, sql } = given;
       await postgresStorage(sql, { schema }).migrate();
       await sql.unsafe(`
@@ -116,7 +116,7 @@ for (const { version, url } of postgresUrls()) {
     for (const [name, options] of Object.entries(settings)) {
       for (const count of [1, 10, 100]) {
         it(`reads few rows, only through partial indexes: ${count} receivers, ${name}`, async () => {
-          const sql = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
+          const sql = postgres(place.url, { max: 1, onnotice: () => {}, connection: { options } as never });
           try {
             const nodes = await explained(sql, await claimIn(place, count));
             for (const scan of scansOf(nodes)) {
@@ -137,14 +137,18 @@ for (const { version, url } of postgresUrls()) {
 
     for (const [name, options] of Object.entries(settings)) {
       it(`a take-over reads one row, ${name}`, async () => {
-        const sql = postgres(url, { max: 1, onnotice: () => {}, connection: { options } as never });
+        const sql = postgres(place.url, { max: 1, onnotice: () => {}, connection: { options } as never });
         try {
           const { schema } = place;
           const [row] = await sql.unsafe(`
             update ${schema}.deliveries set claimed_by = 'w', claimed_at = '2030-01-01Z', leased_until = '2030-01-01Z'
             where id = (select max(id) from ${schema}.deliveries) returning id::text as id`);
           const fence = { id: row!.id, claimedBy: "w", claimedAt: BigInt(Date.UTC(2030, 0)) * 1000n };
-          const take = await dryRun(url, schema, (storage) => storage.take({ fence, worker: "task", leaseMs: 1 }));
+          const take = await dryRun(
+            place.url,
+            schema,
+            (storage) => storage.take({ fence, worker: "task", leaseMs: 1 }),
+          );
           const nodes = await explained(sql, take);
           const used = scansOf(nodes).map((scan) => `${scan["Node Type"]} ${scan["Index Name"]}`);
           assert.deepEqual(used.toSorted(), ["Index Scan deliveries_pkey", "Index Scan events_pkey"]);
@@ -157,7 +161,7 @@ for (const { version, url } of postgresUrls()) {
     }
 
     it("a replay reads the deliveries of its events, and by indexes alone", async () => {
-      const sql = postgres(url, { max: 1, onnotice: () => {} });
+      const sql = postgres(place.url, { max: 1, onnotice: () => {} });
       try {
         const { schema } = place;
         const rows = await sql.unsafe(`select id::text from ${schema}.events order by id limit 50`);
@@ -170,7 +174,7 @@ for (const { version, url } of postgresUrls()) {
           eventId: id,
           deliveries: wanted.map(([receiverKey, target]) => aDelivery({ id }, { receiverKey, target })),
         }));
-        const sent = await dryRunAll(url, schema, (storage) => storage.reopen(replayed));
+        const sent = await dryRunAll(place.url, schema, (storage) => storage.reopen(replayed));
         // It locks the events before it reopens their deliveries.
         assert.equal(sent.length, 2);
         for (const statistics of [false, true]) {

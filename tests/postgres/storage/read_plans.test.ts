@@ -3,13 +3,14 @@ import { after, before, describe, it } from "node:test";
 import type { Row } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
-import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import {
   allSentToPostgres,
   type SentToPostgres,
   sentToPostgres,
   type StorageCall,
 } from "../../support/sent_statements.ts";
+import { isolatedSchema } from "./given.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -46,7 +47,7 @@ for (const { version, url } of postgresUrls()) {
     let place: FreshSchema;
 
     before(async () => {
-      place = await freshSchema(url);
+      place = await isolatedSchema(url);
       await postgresStorage(place.sql, { schema: place.schema }).migrate();
       const { schema, sql } = place;
       // Analyze while every row is owed, then settle most of them. Successes move to the history table.
@@ -75,7 +76,7 @@ for (const { version, url } of postgresUrls()) {
     after(() => place[Symbol.asyncDispose]());
 
     async function explained(call: StorageCall): Promise<Map<string, number>> {
-      return await readsBy(await sentToPostgres(url, place.schema, call));
+      return await readsBy(await sentToPostgres(place.url, place.schema, call));
     }
 
     async function readsBy({ text, values }: SentToPostgres): Promise<Map<string, number>> {
@@ -93,7 +94,7 @@ for (const { version, url } of postgresUrls()) {
       });
 
       it(`health counts one receiver at a time, without joining its rows; statistics ${statistics}`, async () => {
-        const { text, values } = await sentToPostgres(url, place.schema, (storage) => storage.health());
+        const { text, values } = await sentToPostgres(place.url, place.schema, (storage) => storage.health());
         const [row] = await place.sql.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
         const joins = [...nodesOf(row!["QUERY PLAN"][0].Plan)].filter((node) => node["Node Type"] === "Nested Loop");
         const joined = Math.max(...joins.map((node) => node["Actual Rows"]));
@@ -101,7 +102,7 @@ for (const { version, url } of postgresUrls()) {
       });
 
       it(`check reads only owed rows and their events; statistics ${statistics}`, async () => {
-        const sent = await allSentToPostgres(url, place.schema, ({ operations }) => operations.inspect());
+        const sent = await allSentToPostgres(place.url, place.schema, ({ operations }) => operations.inspect());
         const [owing, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
         assert.deepEqual(others, []);
         const reads = await readsBy(owing!);
@@ -131,7 +132,7 @@ for (const { version, url } of postgresUrls()) {
       ];
       await place.sql.begin(async (tx) => {
         for (const [n, [call, indexes]] of lookups.entries()) {
-          const { text, values } = await sentToPostgres(url, place.schema, call);
+          const { text, values } = await sentToPostgres(place.url, place.schema, call);
           const literals = values.map((value) => value === null ? "null" : `'${value}'`);
           await tx.unsafe(`set local plan_cache_mode = force_generic_plan; prepare lookup_${n} as ${text}`);
           const reads = readsOf(await tx.unsafe(`explain (analyze, format json) execute lookup_${n}(${literals})`));

@@ -131,8 +131,9 @@ for (const { version, url } of postgresUrls()) {
 
       const commits = async (
         work: (given: GivenSchema, sql: TransactionSql) => Promise<unknown>,
+        open = GivenSchema.migrated,
       ): Promise<unknown[]> => {
-        await using given = await GivenSchema.migrated(url, driver);
+        await using given = await open(url, driver);
         await assert.rejects(given.storage.transaction(async ({ client }) => {
           await given.note(client, "work");
           await work(given, client as TransactionSql);
@@ -225,9 +226,10 @@ for (const { version, url } of postgresUrls()) {
           const rows = await sql.unsafe(`copy ${given.table("notes")} from stdin`).writable();
           rows.on("error", () => {});
           rows.end("one\ttoo many\n");
-          const broken = "select 1 from pg_stat_activity where state like '%(aborted)' and query like 'copy %'";
+          const broken = `select 1 from pg_stat_activity
+            where datname = current_database() and state like '%(aborted)' and query like 'copy %'`;
           await waitFor(async () => (await given.query(broken)).length > 0, { what: "the copy to fail" });
-        });
+        }, GivenSchema.isolated);
         assert.deepEqual(notes, []);
       });
 
