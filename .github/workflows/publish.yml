@@ -1,4 +1,4 @@
-# Publishes to JSR when a version tag is pushed. A manual run stops after the dry run.
+# Publishes to JSR when a version tag is pushed and both tiers of tests pass. A manual run stops after the dry run.
 name: Publish
 on:
   push:
@@ -9,7 +9,14 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+  release-test:
+    uses: ./.github/workflows/test.yml
+    with:
+      release: true
   jsr:
+    needs: [test, release-test]
     runs-on: ubuntu-latest
     permissions:
       contents: read

@@ -64,9 +64,14 @@ class Copy implements Disposable {
   /** Whether the tests pass. Uses Bun, which can filter nested tests by title. */
   async passes({ test, titles }: Named): Promise<boolean> {
     const child = new Deno.Command(bunPath, {
-      args: ["test", "--bail", "--timeout=60000", "-t", titles, `./${test}`],
+      args: ["test", "--bail", "-t", titles, `./${test}`],
       cwd: this.path,
-      env: { ...this.#servers.env, NO_COLOR: "1", OWED_TEST_HANG_LIMIT_MS: WAITS_HANG_AFTER_MS },
+      env: {
+        ...this.#servers.env,
+        NO_COLOR: "1",
+        OWED_TEST_REPEATS: "1",
+        OWED_TEST_HANG_LIMIT_MS: WAITS_HANG_AFTER_MS,
+      },
       stdin: "null",
       stdout: "null",
       stderr: "null",

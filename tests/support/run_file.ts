@@ -96,11 +96,9 @@ function testCommand(runtime: Runtime, report: string, titles: string | undefine
         ...titles === undefined ? [] : ["--import-map=tests/support/title_filter.json"],
       ];
     case "bun":
-      // The timeout only names a test that hangs. Deno and Node have none.
       return [
         bunPath,
         "test",
-        "--timeout=300000",
         ...["--reporter=junit", `--reporter-outfile=${report}`],
         ...titles === undefined ? [] : [`--test-name-pattern=${titles}`, "--pass-with-no-tests"],
       ];

@@ -4,7 +4,7 @@ import { sourceFiles } from "../../support/source_files.ts";
 
 /** Files that read a stopwatch, each with the reason why a slow machine cannot make them fail. */
 const STOPWATCHES: Readonly<Record<string, string>> = {
-  "tests/core/delivery/": "its time is fake",
+  "tests/core/delivery/": "its time is virtual",
   "tests/processes/e2e/restarting.test.ts": "a slower run may log more lines",
   "tests/proof/prove": "it prints how long a proof took",
   "tests/support/": "it controls time, or prints how long a file took",
@@ -17,7 +17,7 @@ describe("no test asserts a duration", () => {
 
   it("by a stopwatch", () => {
     const others = tests.filter(({ path }) => !Object.keys(STOPWATCHES).some((prefix) => path.startsWith(prefix)));
-    assert.deepEqual(matching(/performance\.now\(|hrtime/, others), [], "Use tests/support/manual_time.ts");
+    assert.deepEqual(matching(/performance\.now\(|hrtime/, others), [], "Use tests/support/virtual_time.ts");
   });
 
   it("by a difference from the current time", () => {

@@ -3,10 +3,10 @@ import { fire } from "../../../mod.ts";
 import { assertFired, drainOutbox, ManualClock, replaceReceiver } from "../../../src/testing/mod.ts";
 import { onOrder, opened, order, OrderPlaced } from "./given.ts";
 
-// The runtime's own framework, as an application's tests use it: `Deno.test`, or `test` of "bun:test".
+// The runtime's own framework, as an application's tests use it: `Deno.test`, "bun:test" or "node:test".
 type Test = (title: string, run: () => Promise<void>) => void;
-const bun = "bun:test";
-const test: Test = "Deno" in globalThis ? Deno.test : (await import(bun)).test;
+const framework = "Bun" in globalThis ? "bun:test" : "node:test";
+const test: Test = "Deno" in globalThis ? Deno.test : (await import(framework)).test;
 
 test("the helpers work in the runtime's own test framework", async () => {
   const clock = new ManualClock(new Date("2030-01-01T00:00:00Z"));

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const POSTGRES = "tests/postgres/outbox/postgresjs.test.ts";
-const SQLITE = "tests/core/outbox/libsql_file.test.ts";
+const SQLITE = "tests/core/outbox/virtual_time.test.ts";
 const LOCKS = "tests/postgres/storage/erasure_locks.test.ts";
 const RUNNING = "a running delivery keeps its key";
 const LAPSED = "revoked once it lapses";

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const POSTGRES = "tests/postgres/outbox/pg.test.ts";
-const SQLITE = "tests/core/outbox/libsql_file.test.ts";
+const SQLITE = "tests/core/outbox/virtual_time.test.ts";
 const RACE = "loses the race for a limit";
 const LAPSED = "keeps its global slot";
 const VERSIONS = "writes limit records by their versions";

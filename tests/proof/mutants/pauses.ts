@@ -1,6 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const SQLITE = "tests/core/outbox/libsql_file.test.ts";
+const SQLITE = "tests/core/outbox/virtual_time.test.ts";
 const RACE = "a pause that loses a race";
 const ENTRY_POINTS = "no entry point claims";
 const CLAIMED = "rows claimed before a pause";

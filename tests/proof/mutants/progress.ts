@@ -78,7 +78,7 @@ export const progressMutants: readonly Mutant[] = [
       "byClaimOrder(delivery, suspect.delivery) < 0",
       "true",
       "a crash suspect runs before",
-      "tests/core/outbox/libsql_file.test.ts",
+      "tests/core/outbox/virtual_time.test.ts",
     ],
     ["a crash suspect keeps its place in a rate limit", "periodMs / 2", "Infinity", "a crash suspect"],
   ]),

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const POSTGRES = "tests/postgres/outbox/postgresjs.test.ts";
-const SQLITE = "tests/core/outbox/libsql_file.test.ts";
+const SQLITE = "tests/core/outbox/virtual_time.test.ts";
 const CHANGED = "rescheduled after it was read";
 const SCHEDULED = "scheduled deliveries early only";
 

@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const OUTBOX = "tests/core/outbox/libsql_file.test.ts";
-const CONSUMING = "tests/core/consuming/libsql_file.test.ts";
+const OUTBOX = "tests/core/outbox/virtual_time.test.ts";
+const CONSUMING = "tests/core/consuming/virtual_time.test.ts";
 const CRASHES = "tests/processes/e2e/crashing.test.ts";
 
 /** Guards above the storage layer, which renew, end and confirm claims. */

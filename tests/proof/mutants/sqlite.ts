@@ -3,7 +3,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const STATEMENTS = "src/storage/sqlite/statements";
 const SUITE = "tests/core/storage/libsql_conformance.test.ts";
 
-const CONSUMING = "tests/core/consuming/libsql_file.test.ts";
+const CONSUMING = "tests/core/consuming/virtual_time.test.ts";
 const ONCE = "is processed once";
 /** A title pattern for a storage method's cases. */
 const cases = (methods: string) => `in a file ${methods} `;

@@ -50,6 +50,7 @@ import { takeCases } from "./take.ts";
 import { transactionCases } from "./transactions.ts";
 import { valueCases } from "./values.ts";
 import { wakeCases } from "./wake.ts";
+import { withinHangLimit } from "../../support/wait_for.ts";
 
 /** A group with this suffix shares the cases and skips of the group without it. */
 const AHEAD = " ahead of the work";
@@ -147,11 +148,11 @@ class SharedDatabase {
   async use(run: (given: Given) => Promise<void>): Promise<void> {
     const database = await (this.#database ??= this.#open());
     try {
-      await completesWithin(database.clear(), "The case before has left a transaction open");
-      await completesWithin(run(new Given(database, () => this.#harness.open())), "It waits for what does not come");
+      await withinHangLimit(database.clear()); // hangs if the previous case left a transaction open
+      await withinHangLimit(run(new Given(database, () => this.#harness.open())));
     } catch (error) {
       // Report the case's error even if something it left open prevents closing.
-      await completesWithin(this.close(), "").catch(() => {});
+      await withinHangLimit(this.close()).catch(() => {});
       throw error;
     }
   }
@@ -167,19 +168,5 @@ class SharedDatabase {
     await database.storage.migrate();
     await database.query(`create table ${database.table("notes")} (note text)`);
     return database;
-  }
-}
-
-const ceilingMs = 20_000;
-
-async function completesWithin<T>(work: Promise<T>, otherwise: string): Promise<T> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${otherwise}: given up after ${ceilingMs} ms`)), ceilingMs);
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }
