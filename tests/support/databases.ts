@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { env } from "node:process";
 import postgres, { type Sql } from "postgres";
 import { assertValidRows } from "./valid_rows.ts";
+import { HANG_LIMIT_MS } from "./wait_for.ts";
 
 export interface PostgresUrl {
   /** The major version, such as 15. */
@@ -46,7 +47,7 @@ export async function freshSchema(url: string): Promise<FreshSchema> {
       try {
         // A transaction that a test left open would make this wait for ever.
         await sql.begin(async (tx) => {
-          await tx`set local lock_timeout = '10s'`;
+          await tx`select set_config('lock_timeout', ${String(HANG_LIMIT_MS)}, true)`;
           await assertValidRows(tx, schema);
           await tx`drop schema if exists ${tx(schema)} cascade`;
         });

@@ -5,7 +5,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { MIGRATION_DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
-import { systemClock } from "../../src/util/clock.ts";
 import { startTimer } from "../../src/util/shared_timer.ts";
 import { followSource, moveClock } from "./monotonic_clock.ts";
 import { takeTime, turn, waitFor } from "./wait_for.ts";
@@ -97,11 +96,4 @@ export async function timingOut<R>(work: Promise<R>, everyMs = 20): Promise<R> {
 export async function recovers(work: () => Promise<unknown>, what: string): Promise<void> {
   let patienceMs = 100;
   await waitFor(() => timingOut(work(), patienceMs *= 2).then(() => true, () => false), { what });
-}
-
-/** Replaces the library's sleeps of exactly this length. */
-export function replaceSleep(ms: number, instead: () => Promise<void>): Disposable {
-  const { sleep } = systemClock;
-  systemClock.sleep = (asked, signal) => asked === ms ? instead() : sleep(asked, signal);
-  return { [Symbol.dispose]: () => void (systemClock.sleep = sleep) };
 }

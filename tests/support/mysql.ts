@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { env } from "node:process";
 import { createConnection, createPool, type Pool, type PoolConnection } from "mysql2/promise";
+import { HANG_LIMIT_MS } from "./wait_for.ts";
 
 /** An empty database. Disposal drops it, and ends the sessions that still use it. */
 export interface MysqlDatabase extends AsyncDisposable {
@@ -76,7 +77,7 @@ async function dropDatabase(url: string, name: string): Promise<void> {
     // A transaction that a test left open would block the drop.
     const sessions = rowsOf(await connection.query("show processlist")).filter(({ db }) => db === name);
     for (const { Id } of sessions) await connection.query(`kill ${Id}`).catch(() => {}); // it may have just ended
-    await connection.query("set lock_wait_timeout = 10");
+    await connection.query(`set lock_wait_timeout = ${Math.ceil(HANG_LIMIT_MS / 1000)}`);
     await connection.query(`drop database if exists ${name}`);
   } finally {
     await connection.end();

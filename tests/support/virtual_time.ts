@@ -32,7 +32,7 @@ export class VirtualTime implements Disposable {
   readonly origin: number;
   readonly #startDate = Date.now() + LEAD_MS;
   readonly #queue = FakeTimers.createClock(0);
-  readonly #dueAt = new Map<FakeTimers.NodeTimer, number>();
+  readonly #dueAt = new Map<NodeJS.Timeout, number>();
   readonly #idleWaiters: (() => void)[] = [];
   readonly #restore = new DisposableStack();
   #advancedTo = 0;
@@ -109,18 +109,18 @@ export class VirtualTime implements Disposable {
     this.#restore.dispose();
   }
 
-  #setTimeout(callback: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): FakeTimers.NodeTimer {
+  #setTimeout(callback: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): NodeJS.Timeout {
     const dueAt = this.now + Math.max(1, Math.ceil(ms));
     const inContext = AsyncLocalStorage.bind(callback);
     const timer = this.#queue.setTimeout(() => {
       this.#dueAt.delete(timer);
       inContext(...args);
-    }, dueAt - this.#queue.now) as FakeTimers.NodeTimer;
+    }, dueAt - this.#queue.now) as NodeJS.Timeout;
     this.#dueAt.set(timer, dueAt);
     return timer;
   }
 
-  #clearTimeout(timer: FakeTimers.NodeTimer): void {
+  #clearTimeout(timer: NodeJS.Timeout): void {
     if (this.#dueAt.delete(timer)) this.#queue.clearTimeout(timer);
     else clearRealTimeout(timer as never);
   }

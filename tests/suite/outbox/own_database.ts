@@ -41,6 +41,8 @@ export async function assertJoinsOwnDatabase(own: Shard, other: Shard): Promise<
 /** A check that is not answered in time lets the fire go ahead, which a busy machine must not cause. */
 function withoutTimeLimit(): Disposable {
   const { setTimeout } = realTimers;
-  realTimers.setTimeout = (run, ms) => ms === WAIT_MS ? undefined : setTimeout(run, ms);
+  Object.assign(realTimers, {
+    setTimeout: (run: () => void, ms: number) => ms === WAIT_MS ? undefined : setTimeout(run, ms),
+  });
   return { [Symbol.dispose]: () => void (realTimers.setTimeout = setTimeout) };
 }
