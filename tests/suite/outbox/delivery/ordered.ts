@@ -24,8 +24,7 @@ import {
   type TaskMessage,
   unblockKey,
 } from "../../../../mod.ts";
-import { ManualTimeout } from "../../../support/manual_time.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";
@@ -478,8 +477,7 @@ export const orderedCases: Cases = {
     assert.ok(claims < 12, `${claims} claims`);
   },
 
-  "a handler still running after its timeout holds its key": async (given) => {
-    using timeout = new ManualTimeout();
+  "a handler still running after its timeout holds its key": aboutTime(async (given) => {
     const ran: string[] = [];
     const goOn = Promise.withResolvers<void>();
     let running = 0;
@@ -492,19 +490,19 @@ export const orderedCases: Cases = {
         if (ran.length === 1) await goOn.promise;
         running--;
         ran.push(`end ${n}`);
-      }, { ...ordered, timeout: timeout.duration })],
+      }, { ...ordered, timeout: { seconds: 1 } })],
       settings: { backoff: { base: { milliseconds: 1 }, cap: { milliseconds: 1 } }, poll: { milliseconds: 20 } },
     });
     await given.fire(outbox, ...of("a", 1, 2));
     await using _relay = await given.relay(outbox);
     await waitFor(() => running === 1, { what: "the handler" });
-    timeout.expire();
     await waitFor(async () => (await given.rows())[0]!.attempts === 1, { what: "the attempt to time out" });
-    await waitFor(async () => (await given.rows())[0]!.claimedAt !== null, { what: "the row to be claimed again" });
+    await takeTime(500); // many polls after the retry is due
+    assert.deepEqual(ran, ["begin 1"]);
     goOn.resolve();
     await waitFor(() => ran.length === 6, { what: "both to be done" });
     assert.deepEqual(ran, ["begin 1", "end 1", "begin 1", "end 1", "begin 2", "end 2"]);
-  },
+  }),
 
   "order requires a durable receiver, and onDead requires order": () => {
     const handler = () => {};
