@@ -4,6 +4,9 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SUITES } from "./selection.ts";
 
+/** A mistake in the paths on the command line. */
+export class PathError extends Error {}
+
 export interface FoundTests {
   readonly files: readonly string[];
   /** The titles to run in these files, or undefined for all. */
@@ -13,15 +16,22 @@ export interface FoundTests {
 /**
  * Finds the test files whose path contains one of `parts`, or all of them. A file of shared cases, under `tests/suite`,
  * stands for the test files that import it, and for its own cases in them.
+ *
+ * @throws {PathError} if a part matches nothing, or if test files and shared cases are named together
  */
 export async function findTests(parts: readonly string[]): Promise<FoundTests> {
   const all = globSync(SUITES.map((suite) => `tests/${suite}/**/*.test.ts`)).sort();
   if (parts.length === 0) return { files: all };
-  const isNamed = (file: string) => parts.some((part) => file.includes(part.replace(/^\.\//, "")));
-  const files = all.filter(isNamed);
-  if (files.length > 0) return { files };
+  const matching = (files: readonly string[], wanted: readonly string[] = parts): string[] =>
+    files.filter((file) => wanted.some((part) => file.includes(part.replace(/^\.\//, ""))));
+  const others = parts.filter((part) => matching(all, [part]).length === 0);
+  if (others.length === 0) return { files: matching(all) };
 
-  const shared = [...new Set(all.flatMap((file) => [...sharedImportsOf(file)]))].filter(isNamed);
+  const allShared = [...new Set(all.flatMap((file) => [...sharedImportsOf(file)]))];
+  const unknown = others.find((part) => matching(allShared, [part]).length === 0);
+  if (unknown !== undefined) throw new PathError(`No test file has "${unknown}" in its path`);
+  if (others.length < parts.length) throw new PathError(`Run the shared cases of "${others[0]}" apart from test files`);
+  const shared = matching(allShared);
   const titles = (await Promise.all(shared.map(caseTitlesOf))).flat();
   return {
     files: all.filter((file) => shared.some((cases) => sharedImportsOf(file).has(cases))),

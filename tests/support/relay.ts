@@ -3,6 +3,8 @@ import { type DeliveryCounts, type Outbox, runRelay, type RunRelayOptions } from
 import { coreOf } from "../../src/core.ts";
 import { waitFor } from "./wait_for.ts";
 
+export type StartRelayOptions = Omit<RunRelayOptions, "signal" | "onReady">;
+
 /** Disposal stops the relay. */
 export interface RunningRelay extends AsyncDisposable {
   /** Stops the relay, and returns its counts. */
@@ -18,12 +20,12 @@ export interface RunningRelay extends AsyncDisposable {
 const relayTasks = new WeakSet<Promise<void>>();
 
 /** Starts a relay, and resolves once it listens for notifications. Rejects if the relay cannot start. */
-export async function startRelay(outbox: Outbox, options: RunRelayOptions = {}): Promise<RunningRelay> {
+export async function startRelay(outbox: Outbox, options: StartRelayOptions = {}): Promise<RunningRelay> {
   const { background, liveness } = coreOf(outbox, "run a relay");
   const stopping = new AbortController();
   const ready = Promise.withResolvers<void>();
   const earlier = new Set(background);
-  const running = runRelay(outbox, { signal: stopping.signal, ...options, onReady: ready.resolve });
+  const running = runRelay(outbox, { ...options, signal: stopping.signal, onReady: ready.resolve });
   for (const task of background) if (!earlier.has(task)) relayTasks.add(task);
   running.catch(ready.reject);
   await ready.promise;

@@ -71,11 +71,15 @@ export async function runFile(
 
   const cases = existsSync(report.path) ? readJunit(readFileSync(report.path, "utf8")) : [];
   const inState = (state: string) => cases.filter((test) => test.state === state);
+  // Under a filter, Deno reports groups without tests as passed, and Node the file itself.
+  const isSelected = (name: string): boolean =>
+    titles === undefined ||
+    (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(file));
   failures.push(...inState("failed").map(({ name, error }) => `${name}: ${error}`));
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
   if (failures.length === 0 && cases.length === 0 && titles === undefined) failures.push("ran no test");
   return {
-    passed: inState("passed").length,
+    passed: inState("passed").filter(({ name }) => isSelected(name)).length,
     skipped: inState("skipped").length,
     failures,
     output: readFileSync(logPath, "utf8"),

@@ -7,7 +7,7 @@ import { statfsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import process from "node:process";
 import { installTools } from "../../tools/install.ts";
-import { findTests, sharedImportsOf } from "./find_tests.ts";
+import { findTests, PathError, sharedImportsOf } from "./find_tests.ts";
 import { runFile, type TestJob } from "./run_file.ts";
 import { readRunnerOptions } from "./runner_options.ts";
 import { isSlow, runtimesOf, suiteOf } from "./selection.ts";
@@ -48,7 +48,8 @@ async function main(): Promise<number> {
     await runAll(longestFirst(jobs), sum);
     if (sum.passed === 0 && sum.failures.length === 0) sum.failures.push(whyNothingRan(jobs.length));
   } catch (error) {
-    sum.failures.push(String(error instanceof Error ? error.stack : error));
+    if (error instanceof PathError) sum.failures.push(error.message);
+    else sum.failures.push(String(error instanceof Error ? error.stack : error));
   }
   if (sum.failures.length > 0) {
     console.log(`\n${sum.failures.map((failure) => `FAILED ${failure}`).join("\n")}`);

@@ -9,9 +9,7 @@ import { isConstraint, isExpired } from "./drivers/errors.ts";
 import { settleAll, settleAllIn } from "./settle.ts";
 import { FIRST_SAVEPOINT, SqliteTransaction } from "./transaction.ts";
 import { fencesText } from "./values.ts";
-
-// Captured at load, so that fake timers cannot let a hung receiver hold the lock forever.
-const { setTimeout, clearTimeout } = globalThis;
+import { realTimers } from "../../util/clock.ts";
 
 /** Lets the receiver's own timeout fire first, because that one records the outcome. */
 const GRACE_MS = 1_000;
@@ -185,7 +183,8 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
     // A hung receiver blocks every writer of the file, so the transaction has a hard time limit.
     const limitMs = timeoutMs + GRACE_MS;
     const reason = `Cannot use the receiver's transaction: it was rolled back after ${limitMs} ms`;
-    this.#timeout = setTimeout(() => void this.#end(reason), limitMs);
+    // In real time, so that fake timers cannot let a hung receiver hold the lock forever.
+    this.#timeout = realTimers.setTimeout(() => void this.#end(reason), limitMs);
   }
 
   override async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
@@ -206,7 +205,7 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
         await this.#end(ENDED);
         return results;
       }
-      clearTimeout(this.#timeout);
+      realTimers.clearTimeout(this.#timeout);
       await this.#own.commit();
       this.#markEnded(ENDED);
       return results;
@@ -237,7 +236,7 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
   }
 
   #markEnded(reason: string): void {
-    clearTimeout(this.#timeout);
+    realTimers.clearTimeout(this.#timeout);
     this.#ended = reason;
     this.outer.state.invalidate(reason);
   }

@@ -5,7 +5,7 @@ import { topics as consumingTopics } from "../../suite/consuming/topics.ts";
 import { DRIVER_SENSITIVE } from "../../suite/driver_sensitive.ts";
 import { topics } from "../../suite/outbox/topics.ts";
 import { verbs } from "../../suite/storage/suite.ts";
-import { suiteOf } from "../../support/selection.ts";
+import { suiteOf, SUITES } from "../../support/selection.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
 
 describe("pages about the tests", () => {
@@ -27,6 +27,12 @@ describe("test selection", () => {
 
   it("has every test file in a suite's folder", () => {
     assert.deepEqual(files.filter((file) => suiteOf(file) === undefined), []);
+  });
+
+  it("runs every suite whole before a release", () => {
+    const release = /--release\)([^;]+);;/.exec(readText(".ci/run"))![1]!;
+    const tasks = SUITES.map((suite) => suite === "core" ? "test" : `test:${suite}`);
+    assert.deepEqual(tasks.filter((task) => !release.includes(`"${task} --all"`)), []);
   });
 
   it("names only existing topics as driver-sensitive", () => {

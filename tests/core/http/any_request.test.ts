@@ -3,9 +3,9 @@ import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import fc from "fast-check";
 import { createOutbox } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { anyText } from "../../support/any_text.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 const token = "correct-horse-battery";
 const path = fc.oneof(fc.constantFrom("/livez", "/readyz", "/metrics", "/deliver"), anyText.map(pathOf));
@@ -18,7 +18,7 @@ function pathOf(text: string): string {
 it("no request crashes the app, leaks the token or delivers without it", async () => {
   const client = createClient({ url: ":memory:" });
   await using outbox = createOutbox({ storage: libsqlStorage(client), receivers: [] });
-  const app = createHealthApp(outbox, { token });
+  const app = patientHealthApp(outbox, { token });
   const request = fc.record({
     path,
     query: anyText.map((text) => encodeURIComponent(text.toWellFormed())),

@@ -5,11 +5,11 @@ import { createClient } from "@libsql/client";
 import parsePrometheusTextFormat from "parse-prometheus-text-format";
 import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { metricsOf } from "../../../src/http/metrics.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { VERSION } from "../../../src/version.ts";
 import { readText } from "../../support/source_files.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 const Strange = event<{ n: number }>('a "strange" \\ name');
 const outbox = createOutbox({
@@ -23,7 +23,7 @@ const outbox = createOutbox({
   app: "shop",
   release: "1.2",
 });
-const app = createHealthApp(outbox);
+const app = patientHealthApp(outbox);
 
 interface Family {
   name: string;

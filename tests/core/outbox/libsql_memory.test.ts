@@ -12,15 +12,9 @@ const harness = {
   }, {
     reason: "a database in memory runs one delivery at a time",
     tests: [
-      "pauses: finishes running deliveries and starts none until the latest requested time",
       "receiver limits: concurrency caps one receiver and leaves the other slots free",
       "customer webhooks: a relay serves a healthy target behind a hung target's backlog",
       "claims by target: many targets with a backlog each are claimed by target",
-      "admission: a healthy target is delivered beside a hung one",
-      "admission: an ordered receiver's healthy target is delivered beside a hung one",
-      "admission: a hung target does not use up its receiver's limit",
-      "admission: a relay keeps to a target's concurrency",
-      "admission: a healthy target is not batched with a hung one",
       "isolation: a healthy receiver is delivered beside hung receivers",
       "isolation: a healthy receiver does not wait for a slow receiver's backlog",
       "isolation: a relay's only receiver uses every slot",

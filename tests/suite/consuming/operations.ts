@@ -9,9 +9,9 @@ import {
   replayMessages,
   retryParked,
 } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { billing, type Cases, deadIds, type Given, noting, rejection, states, upTo } from "./given.ts";
 import { message, raw } from "./samples.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 /** Creates dead messages: three permanent failures, one malformed and one that fails its schema. */
 async function withDead(given: Given): Promise<Consumer> {
@@ -179,7 +179,7 @@ export const operationsCases: Cases = {
 
   "metrics report outcomes, parked and dead messages, and gaps": async (given) => {
     const outbox = given.outbox([]);
-    const app = createHealthApp(outbox, { timeout: { seconds: 10 } });
+    const app = patientHealthApp(outbox);
     const consumer = billing(given, (order) => {
       if (order.order_id === 2) throw new Error("no luck");
     }, { outbox });

@@ -15,13 +15,13 @@ import {
   runRelay,
 } from "../../../mod.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { findWebhook } from "../../../src/operations/inspect/find_webhook.ts";
 import { countDeliveries } from "../../../src/operations/inspect/list_deliveries.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { assertEscaped, ERROR, NAME, TEXT } from "../../support/control_characters.ts";
 import type { Backend } from "./backends.ts";
 import { DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
 const idsIn = (text: string) => Array.from(text.matchAll(/ #(\d+) /g), ([, id]) => Number(id));
@@ -331,7 +331,7 @@ export function deliveryPageTests(backend: Backend): void {
       assertEscaped((await (await shop.get(query)).text()).replaceAll(/ value="[^"]*"/g, ""), query);
     }
     assertEscaped(
-      await (await createHealthApp(shop.outbox).fetch(new Request("http://localhost/metrics"))).text(),
+      await (await patientHealthApp(shop.outbox).fetch(new Request("http://localhost/metrics"))).text(),
       "metrics",
     );
     assert.ok((await (await shop.get(`deliveries&target=${text}`)).text()).includes(`value="${TEXT}"`));

@@ -15,7 +15,6 @@ import {
 } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { coreOf } from "../../../src/core.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { ineligibleDeliveries } from "../../../src/operations/recover/skipped.ts";
 import { summarizeReceivers } from "../../../src/operations/summaries/receivers.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
@@ -25,6 +24,7 @@ import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Backend } from "./backends.ts";
 import { clientOf, Placed } from "./fixture.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 /** A migrated database, and the URL of a role that may only read it. SQLite has no roles. */
 async function openDatabase(backend: Backend, cleanup: AsyncDisposableStack): Promise<[url: string, reader: string]> {
@@ -57,7 +57,7 @@ async function openDatabase(backend: Backend, cleanup: AsyncDisposableStack): Pr
 async function views(outbox: Outbox, eventId: string): Promise<Record<string, unknown>> {
   const { storage, clock } = coreOf(outbox, "observe");
   const health = await outboxHealth(outbox);
-  const metrics = await (await createHealthApp(outbox).fetch(new Request("http://localhost/metrics"))).text();
+  const metrics = await (await patientHealthApp(outbox).fetch(new Request("http://localhost/metrics"))).text();
   const gauge = (name: string) =>
     Number(new RegExp(`owed_deliveries_${name}{receiver="report"} (\\d+)`).exec(metrics)![1]);
   const listed = async (status: "claimed" | "pending") =>

@@ -7,12 +7,12 @@ import {
   type Outbox,
   type Receiver,
 } from "../../../mod.ts";
-import { coreOf } from "../../../src/core.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "./given.ts";
 import { untilIdle } from "../../support/virtual_time.ts";
+import { backgroundWork } from "../../support/relay.ts";
 
 /** A manual clock for an outbox whose relay runs. `pass` and `step` need virtual time, to know when the relay is idle. */
 export class RelayClock extends ManualClock {
@@ -66,7 +66,7 @@ export async function living(
   for (let minute = 0; minute < minutes; minute++) {
     clock.advance({ minutes: 1 });
     Object.assign(sum, await deliverPending(outbox, options));
-    await Promise.all(coreOf(outbox, "look into it").background);
+    await backgroundWork(outbox);
   }
   return sum;
 }

@@ -6,7 +6,6 @@ import {
   fireAll,
   type Outbox,
   type Receiver,
-  type RunRelayOptions,
 } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import type { DeliveryRecord, EventRecord } from "../../../src/storage/records.ts";
@@ -16,7 +15,7 @@ import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
-import { type RunningRelay, startRelay } from "../../support/relay.ts";
+import { type RunningRelay, startRelay, type StartRelayOptions } from "../../support/relay.ts";
 
 /** Bounds the wait for background writes, since a test may leave one hanging. */
 const LONGEST_WRITE_MS = 2_000;
@@ -102,7 +101,7 @@ export class Given {
   }
 
   /** Starts a relay; resolves once it listens. */
-  relay(outbox: Outbox, options: RunRelayOptions = {}): Promise<RunningRelay> {
+  relay(outbox: Outbox, options: StartRelayOptions = {}): Promise<RunningRelay> {
     return startRelay(outbox, options);
   }
 

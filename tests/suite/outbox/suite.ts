@@ -5,7 +5,7 @@ import type { OpenDatabase, StorageHarness } from "../storage/harness.ts";
 import { type Case, type Cases, Given } from "./given.ts";
 import { recordLogs } from "./logs.ts";
 import { topics } from "./topics.ts";
-import { timeNeededBy } from "./timing.ts";
+import { isAboutTime, needsRealTime } from "./timing.ts";
 import { inVirtualTime } from "../../support/virtual_time.ts";
 import { withinHangLimit } from "../../support/wait_for.ts";
 
@@ -18,7 +18,7 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
   after(() => shared.close());
   for (const [topic, ofTopic] of Object.entries<Cases>(cases)) {
     const selected = Object.entries(ofTopic).filter(([, run]) =>
-      timeNeededBy(run) === "virtual" ? harness.followsVirtualTime : runsTopic(harness, topic)
+      isAboutTime(run) ? harness.followsVirtualTime : runsTopic(harness, topic)
     );
     if (selected.length === 0) continue;
     describe(topic, () => {
@@ -29,13 +29,18 @@ export function outboxSuite(harness: StorageHarness, cases: Readonly<Record<stri
   }
 }
 
-/** Skip reasons by case name. Unknown names throw, which keeps the list current. */
-function reasons({ name, skip = [] }: StorageHarness, topics: Readonly<Record<string, Cases>>): Map<string, string> {
+/** Skip reasons by case name. Naming a case that the harness never runs throws, which keeps the list current. */
+function reasons(harness: StorageHarness, topics: Readonly<Record<string, Cases>>): Map<string, string> {
+  const { name, skip = [], followsVirtualTime } = harness;
   const known = new Set(
-    Object.entries<Cases>(topics).flatMap(([topic, cases]) => Object.keys(cases).map((title) => `${topic}: ${title}`)),
+    Object.entries<Cases>(topics).flatMap(([topic, cases]) =>
+      Object.entries(cases).filter(([, run]) => followsVirtualTime || !isAboutTime(run)).map(([title]) =>
+        `${topic}: ${title}`
+      )
+    ),
   );
   const skips = new Map(skip.flatMap(({ reason, tests }) => tests.map((test) => [test, reason])));
-  assert.deepEqual([...skips.keys()].filter((test) => !known.has(test)), [], `${name} skips what is no case`);
+  assert.deepEqual([...skips.keys()].filter((test) => !known.has(test)), [], `${name} skips cases that it never runs`);
   return skips;
 }
 
@@ -60,7 +65,7 @@ class SharedDatabase {
         await run(given);
         await given.quiet();
       };
-      const isVirtual = this.#harness.followsVirtualTime && timeNeededBy(run) !== "real";
+      const isVirtual = this.#harness.followsVirtualTime && !needsRealTime(run);
       await (isVirtual ? inVirtualTime(test) : withinHangLimit(test()));
     } catch (error) {
       await this.close().catch(() => {}); // the case's own error is the one to show

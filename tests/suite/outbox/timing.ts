@@ -9,7 +9,7 @@ export function aboutTime(run: Case): Case {
   return run;
 }
 
-/** Marks a case that waits for something outside the process's event loop: a socket, a signal or a lazy import. */
+/** Marks a case that waits for something outside the process's event loop: a socket, native cryptography or a lazy import. */
 export function inRealTime(run: Case): Case {
   needs.set(run, "real");
   return run;
@@ -21,6 +21,10 @@ export function each(mark: (run: Case) => Case, cases: Cases): Cases {
   return cases;
 }
 
-export function timeNeededBy(run: Case): "virtual" | "real" | undefined {
-  return needs.get(run);
+export function isAboutTime(run: Case): boolean {
+  return needs.get(run) === "virtual";
+}
+
+export function needsRealTime(run: Case): boolean {
+  return needs.get(run) === "real";
 }

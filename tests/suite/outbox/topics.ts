@@ -121,7 +121,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "unawaited fires": unawaitedCases,
   "firing outside a transaction": outsideCases,
   joining: joiningCases,
-  signals: each(inRealTime, signalCases),
+  signals: signalCases,
   publishing: publishingCases,
   "also as": alsoAsCases,
   "consumers seen": consumersSeenCases,

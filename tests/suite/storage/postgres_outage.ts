@@ -1,5 +1,3 @@
-// First, so that the modules that capture the clock get this one.
-import { recovers, StoppedClock, timingOut } from "../../support/manual_time.ts";
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
@@ -26,6 +24,7 @@ import { type FreshSchema, freshSchema, postgresUrls } from "../../support/datab
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { recovers, StoppedClock, timingOut } from "../../support/manual_time.ts";
 
 const { url } = postgresUrls().at(-1)!;
 

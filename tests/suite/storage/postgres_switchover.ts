@@ -19,13 +19,13 @@ import {
   runRelay,
   type Tx,
 } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { type PostgresServer, startPostgres, startStandby, switchOver } from "../../support/postgres_server.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Driver } from "./open_postgres.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 type Connect = (url: string) => Driver;
 
@@ -66,7 +66,7 @@ export function switchoverTests(setups: Readonly<Record<string, Connect>>, witho
         assert.ok((await checkOutbox(reader)).some(({ what }) => what.includes("the server is a standby")), name);
         await assert.rejects(deliverPending(reader), DatabaseUnreachable);
         assert.equal(
-          (await createHealthApp(reader, { timeout: { seconds: 20 } }).request("/readyz")).status,
+          (await patientHealthApp(reader).request("/readyz")).status,
           200,
           name,
         );
@@ -205,7 +205,7 @@ async function startApp(stack: AsyncDisposableStack, name: string, connect: Conn
   const [relay, consuming, firing] = [open(url), open(url), open(url)];
   const probes = Object.entries({ relay, consuming, firing }).map(([role, outbox]) => ({
     role,
-    app: createHealthApp(outbox),
+    app: patientHealthApp(outbox),
   }));
   await firing.storage.migrate();
   await query(url, `create table ${schema}.effects (source text, n int, attempt int)`);

@@ -1,5 +1,3 @@
-// First, so that the modules that capture the clock get this one.
-import { StoppedClock } from "../../../support/manual_time.ts";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Transaction, TransactionMode } from "@libsql/client";
@@ -8,6 +6,7 @@ import { DatabaseUnreachable } from "../../../../src/errors.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 
 /** Only timers release the lock, so a fire that blocked the event loop would time out instead. */
 async function fireBehind(holder: Transaction, storage: Storage): Promise<void> {

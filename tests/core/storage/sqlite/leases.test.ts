@@ -1,10 +1,9 @@
-// First, so that the modules that capture the clock get this one.
-import { StoppedClock } from "../../../support/manual_time.ts";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { StoppedClock } from "../../../support/manual_time.ts";
 
 /** Shorter than a transaction that extends every lease of the file. */
 const LEASE_MS = 900;

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { DatabaseUnreachable, deliverPending, pause, type Storage } from "../../../../mod.ts";
-import { createHealthApp } from "../../../../src/http/mod.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { dialectOf } from "../../storage/dialect.ts";
 import type { OpenDatabase } from "../../storage/harness.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
-import { aboutTime } from "../timing.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
@@ -75,7 +74,7 @@ export const rejectedOutcomeCases: Cases = {
     await given.fire(outbox, order());
     // With a single slot, the waiting receiver holds it.
     if (storage.capabilities.maxConcurrency > 1) await waitFor(() => mails === 2, { what: "the second mail" });
-    assert.equal((await createHealthApp(outbox).request("/readyz")).status, 503);
+    assert.equal((await patientHealthApp(outbox).request("/readyz")).status, 503);
   },
 
   "a delivery that waits for the end of an outage is released when the relay stops": async (given) => {
@@ -167,7 +166,7 @@ export const rejectedOutcomeCases: Cases = {
     assert.ok(ran.includes(1) && !ran.includes(3), `ran ${ran}`);
   },
 
-  "a relay that can record no outcome is unready and claims nothing until the repair": aboutTime(async (given) => {
+  "a relay that can record no outcome is unready and claims nothing until the repair": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
     const ran: number[] = [];
@@ -175,7 +174,7 @@ export const rejectedOutcomeCases: Cases = {
       storage: database.storage,
       settings: { poll: { milliseconds: 20 } },
     });
-    const http = createHealthApp(outbox);
+    const http = patientHealthApp(outbox);
     const isUnready = async () => /rejects the relay's statements/.test(await (await http.request("/readyz")).text());
     const refusals = () => given.logs.everything.split("until the database is repaired").length;
     await using relay = await given.relay(outbox);
@@ -196,5 +195,5 @@ export const rejectedOutcomeCases: Cases = {
     await given.fire(outbox, order(3));
     await waitFor(isUnready, { what: "the probe to fail" });
     assert.deepEqual(await relay.stop(), { succeeded: 2 });
-  }),
+  },
 };

@@ -8,6 +8,7 @@ import { type Cases, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 import { deliveryStateOf } from "../../../../src/delivery/state.ts";
 import { aboutTime } from "../timing.ts";
+import { backgroundWork } from "../../../support/relay.ts";
 
 const token = "correct-horse-battery";
 const none = { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0 };
@@ -42,7 +43,7 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["stock pending 0"]);
   },
 
-  "delivers due rows and returns counts and the backlog": aboutTime(async (given) => {
+  "delivers due rows and returns counts and the backlog": async (given) => {
     const outbox = given.outbox([onOrder("stock"), failing("mail"), failing("bill", { maxAttempts: 1 })]);
     await given.fire(outbox, order(1), order(2));
     const first = await delivered(outbox);
@@ -52,9 +53,9 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual(first.tooSlow, []);
     const nothing = await delivered(given.outbox([onOrder("stock")]));
     assert.deepEqual([nothing.counts, nothing.more, nothing.nextDueInSeconds], [none, false, null]);
-  }),
+  },
 
-  "also prunes, unless disabled": aboutTime(async (given) => {
+  "also prunes, unless disabled": async (given) => {
     const Consumed = event<null>("test.consumed", { retention: "succeeded" });
     const consume = receiver(Consumed, "consume", () => {});
     const keeping = given.outbox([consume], { settings: { prune: false } });
@@ -62,7 +63,7 @@ export const deliverRequestCases: Cases = {
     assert.deepEqual((await delivered(keeping)).upkeep, { pruned: 0 });
     assert.deepEqual((await delivered(given.outbox([consume]))).upkeep, { pruned: 1 });
     assert.deepEqual(await given.events(), []);
-  }),
+  },
 
   "concurrent requests run each delivery once": async (given) => {
     const ran: number[] = [];
@@ -90,7 +91,7 @@ export const deliverRequestCases: Cases = {
     ]);
     await given.fire(outbox, order());
     const { background } = coreOf(outbox, "look into it");
-    await Promise.all(background); // the first announcement
+    await backgroundWork(outbox); // the first announcement
     const answer = delivered(outbox);
     await waitFor(() => isRunning, { what: "the receiver" });
     let isQuiet = false;

@@ -6,7 +6,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
-import { aboutTime } from "../timing.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -28,7 +28,7 @@ export const metricsCases: Cases = {
         await fire(ctx, StockReserved({ orderId: 1 }));
       }),
     ], { events: [StockReserved] });
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     assert.equal((await scrape(app)).get('owed_events_fired_total{event="orders.placed"}'), 0);
     await given.fire(outbox, order(1), order(2));
     await outbox.transaction(async (tx) => {
@@ -49,7 +49,7 @@ export const metricsCases: Cases = {
       failing("later", {}, new NotYet(later({ hours: 1 }))),
       failing("limited", { giveUpAfter: { hours: 1 } }, new RetryAfter({ minutes: 1 }, { counts: false })),
     ]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await given.fire(outbox, order(1));
     await deliverPending(outbox);
     const seen = await scrape(app);
@@ -70,7 +70,7 @@ export const metricsCases: Cases = {
   "measures duration and lag in seconds": async (given) => {
     using stopped = new StoppedClock();
     const { outbox, clock } = clocked(given, [onOrder("slow", () => stopped.advance(60))]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await given.fire(outbox, order());
     clock.advance({ minutes: 2 });
     await deliverPending(outbox);
@@ -82,9 +82,9 @@ export const metricsCases: Cases = {
     assert.equal(seen.get('owed_delivery_lag_seconds_bucket{le="300",receiver="slow"}'), 1);
   },
 
-  "the backlog is shown by receiver, with 0 where nothing is owed": aboutTime(async (given) => {
+  "the backlog is shown by receiver, with 0 where nothing is owed": async (given) => {
     const { outbox, clock } = clocked(given, [onOrder("idle", () => {}), failing("mail", { maxAttempts: 1 })]);
-    const app = createHealthApp(outbox, { maxAge: { milliseconds: 1 } });
+    const app = patientHealthApp(outbox, { maxAge: { milliseconds: 1 } });
     const none = await scrape(app);
     for (const state of ["owed", "scheduled", "claimed", "lapsed", "dead", "orphaned"]) {
       assert.equal(none.get(`owed_deliveries_${state}{receiver="idle"}`), 0);
@@ -103,17 +103,17 @@ export const metricsCases: Cases = {
     assert.equal(sum("owed_deliveries_owed") + sum("owed_deliveries_dead"), 3);
     const ages = ["idle", "mail"].map((one) => seen.get(`owed_oldest_owed_age_seconds{receiver="${one}"}`)!);
     assert.equal(Math.max(...ages), 90);
-  }),
+  },
 
-  "unregistered receivers share one label": aboutTime(async (given) => {
+  "unregistered receivers share one label": async (given) => {
     const many = Array.from({ length: 5 }, (_, n) => onOrder(`gone.${n}`));
     const old = given.outbox(many);
     await given.fire(old, order());
-    const app = createHealthApp(given.outbox([onOrder("stock")]));
+    const app = patientHealthApp(given.outbox([onOrder("stock")]));
     const seen = await scrape(app);
     assert.equal(seen.get('owed_deliveries_owed{receiver="(unlisted)"}'), 5);
     assert.ok(![...seen.keys()].some((name) => name.includes("gone.")));
-  }),
+  },
 
   "counts a lost lease without an outcome": async (given) => {
     const outbox = given.outbox([
@@ -121,7 +121,7 @@ export const metricsCases: Cases = {
         await given.steal("stock");
       }),
     ]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await given.fire(outbox, order());
     await deliverPending(outbox, { limit: 1 });
     const seen = await scrape(app);
@@ -138,7 +138,7 @@ export const metricsCases: Cases = {
         return given.storage.health(...now);
       },
     });
-    const app = createHealthApp(given.outbox([onOrder("stock")], { storage }), { maxAge: { minutes: 1 } });
+    const app = patientHealthApp(given.outbox([onOrder("stock")], { storage }), { maxAge: { minutes: 1 } });
     await Promise.all([scrape(app), scrape(app), scrape(app)]);
     await scrape(app);
     assert.equal(asked, 1);
@@ -197,7 +197,7 @@ export const metricsCases: Cases = {
 
   "reports relay loops and the last database response": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     assert.equal((await scrape(app)).get("owed_relay_last_success_timestamp_seconds"), 0);
     await using _relay = await given.relay(outbox);
     await given.fire(outbox, order());
@@ -210,7 +210,7 @@ export const metricsCases: Cases = {
 
   "two apps for one outbox report the same values": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    const [one, other] = [createHealthApp(outbox), createHealthApp(outbox)];
+    const [one, other] = [patientHealthApp(outbox), patientHealthApp(outbox)];
     await given.fire(outbox, order());
     await deliverPending(outbox);
     const name = 'owed_deliveries_total{receiver="stock",outcome="succeeded"}';

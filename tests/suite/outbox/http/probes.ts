@@ -10,6 +10,7 @@ import { clocked } from "../clocked.ts";
 import { type Cases, rejection } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -32,13 +33,13 @@ export const probeCases: Cases = {
       get: (target, verb) =>
         verb === "claim" || verb === "name" ? Reflect.get(target, verb) : assert.fail(String(verb)),
     });
-    const app = createHealthApp(given.outbox([onOrder("stock")], { storage }));
+    const app = patientHealthApp(given.outbox([onOrder("stock")], { storage }));
     assert.deepEqual(await probe(app, "/livez"), [200, { status: "alive", loops: [] }]);
   },
 
   "/livez lists relay loops and still passes after a clean stop": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     const relay = await given.relay(outbox);
     assert.deepEqual(await probe(app, "/livez"), [200, { status: "alive", loops: ["deliver", "upkeep"] }]);
     await relay.stop();
@@ -54,7 +55,7 @@ export const probeCases: Cases = {
       },
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage, settings: { poll: { seconds: 30 } } });
-    const app = createHealthApp(outbox, { patience: { seconds: 20 } });
+    const app = patientHealthApp(outbox, { patience: { seconds: 20 } });
     await using _relay = await given.relay(outbox);
     await waitFor(() => clock.sleeps > 0, { what: "the relay to sleep" });
     clock.advance({ seconds: 15 });
@@ -70,7 +71,7 @@ export const probeCases: Cases = {
     const { clock, broken } = brokenClock((ms) => ms === 60_000); // the wait of the upkeep
     const settings = { orphanAfter: { minutes: 3 }, poll: { hours: 1 } };
     const outbox = buildOutbox({ storage: given.storage, receivers: [onOrder("stock")], settings }, clock);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await using _relay = await given.relay(outbox);
     await waitFor(async () => (await probe(app, "/livez"))[0] === 503, { what: "the upkeep to give up" });
     assert.deepEqual((await probe(app, "/livez"))[1], { status: "stalled", problems: ["loop upkeep gave up"] });
@@ -79,7 +80,7 @@ export const probeCases: Cases = {
     await waitFor(async () => (await given.row()).status === "succeeded", { what: "the delivery" });
   },
 
-  "a database outage fails /readyz but not /livez": aboutTime(async (given) => {
+  "a database outage fails /readyz but not /livez": async (given) => {
     let isDown = false;
     const down = () => Promise.reject(Object.assign(new Error("password=secret"), { code: "ECONNREFUSED" }));
     const storage = given.changed({
@@ -88,7 +89,7 @@ export const probeCases: Cases = {
     });
     const settings = { poll: { milliseconds: 10 } };
     const outbox = given.outbox([onOrder("stock")], { storage, settings });
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await using _relay = await given.relay(outbox);
     assert.deepEqual(await probe(app, "/readyz"), [200, { status: "ready" }]);
     assert.deepEqual(await probe(app, "/healthz"), [200, { status: "ready" }]);
@@ -98,7 +99,7 @@ export const probeCases: Cases = {
     assert.equal((await probe(app, "/livez"))[0], 200);
     isDown = false;
     assert.equal((await probe(app, "/readyz"))[0], 200);
-  }),
+  },
 
   "after a newer migration, running processes stay ready and older relays cannot start": async (given) => {
     let isNewer: boolean | undefined;
@@ -107,7 +108,7 @@ export const probeCases: Cases = {
         ? given.storage.pendingMigrations()
         : Promise.reject(new MigrationsDiffer("it has migration 3", isNewer));
     const outbox = given.outbox([onOrder("stock")], { storage: given.changed({ pendingMigrations }) });
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await using _relay = await given.relay(outbox);
     isNewer = true;
     assert.deepEqual(await probe(app, "/readyz"), [200, { status: "ready" }]);
@@ -137,7 +138,7 @@ export const probeCases: Cases = {
     assert.equal((await probe(app, "/readyz"))[0], 200);
   },
 
-  "missing privileges make a relay unready but not a process that only fires": aboutTime(async (given) => {
+  "missing privileges make a relay unready but not a process that only fires": async (given) => {
     const missing: MissingRight[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
     let asked = 0;
     let lacks = true;
@@ -149,7 +150,7 @@ export const probeCases: Cases = {
       },
     });
     const outbox = given.outbox([onOrder("stock")], { storage: given.changed({ operations }) });
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     assert.deepEqual([(await probe(app, "/readyz"))[0], asked], [200, 0]);
     await using _relay = await given.relay(outbox);
     const problem = "this process may not update deliveries";
@@ -163,13 +164,13 @@ export const probeCases: Cases = {
     ]);
     const token = "correct-horse-battery";
     const headers = { authorization: `Bearer ${token}` };
-    const visit = () => createHealthApp(outbox, { token }).request("/deliver", { method: "POST", headers });
+    const visit = () => patientHealthApp(outbox, { token }).request("/deliver", { method: "POST", headers });
     assert.equal((await visit()).status, 503);
     lacks = false;
     assert.equal((await visit()).status, 200);
-    assert.equal((await probe(createHealthApp(outbox), "/readyz"))[0], 200);
+    assert.equal((await probe(patientHealthApp(outbox), "/readyz"))[0], 200);
     assert.ok(given.logs.lines("info", "relay").includes("the privileges that a relay needs have been restored"));
-  }),
+  },
 
   "/readyz returns 503 while draining": async (given) => {
     const gate = Promise.withResolvers<void>();
@@ -180,7 +181,7 @@ export const probeCases: Cases = {
         await gate.promise;
       }),
     ]);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     await given.fire(outbox, order());
     const relay = await given.relay(outbox);
     await waitFor(() => isRunning, { what: "the receiver" });
@@ -192,14 +193,14 @@ export const probeCases: Cases = {
     await stopped;
     assert.equal((await probe(app, "/readyz"))[0], 200);
     const stop = AbortSignal.abort();
-    const own = createHealthApp(outbox, { signal: stop });
+    const own = patientHealthApp(outbox, { signal: stop });
     assert.deepEqual(await probe(own, "/readyz"), [503, { status: "draining" }]);
   },
 
   "a crashed relay fails the probe until another starts": async (given) => {
     const { clock, broken } = brokenClock(() => true);
     const outbox = buildOutbox({ storage: given.storage, receivers: [onOrder("stock")] }, clock);
-    const app = createHealthApp(outbox);
+    const app = patientHealthApp(outbox);
     assert.equal((await rejection(runRelay(outbox))).message, "a defect");
     assert.equal((await probe(app, "/livez"))[0], 503);
     broken.now = false;

@@ -11,14 +11,13 @@ import {
   showEvent,
   unblockKey,
 } from "../../../../mod.ts";
-import { createHealthApp } from "../../../../src/http/mod.ts";
 import { outboxStatus } from "../../../../src/operations/monitor/status.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases } from "../given.ts";
 import { scrape } from "../http/metrics.ts";
 import { failing, onOrder, order } from "../samples.ts";
-import { aboutTime } from "../timing.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 
 const nothing = () => {};
 
@@ -107,7 +106,7 @@ export const waitingCases: Cases = {
     }
   },
 
-  "status, check and metrics report pauses and failures": aboutTime(async (given) => {
+  "status, check and metrics report pauses and failures": async (given) => {
     const receivers = [onOrder("mail"), failing("broken"), failing("lost", { maxAttempts: 1 })];
     const { outbox, clock } = clocked(given, receivers, { settings: { wake: "poll" } });
     await given.fire(outbox, order(1), order(2));
@@ -120,7 +119,7 @@ export const waitingCases: Cases = {
       "mail 0 true",
       "lost 0 false",
     ]);
-    const metrics = await scrape(createHealthApp(outbox));
+    const metrics = await scrape(patientHealthApp(outbox));
     assert.deepEqual(["mail", "lost"].map((key) => metrics.get(`owed_paused{receiver="${key}"}`)), [1, 0]);
     const findings = async () =>
       (await checkOutbox(outbox)).filter(({ id }) => id.startsWith("W")).map(({ level, what }) => `${level} ${what}`);
@@ -128,5 +127,5 @@ export const waitingCases: Cases = {
     assert.deepEqual(await findings(), ['info receiver "mail" is paused until resumed', dead]);
     await resume(outbox, { receiver: "mail" });
     assert.deepEqual(await findings(), [dead]);
-  }),
+  },
 };

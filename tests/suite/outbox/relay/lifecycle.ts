@@ -13,22 +13,21 @@ const VERBS = ["claim", "settle", "renew", "nextDue", "strangers", "announce", "
 
 /** Relay startup, shutdown and error recovery. */
 export const lifecycleCases: Cases = {
-  "deleting a claimed event does not affect the rest of the claim": aboutTime(async (
+  "deleting a claimed event does not affect the rest of the claim": async (
     given,
   ) => {
     const ran: number[] = [];
-    const deleted = Promise.withResolvers<void>();
+    const [started, deleted] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const outbox = given.outbox([
       onOrder("stock", async ({ orderId }) => {
+        started.resolve();
         if (orderId === 1) await deleted.promise;
         ran.push(orderId);
       }),
     ]);
     const [, second] = await given.fire(outbox, ...upTo(3).map(order));
     const relay = await given.relay(outbox, { concurrency: 1 });
-    await waitFor(async () => (await given.outcomes()).every((one) => one === "stock claimed 0"), {
-      what: "the whole batch to be claimed",
-    });
+    await started.promise;
     for (const [table, column] of [["deliveries", "event_id"], ["events", "id"]] as const) {
       await given.database.query(`delete from ${given.database.table(table)} where ${column} = '${second}'`);
     }
@@ -38,29 +37,23 @@ export const lifecycleCases: Cases = {
     await waitFor(() => ran.includes(4), { what: "what is fired afterwards" });
     await relay.stop();
     assert.deepEqual(await given.outcomes(), Array(3).fill("stock succeeded 1"));
-  }),
+  },
 
-  "releasing does not affect a row that another worker now holds": aboutTime(async (given) => {
-    const gate = Promise.withResolvers<void>();
-    const outbox = given.outbox([onOrder("stock", () => gate.promise)]);
+  "releasing does not affect a row that another worker now holds": async (given) => {
+    const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const outbox = given.outbox([onOrder("stock", () => {
+      started.resolve();
+      return gate.promise;
+    })]);
     await given.fire(outbox, ...upTo(3).map(order));
     const relay = await given.relay(outbox, { concurrency: 1 });
-    await waitFor(async () => (await given.outcomes()).filter((one) => one.includes("claimed")).length === 3, {
-      what: "the claim",
-    });
-    const stolen = await given.storage.claim({
-      worker: "thief",
-      receivers: [{ key: "stock", leaseMs: 3_600_000 }],
-      limit: 3,
-      now: BigInt(Date.now() + 600_000) * 1000n,
-    });
-    const mine = stolen.map(({ fence }) => fence.id);
-    assert.equal(mine.length, 3);
+    await started.promise;
+    for (const _ of upTo(3)) await given.steal("stock");
     const stopped = relay.stop();
     gate.resolve();
     await stopped;
     for (const row of await given.rows()) assert.deepEqual([row.status, row.claimedBy], ["claimed", "thief"]);
-  }),
+  },
 
   "hung receivers' rows are released uncounted when the grace period ends": async (
     given,
@@ -210,6 +203,8 @@ export const lifecycleCases: Cases = {
     await using _relay = await given.relay(outbox);
     await given.fire(outbox, ...upTo(5).map(order));
     await waitFor(() => ran.length === 5, { what: "deliveries before the outage" });
+    using outage = new DisposableStack();
+    outage.defer(() => void (down = false));
     down = true;
     await given.fire(given.outbox([onOrder("stock")]), ...upTo(5).map((n) => order(n + 5)));
     const told = () =>
@@ -219,7 +214,7 @@ export const lifecycleCases: Cases = {
     const waits = () => told().filter((line) => line.includes("could not claim")).length;
     await waitFor(() => waits() >= 5, { what: "several failed claims" });
     assert.equal(told().filter((line) => line.startsWith("warning could not claim")).length, 1, told().join("\n"));
-    down = false;
+    outage.dispose();
     await waitFor(() => ran.length === 10, { what: "the rest" });
     await waitFor(async () => (await given.outcomes()).every((one) => one === "stock succeeded 1"), {
       what: "records",

@@ -478,8 +478,9 @@ export const relayCases: Cases = {
       nextDue: () => Promise.resolve(0),
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage, settings: { poll: { seconds: 1 } } });
-    await using _relay = await given.relay(outbox);
-    await waitFor(() => looks === 1 && clock.sleeps === 2, { what: "both its loops to sleep" });
+    await using relay = await given.relay(outbox);
+    await relay.idle();
+    assert.equal(looks, 1);
     for (const milliseconds of [10, 20, 40, 80, 160, 320, 640, 1000, 1000]) {
       const before = looks;
       clock.advance({ milliseconds: milliseconds - 1 });

@@ -17,10 +17,10 @@ import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { explainWaiting } from "../../../../src/operations/inspect/waiting.ts";
 import { ClaimLoop } from "../../../../src/relay/claim_loop.ts";
 import { resolveRunRelayOptions } from "../../../../src/relay/options.ts";
-import { createHealthApp } from "../../../../src/http/mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 
 const Keyed = event<{ orderId: number }>("keyed", { key: ({ orderId }) => String(orderId) });
 const onOrder = (key: string, handler: () => unknown = nothing, options: ReceiverOptions = {}) =>
@@ -91,7 +91,7 @@ export const stallCases: Cases = {
       await heartbeat.beat();
       const [worker] = (await listWorkers(outbox))!;
       assert.deepEqual([worker!.busySlots, worker!.publishing], [0, 40]);
-      const metrics = await createHealthApp(outbox).fetch(new Request("http://localhost/metrics"));
+      const metrics = await patientHealthApp(outbox).fetch(new Request("http://localhost/metrics"));
       assert.match(await metrics.text(), /owed_deliveries_claimed\{receiver="out"\} 40/);
     } finally {
       confirmed.resolve();
@@ -102,7 +102,7 @@ export const stallCases: Cases = {
   "a stall shows in the log, the metric and check until a delivery starts": async (given) => {
     await using relay = await manualRelay(given, onOrder("mail"));
     const metrics = async () =>
-      await (await createHealthApp(relay.outbox).fetch(new Request("http://localhost/metrics"))).text();
+      await (await patientHealthApp(relay.outbox).fetch(new Request("http://localhost/metrics"))).text();
     await relay.beat(2);
     assert.equal(await relay.check(), "");
     await relay.beat(2);
