@@ -1,4 +1,4 @@
-/** Checks which examples exist. tests/install/examples.test.ts compiles and runs them. */
+/** Checks which examples exist. tests/install/examples.slow.test.ts compiles and runs them. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sourceFiles } from "../../support/source_files.ts";

@@ -1,6 +1,6 @@
 /**
  * Fires events `from` to `to`, one per transaction. Every fifth transaction rolls back without using a number. It has
- * no timers or listeners, so it exits unaided. Started by fleet.test.ts.
+ * no timers or listeners, so it exits unaided. Started by fleet.slow.test.ts.
  */
 import { argv } from "node:process";
 import { fire } from "../../../mod.ts";

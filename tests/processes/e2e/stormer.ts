@@ -1,5 +1,5 @@
 /**
- * Runs a relay, and fires a range of events for each line `FROM TO` of its input. Started by storming.test.ts.
+ * Runs a relay, and fires a range of events for each line `FROM TO` of its input. Started by storming.slow.test.ts.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";

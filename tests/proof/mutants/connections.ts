@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const SLOTS = "tests/core/delivery/executor/transaction_slots.test.ts";
-const POOLS = "tests/postgres/storage/pools.test.ts";
+const POOLS = "tests/postgres/storage/pools.slow.test.ts";
 
 /** Mutants of the code that shares connections. */
 export const connectionMutants: readonly Mutant[] = [
@@ -15,7 +15,7 @@ export const connectionMutants: readonly Mutant[] = [
     ["Connections: a slot is released once", "if (isReleased) return;", "", "keeps its capacity"],
     ["Connections: receivers wait outside the write queue", "singleWriter ? 1 : Infinity", "Infinity", "on libSQL"],
   ]),
-  ...mutantsOf("src/storage/shared/pool_identity.ts", "tests/postgres/storage/shared_pool.test.ts", [
+  ...mutantsOf("src/storage/shared/pool_identity.ts", "tests/postgres/storage/shared_pool.slow.test.ts", [
     ["Connections: the budget belongs to the pool", "pools.get(storage.capabilities) ?? ", "", "share a pool"],
   ]),
   ...mutantsOf("src/delivery/executor/attempt_timeouts.ts", SLOTS, [

@@ -1,6 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const POSTGRES = "tests/postgres/outbox/pg.test.ts";
+const POSTGRES = "tests/postgres/outbox/pg.slow.test.ts";
 const SQLITE = "tests/core/outbox/virtual_time.test.ts";
 const RACE = "loses the race for a limit";
 const LAPSED = "keeps its global slot";

@@ -1,6 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const FAULTS = "tests/mysql/proof/faults.test.ts";
+const FAULTS = "tests/mysql/proof/faults.slow.test.ts";
 
 /** Safeguards that matter only if a process dies, a connection is lost or a server is demoted. */
 export const mysqlFaultMutants: readonly Mutant[] = [
@@ -16,7 +16,7 @@ export const mysqlFaultMutants: readonly Mutant[] = [
       "if (isReadOnly(error)) this.#evict(",
       "if (false) this.#evict(",
       "follow a switchover",
-      "tests/mysql/storage/switchover.test.ts",
+      "tests/mysql/storage/switchover.slow.test.ts",
     ],
   ]),
   ...mutantsOf("src/storage/mysql/connection/managed_transaction.ts", FAULTS, [

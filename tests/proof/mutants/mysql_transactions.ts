@@ -1,9 +1,9 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const RACES = "tests/mysql/proof/races.test.ts";
-const FENCES = "tests/mysql/proof/fences.test.ts";
+const RACES = "tests/mysql/proof/races.slow.test.ts";
+const FENCES = "tests/mysql/proof/fences.slow.test.ts";
 const SUITE = "tests/mysql/storage/conformance.test.ts";
-const POOLED = "tests/mysql/storage/pooled_state.test.ts";
+const POOLED = "tests/mysql/storage/pooled_state.slow.test.ts";
 const TRANSACTIONS = "tests/mysql/storage/transactions.test.ts";
 
 /** What keeps an event or acknowledgement from committing without its change on MySQL. */

@@ -7,7 +7,7 @@ const CLAIMED = "rows claimed before a pause";
 
 /** The checks that enforce pauses. */
 export const pauseMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/postgres/outbox/pg.test.ts", [
+  ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/postgres/outbox/pg.slow.test.ts", [
     ["Postgres: a pause's write checks the version", "where p.version = $3::text::bigint", "", RACE],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/relay.ts", SQLITE, [

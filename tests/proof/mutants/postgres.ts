@@ -3,8 +3,8 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const STATEMENTS = "src/storage/postgres/statements";
 const SUITE = "tests/postgres/storage/pg_conformance.test.ts";
 const EVENT_LOCKS = "tests/postgres/storage/event_locks.test.ts";
-const OUTBOX = "tests/postgres/outbox/pg.test.ts";
-const CONSUMING = "tests/postgres/consuming/pg.test.ts";
+const OUTBOX = "tests/postgres/outbox/pg.slow.test.ts";
+const CONSUMING = "tests/postgres/consuming/pg.slow.test.ts";
 const ONCE = "is processed once";
 /** A title pattern for a storage method's cases on one driver. */
 const cases = (methods: string) => `with pg ${methods} `;
@@ -360,7 +360,7 @@ export const postgresMutants: readonly Mutant[] = [
       'as n from l where ${isPrunable(arm, "l.id", 3)})',
       "as n from l where ${isOver[arm](\"l.id\")} and $3::text is distinct from '')",
       "rechecks for a blocked key",
-      "tests/postgres/storage/pruning.test.ts",
+      "tests/postgres/storage/pruning.slow.test.ts",
     ],
     [
       "Postgres: pruning rechecks its candidates before deleting",
@@ -504,7 +504,7 @@ export const postgresMutants: readonly Mutant[] = [
       ],
     ],
   ),
-  ...mutantsOf("src/storage/postgres/sequences.ts", "tests/postgres/storage/sequences.test.ts", [
+  ...mutantsOf("src/storage/postgres/sequences.ts", "tests/postgres/storage/sequences.slow.test.ts", [
     ["Postgres: a sequence's repair excludes inserts", "in exclusive mode", "in access share mode", "waits for a fire"],
   ]),
 ];

@@ -2,7 +2,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const FORMS = "tests/core/dashboard/libsql.test.ts";
 /** Only a database with concurrent writers can commit a lower id later. */
-const ON_POSTGRES = "tests/postgres/dashboard.test.ts";
+const ON_POSTGRES = "tests/postgres/dashboard.slow.test.ts";
 const REPLAYED = "fired or replayed after the preview";
 
 /** The checks that keep a confirmed action to its preview. */

@@ -1,6 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const TEST = "tests/proof/progress.test.ts";
+const TEST = "tests/proof/progress.slow.test.ts";
 const UNIT_TEST = "tests/core/delivery/admission/policy.test.ts";
 
 /** The admission rules that keep due deliveries moving. */

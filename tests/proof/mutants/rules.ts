@@ -56,7 +56,7 @@ export const ruleMutants: readonly Mutant[] = [
       "settle",
     ],
   ]),
-  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/postgres/outbox/pg.test.ts", [
+  ...mutantsOf("src/delivery/executor/receiver_transaction.ts", "tests/postgres/outbox/pg.slow.test.ts", [
     [
       "an ordered receiver's own transaction cannot claim its key",
       "const writesSuccessFirst = !receiver?.policy.ordered &&",
@@ -330,7 +330,7 @@ export const ruleMutants: readonly Mutant[] = [
       "with pg migrate ",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/append.ts", "tests/postgres/storage/pruning.test.ts", [
+  ...mutantsOf("src/storage/postgres/append.ts", "tests/postgres/storage/pruning.slow.test.ts", [
     [
       "Postgres: a fire is retried if its dedupe key is freed",
       "if (neither.size === 0) return",

@@ -1,6 +1,6 @@
 /**
  * A storage in memory, with only what firing, relays, eager delivery and pausing need. It answers as SQLite does, which
- * progress.test.ts checks by comparing timelines. It has no rollback, row locks, dead rows or payload limit.
+ * progress.slow.test.ts checks by comparing timelines. It has no rollback, row locks, dead rows or payload limit.
  */
 import type { StorageHeartbeats } from "../../../src/storage/heartbeats.ts";
 import type { LimitRecord, StorageLimits } from "../../../src/storage/limits.ts";
