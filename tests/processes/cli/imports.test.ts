@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { thisRuntime } from "../../support/processes.ts";
 import { type Ended, relay } from "../../support/cli/command.ts";
 
 // Inside the repository, so that the modules find their dependencies.
 const folder = mkdtempSync(fileURLToPath(new URL("../../.examples-", import.meta.url)));
-after(() => rmSync(folder, { recursive: true }));
 
 for (const path of ["db.ts", "db/index.ts", "mail/index.ts", "typed.ts", "both.js", "both.ts", "late.ts"]) {
   mkdirSync(dirname(join(folder, path)), { recursive: true });
@@ -22,37 +21,44 @@ function run(source: string): Promise<Ended> {
   return relay(["migrate", path]);
 }
 
-it("loads relative imports as a bundler does, or names Deno's flag", async () => {
-  const { code, stdout, stderr } = await run(`
+describe("the application's imports", () => {
+  // In a group, because Deno does not run a top-level `after` in a file with a skipped test.
+  after(() => rmSync(folder, { recursive: true }));
+
+  it("loads relative imports as a bundler does, or names Deno's flag", async () => {
+    const { code, stdout, stderr } = await run(`
     import a from "./db"; import b from "./db/"; import c from "./mail"; import d from "./typed.js";
     import e from "./both.js";
     receivers = async () => (console.log(a, b, c, d, e, (await import("./late")).default), []);`);
-  if (thisRuntime === "deno") return assert.match(stderr, /--sloppy-imports/);
-  assert.equal(code, 0, stderr);
-  assert.match(stdout, /^db\.ts db\/index\.ts mail\/index\.ts typed\.ts both\.js late\.ts$/m);
-});
+    if (thisRuntime === "deno") return assert.match(stderr, /--sloppy-imports/);
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^db\.ts db\/index\.ts mail\/index\.ts typed\.ts both\.js late\.ts$/m);
+  });
 
-it("names the remedy for a path alias", async () => {
-  const remedy = { node: /path aliases.*npx bun run --bun owed/, deno: /"imports": \{ "@\/"/, bun: /@\/lib/ };
-  assert.match((await run(`import "@/lib/db";`)).stderr, remedy[thisRuntime]);
-});
+  it("names the remedy for a path alias", async () => {
+    const remedy = { node: /path aliases.*npx bun run --bun owed/, deno: /"imports": \{ "@\/"/, bun: /@\/lib/ };
+    assert.match((await run(`import "@/lib/db";`)).stderr, remedy[thisRuntime]);
+  });
 
-it("names the remedy for a decorator", { skip: thisRuntime !== "node" }, async () => {
-  assert.match((await run(`@((it) => it) class Shop {}`)).stderr, /decorators.*compiled JavaScript/);
-});
+  it("names the remedy for a decorator", { skip: thisRuntime !== "node" }, async () => {
+    assert.match((await run(`@((it) => it) class Shop {}`)).stderr, /decorators.*compiled JavaScript/);
+  });
 
-it("names the remedy for a CommonJS project", { skip: thisRuntime !== "node" }, async () => {
-  mkdirSync(join(folder, "commonjs"));
-  writeFileSync(join(folder, "commonjs/package.json"), '{ "type": "commonjs" }');
-  for (const [name, source] of [["imports.ts", 'import "node:fs";'], ["exports.ts", "export const a = 1;"]] as const) {
-    const path = join(folder, "commonjs", name);
-    writeFileSync(path, source);
-    assert.match((await relay(["migrate", path])).stderr, /does not load; set "type": "module" in package\.json/);
-  }
-});
+  it("names the remedy for a CommonJS project", { skip: thisRuntime !== "node" }, async () => {
+    mkdirSync(join(folder, "commonjs"));
+    writeFileSync(join(folder, "commonjs/package.json"), '{ "type": "commonjs" }');
+    for (
+      const [name, source] of [["imports.ts", 'import "node:fs";'], ["exports.ts", "export const a = 1;"]] as const
+    ) {
+      const path = join(folder, "commonjs", name);
+      writeFileSync(path, source);
+      assert.match((await relay(["migrate", path])).stderr, /does not load; set "type": "module" in package\.json/);
+    }
+  });
 
-it("reports a missing file as it was written, without advice", async () => {
-  const { code, stderr } = await run(`import "./nowhere";`);
-  assert.equal(code, 1);
-  assert.match(stderr, /its module does not load \(.*\/nowhere['"]/);
+  it("reports a missing file as it was written, without advice", async () => {
+    const { code, stderr } = await run(`import "./nowhere";`);
+    assert.equal(code, 1);
+    assert.match(stderr, /its module does not load \(.*\/nowhere['"]/);
+  });
 });

@@ -482,7 +482,7 @@ export const relayCases: Cases = {
     await relay.idle();
     assert.equal(looks, 1);
     for (const milliseconds of [10, 20, 40, 80, 160, 320, 640, 1000, 1000]) {
-      const before = looks;
+      const before: number = looks;
       clock.advance({ milliseconds: milliseconds - 1 });
       await turn();
       assert.equal(looks, before, `before ${milliseconds} ms`);
