@@ -53,6 +53,11 @@ export const sharedTimers: Timers = {
   clearTimeout: cancelTimer,
 };
 
+/** Sets the native timer again, after a test has moved the clock or replaced `nativeTimers`. */
+export function rearmSharedTimer(): void {
+  if (timer !== undefined) fireAt(firesAt);
+}
+
 function fireAt(time: number): void {
   if (timer !== undefined) nativeTimers.clearTimeout(timer);
   firesAt = time;

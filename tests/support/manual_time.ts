@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { MIGRATION_DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
-import { startTimer } from "../../src/util/shared_timer.ts";
+import { rearmSharedTimer } from "../../src/util/shared_timer.ts";
 import { followSource, moveClock } from "./monotonic_clock.ts";
 import { takeTime, turn, waitFor } from "./wait_for.ts";
 
@@ -83,8 +83,7 @@ export async function timingOut<R>(work: Promise<R>, everyMs = 20): Promise<R> {
   const ended = work.then(() => true, () => true);
   while (!await Promise.race([ended, takeTime(everyMs)])) {
     moveClock(MIGRATION_DEADLINE_MS);
-    // Makes the shared timer read the clock again.
-    startTimer(-Infinity, () => {});
+    rearmSharedTimer();
   }
   return await work;
 }

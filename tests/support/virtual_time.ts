@@ -11,7 +11,7 @@ import { it } from "node:test";
 import { clearTimeout as clearRealTimeout } from "node:timers";
 import FakeTimers from "@sinonjs/fake-timers";
 import { realTimers } from "../../src/util/clock.ts";
-import { cancelTimer, nativeTimers, startTimer } from "../../src/util/shared_timer.ts";
+import { nativeTimers, rearmSharedTimer } from "../../src/util/shared_timer.ts";
 import { followSource } from "./monotonic_clock.ts";
 import { turn, waitLimit, withinHangLimit } from "./wait_for.ts";
 
@@ -163,11 +163,6 @@ export function followVirtualTime(database: DatabaseSync): DatabaseSync {
     return reading ??= Date.now() / 1000;
   });
   return database;
-}
-
-/** Moves the library's shared timer to the timers that are now installed. */
-function rearmSharedTimer(): void {
-  cancelTimer(startTimer(-Infinity, () => {}));
 }
 
 function timeoutSignal(ms: number): AbortSignal {
