@@ -86,6 +86,24 @@ describe("Bun.sql transactions", () => {
     assert.deepEqual(await shop.counts(), { orders: 0, events: 0 });
   });
 
+  it("reject when the event's insert fails, even if Bun does not report the rollback", async () => {
+    await using shop = await openShop();
+    const reserve = shop.sql.reserve.bind(shop.sql);
+    shop.sql.reserve = async () => {
+      const connection = await reserve();
+      const begin = connection.begin.bind(connection);
+      return Object.assign(connection, {
+        begin: (options: string, work: Write) =>
+          begin(options, work).catch((error) => {
+            if (error.code !== "ERR_POSTGRES_COMMIT_ROLLED_BACK") throw error;
+          }),
+      });
+    };
+    await shop.sql.unsafe("alter table events add check (name <> 'orders.placed')");
+    await assert.rejects(shop.place((sql) => sql.unsafe(INSERT)), /check constraint/);
+    assert.deepEqual(await shop.counts(), { orders: 0, events: 0 });
+  });
+
   it("that were joined refuse a ROLLBACK sent through unsafe()", async () => {
     await using shop = await openShop();
     const joining = shop.outbox.joining((join) =>

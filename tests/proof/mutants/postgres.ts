@@ -51,7 +51,8 @@ export const postgresMutants: readonly Mutant[] = [
       "Postgres: a transaction waits for all its statements",
       "    await tracker.awaitDeferred();\n",
       "",
-      "rolls back everything",
+      "does not report the rollback",
+      "tests/postgres/storage/bun_sql.bun.test.ts",
     ],
     [
       "Postgres: a transaction never commits without an unawaited write",
