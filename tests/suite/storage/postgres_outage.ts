@@ -231,6 +231,12 @@ export function outageSuite(driver: Driver): void {
     await using given = await Given.migrated(driver, 500);
     // Deadlines and the log's throttle follow this clock, which slows down with the machine.
     using clock = new StoppedClock();
+    await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
+    const outbox = given.outbox([], recovering);
+    const ready = Promise.withResolvers<void>();
+    const relay = runRelay(outbox, { signal: given.stop.signal, concurrency: 8, onReady: ready.resolve });
+    // An outage or a timeout during startup ends a relay, so the clock and the faults start once it is ready.
+    await Promise.race([ready.promise, relay]);
     let nowMs = 0;
     const loggedAt: number[] = [];
     const noteLogs = () => {
@@ -242,10 +248,6 @@ export function outageSuite(driver: Driver): void {
       nowMs += 20;
     }, 20);
     using _ = { [Symbol.dispose]: () => clearInterval(ticker) };
-    await given.place.sql.unsafe(`create table ${given.table("effects")} (n int)`);
-    const ran: string[] = [];
-    const outbox = given.outbox(ran, recovering);
-    const relay = runRelay(outbox, { signal: given.stop.signal, concurrency: 8 });
     // Fired past the proxy, so that it is known what has committed.
     const direct = new PostgresStorage(
       new Connections<unknown>(factories[driver](url, "past the proxy") as never, null, null),
