@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 import { Redis, type RedisOptions } from "ioredis";
-import { BrokerUnavailable, PermanentFailure } from "../../../mod.ts";
+import { BrokerUnavailable, type Duration, PermanentFailure } from "../../../mod.ts";
 import { redisBroker, type RedisClient, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -13,6 +13,14 @@ import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, crashSuite, message, send, worker } from "../suite.ts";
 
 const url = brokerUrl("REDIS_URL");
+const GROUP = "search.order.placed";
+const BACKDATED_MS = 2 * 3_600_000;
+
+interface PendingMessage {
+  readonly id: string;
+  readonly owner: string;
+  readonly idleMs: number;
+}
 
 class Fixture implements BrokerFixture {
   readonly prefix = `facts-${crypto.randomUUID()}:`;
@@ -21,6 +29,7 @@ class Fixture implements BrokerFixture {
   readonly #url: string;
   readonly #options: RedisOptions;
   readonly #open: Redis[] = [];
+  #minIdle: Duration = { hours: 1 };
 
   constructor(address = url, options: RedisOptions = {}) {
     this.#options = options;
@@ -36,22 +45,29 @@ class Fixture implements BrokerFixture {
     return client;
   }
 
-  subscription(minIdle = { seconds: 1 }) {
-    return Promise.resolve(redisSubscription(() => this.connect(), { prefix: this.prefix, minIdle }));
+  subscription() {
+    return Promise.resolve(redisSubscription(() => this.connect(), { prefix: this.prefix, minIdle: this.#minIdle }));
+  }
+
+  /** Lets later workers take over idle messages. The test must accept duplicates, since a stall can be this long. */
+  reclaimingAfter(minIdle: Duration): this {
+    this.#minIdle = minIdle;
+    return this;
   }
 
   get stream(): string {
     return `${this.prefix}order.placed`;
   }
 
-  /** What the group of this consumer has taken and not acknowledged. */
-  async pending(consumer = "search"): Promise<number> {
-    return ((await this.client.xpending(this.stream, `${consumer}.order.placed`)) as [number])[0];
+  /** What the group has taken and not acknowledged, in stream order. */
+  async pending(): Promise<PendingMessage[]> {
+    const rows = await this.client.xpending(this.stream, GROUP, "-", "+", 100) as [string, string, number][];
+    return rows.map(([id, owner, idleMs]) => ({ id, owner, idleMs }));
   }
 
-  /** The number of scans for abandoned messages. */
-  async looks(): Promise<number> {
-    return Number(/cmdstat_xautoclaim:calls=(\d+)/.exec(await this.client.info("commandstats"))?.[1] ?? 0);
+  /** Makes a message seem to have been idle for hours. */
+  async backdate({ id, owner }: PendingMessage): Promise<void> {
+    await this.client.xclaim(this.stream, GROUP, owner, 0, id, "IDLE", BACKDATED_MS, "JUSTID");
   }
 
   async [Symbol.asyncDispose]() {
@@ -217,36 +233,45 @@ describe("Redis topics", () => {
     assert.deepEqual(one.taken.map(({ id, headers }) => [id, headers]), [[null, {}], [null, {}]]);
   });
 
-  it("reclaims messages from a dead worker but never from a slow one", async () => {
+  it("reclaims an idle message from a dead worker, but not a recent one", async () => {
     await using place = new Fixture();
-    await using _made = await worker(place, "search", { receive: () => assert.fail("there is nothing yet") });
-    await _made.stop();
-    await send(place.broker, message("dead"));
-    const group = "search.order.placed";
-    await place.client.xreadgroup("GROUP", group, "a dead worker", "STREAMS", place.stream, ">");
-    const gate = Promise.withResolvers<void>();
-    let begun = 0;
-    const receive = async () => {
-      begun++;
-      await gate.promise;
+    await (await worker(place, "search")).stop();
+    await send(place.broker, message("recent"), message("idle"));
+    await place.client.xreadgroup("GROUP", GROUP, "a dead worker", "STREAMS", place.stream, ">");
+    const [, idle] = await place.pending();
+    await place.backdate(idle!);
+    await using one = await worker(place, "search");
+    await waitFor(() => one.taken.length > 0, { what: "the idle message" });
+    await one.stop();
+    assert.deepEqual(one.bodies, ["idle"]);
+    assert.deepEqual((await place.pending()).map(({ owner }) => owner), ["a dead worker"]);
+  });
+
+  it("keeps resetting the idle time of a message while a slow worker handles it", async () => {
+    await using place = new Fixture();
+    // The worker renews three times a second. Its scans find nothing, or they would reset the idle time too.
+    const connect = () => {
+      const client = place.connect();
+      const call: RedisClient["call"] = (command, ...args) =>
+        command === "XAUTOCLAIM" ? Promise.resolve(["0-0", [], []]) : client.call(command, ...args);
+      return { call, disconnect: () => client.disconnect() };
     };
-    // Long enough for a machine that is busy.
-    const patient = { subscription: () => place.subscription({ seconds: 3 }) };
-    await using slow = await worker(patient, "search", { receive });
-    await waitFor(() => begun === 1, { what: "the dead one's message" });
-    await using other = await worker(patient, "search", { receive });
-    await send(place.broker, message("new"));
-    await waitFor(() => begun === 2, { what: "the new message" });
-    // Both messages are held past the takeover time, while an idle worker keeps scanning.
-    await using _idle = await worker(patient, "search", { receive });
-    // Release before the workers stop, even if the test fails.
+    const renewing = redisSubscription(connect, { prefix: place.prefix, minIdle: { seconds: 1 } });
+    const [begun, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    await using _slow = await worker({ subscription: () => Promise.resolve(renewing) }, "search", {
+      receive: () => (begun.resolve(), gate.promise),
+    });
+    // Release before the worker stops, even if the test fails.
     using _released = { [Symbol.dispose]: gate.resolve };
-    const looked = await place.looks();
-    await waitFor(async () => await place.looks() >= looked + 5, { what: "looks for more than three seconds" });
-    assert.equal(begun, 2);
+    await send(place.broker, message("slow"));
+    await begun.promise;
+    const [held] = await place.pending();
+    for (let times = 0; times < 3; times++) {
+      await place.backdate(held!);
+      await waitFor(async () => (await place.pending())[0]!.idleMs < BACKDATED_MS, { what: "a renewal" });
+    }
     gate.resolve();
-    await waitFor(() => slow.taken.length + other.taken.length === 2, { what: "both" });
-    await waitFor(async () => await place.pending() === 0, { what: "the acknowledgements" });
+    await waitFor(async () => (await place.pending()).length === 0, { what: "the acknowledgement" });
   });
 
   it("a stopped worker leaves the group without losing messages", async () => {
@@ -263,14 +288,14 @@ describe("Redis topics", () => {
     await waitFor(() => begun === 1, { what: "the message" });
     stuck.reject(new Error("the database is away"));
     await one.stop();
-    const consumers = await place.client.xinfo("CONSUMERS", place.stream, "search.order.placed") as string[][];
+    const consumers = await place.client.xinfo("CONSUMERS", place.stream, GROUP) as string[][];
     assert.deepEqual(consumers.map(([, name]) => name), ["given back"]);
-    assert.equal(await place.pending(), 1);
+    assert.equal((await place.pending()).length, 1);
   });
 
   it("resumes publishing and consuming after a disconnect or group deletion", async () => {
     await using proxy = await tcpProxy(url);
-    await using place = new Fixture(proxy.url);
+    await using place = new Fixture(proxy.url).reclaimingAfter({ seconds: 1 });
     await using one = await worker(place, "search");
     // This client does not queue commands while offline.
     const broker = redisBroker(place.connect({ enableOfflineQueue: false }), { prefix: place.prefix });
@@ -290,7 +315,7 @@ describe("Redis topics", () => {
   });
 
   it("an unhandled message does not block recovery from a read failure", async () => {
-    await using place = new Fixture();
+    await using place = new Fixture().reclaimingAfter({ seconds: 1 });
     let isAway = true;
     let refused = 0;
     const receive = ({ body }: { body: Uint8Array }) => {
@@ -302,7 +327,7 @@ describe("Redis topics", () => {
     await send(place.broker, message("stuck"));
     await waitFor(() => refused > 0, { what: "the first refusal" });
     // Deleting the group fails the read, like a lost connection.
-    await place.client.xgroup("DESTROY", place.stream, "search.order.placed");
+    await place.client.xgroup("DESTROY", place.stream, GROUP);
     await send(place.broker, message("passes"));
     await waitFor(() => one.bodies.includes("passes"), { what: "the other message" });
     isAway = false;
@@ -310,17 +335,17 @@ describe("Redis topics", () => {
   });
 
   it("reports a message trimmed while a worker held it", async () => {
-    await using place = new Fixture();
+    await using place = new Fixture().reclaimingAfter({ seconds: 1 });
     const logs = await recordLogs();
     await (await worker(place, "search")).stop();
     await send(place.broker, message("dropped"));
-    await place.client.xreadgroup("GROUP", "search.order.placed", "a dead worker", "STREAMS", place.stream, ">");
+    await place.client.xreadgroup("GROUP", GROUP, "a dead worker", "STREAMS", place.stream, ">");
     await place.client.xtrim(place.stream, "MAXLEN", 0);
     await using _one = await worker(place, "search");
     await waitFor(() => logs.lines("error", "consuming").some((line) => /dropped 1 messages/.test(line)), {
       what: "the line",
     });
-    assert.equal(await place.pending(), 0);
+    assert.deepEqual(await place.pending(), []);
   });
 
   it("reports a key of the wrong type on publish and subscribe", async () => {
@@ -413,4 +438,4 @@ describe("Redis topics", () => {
   });
 });
 
-crashSuite("Redis", "REDIS_URL", (address) => new Fixture(address));
+crashSuite("Redis", "REDIS_URL", (address) => new Fixture(address).reclaimingAfter({ seconds: 1 }));
