@@ -57,7 +57,13 @@ const toldByChecks: Skip = {
   ],
 };
 
-export const unheardByOutboxes: readonly Skip[] = [unwokenRelays, toldByChecks];
+/** Debian's PgBouncer 1.18 has this fault, and 1.25 does not. */
+const lostPipelines: Skip = {
+  reason: "outside a transaction, PgBouncer drops a statement that is pipelined behind another, so the fire hangs",
+  tests: ["joining: a COMMIT or ROLLBACK before the join rejects"],
+};
+
+export const skippedOutboxCases: readonly Skip[] = [unwokenRelays, toldByChecks, lostPipelines];
 
 /** A server behind PgBouncer in transaction mode. Only direct SQL for assertions bypasses it. */
 export function behindPgbouncer({ version, url }: PostgresUrl, skip: readonly Skip[] = []): StorageHarness {

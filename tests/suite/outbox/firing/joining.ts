@@ -19,6 +19,26 @@ function watched(given: Given, veto?: Error) {
 
 const undo = new Error("undo");
 
+/** Ends a joined transaction with each statement at this position, and expects an error. */
+async function rejectsEarlyEnd(given: Given, position: "before join" | "before fire" | "after fire"): Promise<void> {
+  const { outbox } = watched(given);
+  for (const end of ["commit", "rollback"]) {
+    await given.database.clear();
+    const joined = outbox.joining((join) =>
+      given.database.begin(async (client) => {
+        if (position === "before join") await given.database.execute(client, end);
+        const tx = join(client);
+        if (position === "before fire") await given.database.execute(client, end);
+        await fire(tx, order());
+        if (position === "after fire") await given.database.execute(client, end);
+        await given.note(client, "change");
+      })
+    );
+    await assert.rejects(joined, /transaction/i, `${end} ${position}`);
+    if (position !== "after fire") await given.nothing();
+  }
+}
+
 export const joiningCases: Cases = {
   "a commit stores the events and runs their receivers": async (given) => {
     const { outbox, ran } = watched(given);
@@ -104,25 +124,11 @@ export const joiningCases: Cases = {
     assert.deepEqual(ran, []);
   },
 
+  "a COMMIT or ROLLBACK before the join rejects": (given) => rejectsEarlyEnd(given, "before join"),
+
   "an inner COMMIT or ROLLBACK rejects, before or after the fire": async (given) => {
-    const { outbox } = watched(given);
-    for (const end of ["commit", "rollback"]) {
-      for (const position of ["before join", "before fire", "after fire"]) {
-        await given.database.clear();
-        const joined = outbox.joining((join) =>
-          given.database.begin(async (client) => {
-            if (position === "before join") await given.database.execute(client, end);
-            const tx = join(client);
-            if (position === "before fire") await given.database.execute(client, end);
-            await fire(tx, order());
-            if (position === "after fire") await given.database.execute(client, end);
-            await given.note(client, "change");
-          })
-        );
-        await assert.rejects(joined, /transaction/i, `${end} ${position}`);
-        if (position !== "after fire") await given.nothing();
-      }
-    }
+    await rejectsEarlyEnd(given, "before fire");
+    await rejectsEarlyEnd(given, "after fire");
   },
 
   "an inner COMMIT or ROLLBACK is refused in a transaction of the outbox": async (given) => {
