@@ -1,6 +1,6 @@
-import { play } from "./progress/check.ts";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { play } from "./progress/check.ts";
 import { EXAMPLES } from "./progress/examples.ts";
 import { memoryStorage } from "./progress/memory_storage.ts";
 import { run } from "./progress/run.ts";

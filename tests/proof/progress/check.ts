@@ -1,9 +1,9 @@
-import { type History, run } from "./run.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { backendNamed } from "../backends.ts";
 import { memoryStorage } from "./memory_storage.ts";
 import { judge, type Violation } from "./oracle.ts";
 import type { Rule } from "./rules.ts";
+import { type History, run } from "./run.ts";
 import { type Scenario, simplifications } from "./scenario.ts";
 import { timeline } from "./timeline.ts";
 

@@ -4,8 +4,8 @@
  * Usage: phase.ts progress BACKEND SEED COUNT
  * @module
  */
-import { check, openerOf, report } from "./check.ts";
 import { argv, exit } from "node:process";
+import { check, openerOf, report } from "./check.ts";
 import { EXAMPLES } from "./examples.ts";
 import type { Violation } from "./oracle.ts";
 import type { Rule } from "./rules.ts";

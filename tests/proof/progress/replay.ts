@@ -5,11 +5,11 @@
  * SCENARIO is JSON, a seed or the title of an example. Exit codes: 0 passed, 1 failed, 2 invalid arguments.
  * @module
  */
-import { run } from "./run.ts";
 import process from "node:process";
 import { serversForProof } from "../servers.ts";
 import { openerOf } from "./check.ts";
 import { EXAMPLES } from "./examples.ts";
+import { run } from "./run.ts";
 import { judge } from "./oracle.ts";
 import { generate, type Scenario } from "./scenario.ts";
 import { timeline } from "./timeline.ts";

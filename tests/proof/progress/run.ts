@@ -1,5 +1,4 @@
 /** Runs a scenario on real relays through the public API, and records what the application observes. */
-import { Process, Simulation, sleep } from "./simulation.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as owed from "../../../mod.ts";
 import type { ClaimedDelivery } from "../../../src/storage/records.ts";
@@ -8,6 +7,7 @@ import { testOutbox } from "../../../src/testing/mod.ts";
 import { realSleep } from "../../../src/util/clock.ts";
 import { eventCount, HORIZON_MS, LEASE_MS, POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
 import type { Limits, Load, ReceiverSpec, RelaySpec, Scenario } from "./scenario.ts";
+import { Process, Simulation, sleep } from "./simulation.ts";
 
 const RESTART_MS = 100;
 
@@ -254,8 +254,6 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
     await owed.resume(operator.outbox, subject);
   }
 
-  void operator.process.run(() => realSleep(HORIZON_MS));
-  if (simulation.timers.size === 0) throw new Error("Cannot simulate time: import simulation.ts before the library");
   for (const [i, relay] of scenario.relays.entries()) {
     if (i === 0 && scenario.firesInRelay) producer = start(relay, true);
     else start(relay);

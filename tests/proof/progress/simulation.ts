@@ -2,14 +2,14 @@
  * Runs several simulated processes in virtual time, one event at a time, so that a run does not depend on the machine.
  *
  * Importing this module replaces the global timers, clocks and `Math.random`. They are virtual only inside a simulated
- * process, so database drivers keep real time. Import it before the library, which captures some of them as it loads.
+ * process, so database drivers keep real time.
  * @module
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { getBuiltinModule, nextTick, versions } from "node:process";
 import nodeTimers from "node:timers";
 import type { Storage } from "../../../src/storage/storage.ts";
-import type { Clock } from "../../../src/util/clock.ts";
+import { type Clock, realTimers } from "../../../src/util/clock.ts";
 import { Random } from "../random.ts";
 import { turn } from "../../support/wait_for.ts";
 
@@ -183,6 +183,8 @@ Object.defineProperty(performance, "now", {
   value: virtualize(performance.now.bind(performance), ({ now }) => now),
   configurable: true,
 });
+// The library has already captured the real ones.
+Object.assign(realTimers, { setTimeout, clearTimeout, now: performance.now });
 
 // The library imports `setImmediate`, and only Bun can replace a built-in module's export. Counting its calls saves
 // the turns of the event loop in which nothing would run.

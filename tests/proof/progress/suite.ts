@@ -1,6 +1,6 @@
-import { check, type Database, openerOf, report } from "./check.ts";
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { check, type Database, openerOf, report } from "./check.ts";
 import { eventCount, generate, type Scenario } from "./scenario.ts";
 
 const SEEDS_PER_TEST = 25;
