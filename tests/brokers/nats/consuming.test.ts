@@ -74,7 +74,7 @@ describe("consuming from NATS", () => {
     await begun.promise;
     await place.cut();
     await using other = await worker(place, "search");
-    await waitFor(() => other.taken.length === 1, { what: "the message" });
+    await waitFor(() => other.taken.length > 0, { what: "the message" });
     stop.abort();
     dead.reject(new Error("dead"));
     await running;

@@ -3,18 +3,20 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 import { Redis, type RedisOptions } from "ioredis";
-import { BrokerUnavailable, type Duration, PermanentFailure } from "../../../mod.ts";
+import { BrokerUnavailable, PermanentFailure } from "../../../mod.ts";
 import { redisBroker, type RedisClient, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { BrokerClock } from "../broker_clock.ts";
 import { type BrokerFixture, brokerSuite, crashSuite, message, send, worker } from "../suite.ts";
 
 const url = brokerUrl("REDIS_URL");
 const GROUP = "search.order.placed";
-const BACKDATED_MS = 2 * 3_600_000;
+const HOUR_MS = 3_600_000;
+const DEFAULT_REPLY_MS = timeouts.redisReplyMs;
 
 interface PendingMessage {
   readonly id: string;
@@ -29,9 +31,11 @@ class Fixture implements BrokerFixture {
   readonly #url: string;
   readonly #options: RedisOptions;
   readonly #open: Redis[] = [];
-  #minIdle: Duration = { hours: 1 };
+  #minIdleMs = HOUR_MS;
 
   constructor(address = url, options: RedisOptions = {}) {
+    // A read that times out during a stall would leave its message pending until minIdle.
+    timeouts.redisReplyMs = HANG_LIMIT_MS;
     this.#options = options;
     this.#url = address;
     this.client = this.connect();
@@ -46,12 +50,14 @@ class Fixture implements BrokerFixture {
   }
 
   subscription() {
-    return Promise.resolve(redisSubscription(() => this.connect(), { prefix: this.prefix, minIdle: this.#minIdle }));
+    const minIdle = { milliseconds: this.#minIdleMs };
+    return Promise.resolve(redisSubscription(() => this.connect(), { prefix: this.prefix, minIdle }));
   }
 
-  /** Lets later workers take over idle messages. The test must accept duplicates, since a stall can be this long. */
-  reclaimingAfter(minIdle: Duration): this {
-    this.#minIdle = minIdle;
+  /** Lets commands time out, and new workers reclaim messages after a second. A stall can then cause duplicates. */
+  recovering(): this {
+    timeouts.redisReplyMs = DEFAULT_REPLY_MS;
+    this.#minIdleMs = 1000;
     return this;
   }
 
@@ -65,12 +71,21 @@ class Fixture implements BrokerFixture {
     return rows.map(([id, owner, idleMs]) => ({ id, owner, idleMs }));
   }
 
-  /** Makes a message seem to have been idle for hours. */
-  async backdate({ id, owner }: PendingMessage): Promise<void> {
-    await this.client.xclaim(this.stream, GROUP, owner, 0, id, "IDLE", BACKDATED_MS, "JUSTID");
+  /** Publishes messages, and leaves them pending with a worker that never answers. */
+  async abandon(...bodies: string[]): Promise<PendingMessage[]> {
+    await (await worker(this, "search")).stop();
+    await send(this.broker, ...bodies.map((body) => message(body)));
+    await this.client.xreadgroup("GROUP", GROUP, "a dead worker", "STREAMS", this.stream, ">");
+    return await this.pending();
+  }
+
+  /** Makes a message seem to have been idle for this long. */
+  async backdate({ id, owner }: PendingMessage, idleMs: number): Promise<void> {
+    await this.client.xclaim(this.stream, GROUP, owner, 0, id, "IDLE", idleMs, "JUSTID");
   }
 
   async [Symbol.asyncDispose]() {
+    timeouts.redisReplyMs = DEFAULT_REPLY_MS;
     const client = new Redis(this.#url);
     for (const key of await client.keys(`*${this.prefix}*`)) await client.del(key);
     for (const each of [client, ...this.#open]) each.disconnect();
@@ -233,43 +248,42 @@ describe("Redis topics", () => {
     assert.deepEqual(one.taken.map(({ id, headers }) => [id, headers]), [[null, {}], [null, {}]]);
   });
 
-  it("reclaims an idle message from a dead worker, but not a recent one", async () => {
+  it("reclaims a dead worker's messages once they have been idle for minIdle", async () => {
     await using place = new Fixture();
-    await (await worker(place, "search")).stop();
-    await send(place.broker, message("recent"), message("idle"));
-    await place.client.xreadgroup("GROUP", GROUP, "a dead worker", "STREAMS", place.stream, ">");
-    const [, idle] = await place.pending();
-    await place.backdate(idle!);
+    const [recent, idle] = await place.abandon("recent", "idle");
+    await place.backdate(recent!, HOUR_MS / 2);
+    await place.backdate(idle!, HOUR_MS);
     await using one = await worker(place, "search");
     await waitFor(() => one.taken.length > 0, { what: "the idle message" });
-    await one.stop();
     assert.deepEqual(one.bodies, ["idle"]);
-    assert.deepEqual((await place.pending()).map(({ owner }) => owner), ["a dead worker"]);
+    await place.backdate(recent!, HOUR_MS);
+    await waitFor(() => one.taken.length > 1, { what: "a later scan" });
+    assert.deepEqual(one.bodies, ["idle", "recent"]);
   });
 
-  it("keeps resetting the idle time of a message while a slow worker handles it", async () => {
+  it("renews a slow worker's message every third of minIdle", async () => {
     await using place = new Fixture();
-    // The worker renews three times a second. Its scans find nothing, or they would reset the idle time too.
-    const connect = () => {
-      const client = place.connect();
-      const call: RedisClient["call"] = (command, ...args) =>
-        command === "XAUTOCLAIM" ? Promise.resolve(["0-0", [], []]) : client.call(command, ...args);
-      return { call, disconnect: () => client.disconnect() };
-    };
-    const renewing = redisSubscription(connect, { prefix: place.prefix, minIdle: { seconds: 1 } });
-    const [begun, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    await using _slow = await worker({ subscription: () => Promise.resolve(renewing) }, "search", {
-      receive: () => (begun.resolve(), gate.promise),
-    });
+    const [abandoned] = await place.abandon("slow");
+    await place.backdate(abandoned!, HOUR_MS);
+    using clock = new BrokerClock();
+    const gate = Promise.withResolvers<void>();
+    let begun = 0;
+    // Its only slot is busy, so it makes no scans, which could also reset the idle time.
+    await using _slow = await worker(place, "search", { receive: () => (begun++, gate.promise) });
     // Release before the worker stops, even if the test fails.
     using _released = { [Symbol.dispose]: gate.resolve };
-    await send(place.broker, message("slow"));
-    await begun.promise;
+    await waitFor(() => begun === 1, { what: "the message" });
     const [held] = await place.pending();
-    for (let times = 0; times < 3; times++) {
-      await place.backdate(held!);
-      await waitFor(async () => (await place.pending())[0]!.idleMs < BACKDATED_MS, { what: "a renewal" });
-    }
+    const isRenewed = async () => (await place.pending())[0]!.idleMs < HOUR_MS;
+
+    await place.backdate(held!, HOUR_MS);
+    clock.advance({ minutes: 19 });
+    assert.equal(await isRenewed(), false);
+    clock.advance({ minutes: 1 });
+    await waitFor(isRenewed, { what: "the first renewal" });
+    await place.backdate(held!, HOUR_MS);
+    await waitFor(() => (clock.advance({ minutes: 20 }), isRenewed()), { what: "another renewal" });
+
     gate.resolve();
     await waitFor(async () => (await place.pending()).length === 0, { what: "the acknowledgement" });
   });
@@ -295,7 +309,7 @@ describe("Redis topics", () => {
 
   it("resumes publishing and consuming after a disconnect or group deletion", async () => {
     await using proxy = await tcpProxy(url);
-    await using place = new Fixture(proxy.url).reclaimingAfter({ seconds: 1 });
+    await using place = new Fixture(proxy.url).recovering();
     await using one = await worker(place, "search");
     // This client does not queue commands while offline.
     const broker = redisBroker(place.connect({ enableOfflineQueue: false }), { prefix: place.prefix });
@@ -315,7 +329,7 @@ describe("Redis topics", () => {
   });
 
   it("an unhandled message does not block recovery from a read failure", async () => {
-    await using place = new Fixture().reclaimingAfter({ seconds: 1 });
+    await using place = new Fixture().recovering();
     let isAway = true;
     let refused = 0;
     const receive = ({ body }: { body: Uint8Array }) => {
@@ -335,11 +349,9 @@ describe("Redis topics", () => {
   });
 
   it("reports a message trimmed while a worker held it", async () => {
-    await using place = new Fixture().reclaimingAfter({ seconds: 1 });
+    await using place = new Fixture().recovering();
     const logs = await recordLogs();
-    await (await worker(place, "search")).stop();
-    await send(place.broker, message("dropped"));
-    await place.client.xreadgroup("GROUP", GROUP, "a dead worker", "STREAMS", place.stream, ">");
+    await place.abandon("dropped");
     await place.client.xtrim(place.stream, "MAXLEN", 0);
     await using _one = await worker(place, "search");
     await waitFor(() => logs.lines("error", "consuming").some((line) => /dropped 1 messages/.test(line)), {
@@ -396,8 +408,6 @@ describe("Redis topics", () => {
   });
 
   it("leaves a shared connection alone while the application's own command holds it up", async () => {
-    const { redisReplyMs } = timeouts;
-    using _ = { [Symbol.dispose]: () => void Object.assign(timeouts, { redisReplyMs }) };
     await using fixture = new Fixture();
     const { client, broker, prefix } = fixture;
     const connection = await client.client("ID");
@@ -438,4 +448,4 @@ describe("Redis topics", () => {
   });
 });
 
-crashSuite("Redis", "REDIS_URL", (address) => new Fixture(address).reclaimingAfter({ seconds: 1 }));
+crashSuite("Redis", "REDIS_URL", (address) => new Fixture(address).recovering());
