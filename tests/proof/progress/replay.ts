@@ -9,8 +9,8 @@ import process from "node:process";
 import { serversForProof } from "../servers.ts";
 import { openerOf } from "./check.ts";
 import { EXAMPLES } from "./examples.ts";
-import { run } from "./run.ts";
 import { judge } from "./oracle.ts";
+import { run } from "./run.ts";
 import { generate, type Scenario } from "./scenario.ts";
 import { timeline } from "./timeline.ts";
 

@@ -57,9 +57,9 @@ const toldByChecks: Skip = {
   ],
 };
 
-/** Debian's PgBouncer 1.18 has this fault, and 1.25 does not. */
+/** The tests install Debian's PgBouncer. Remove this when that has moved on: 1.25 does not have the fault. */
 const lostPipelines: Skip = {
-  reason: "outside a transaction, PgBouncer drops a statement that is pipelined behind another, so the fire hangs",
+  reason: "outside a transaction, PgBouncer 1.18 releases the server during a pipelined statement, so the fire hangs",
   tests: ["joining: a COMMIT or ROLLBACK before the join rejects"],
 };
 
