@@ -17,8 +17,11 @@ export function installPackage({ name, aptPackage, program }: DebianProgram, hin
   if (!existsSync("/usr/bin/apt-get")) throw new Error(`Cannot find ${name} at ${program}: ${what}`);
   console.log(`Installing ${aptPackage}`);
   const sudo = process.getuid?.() === 0 ? [] : ["sudo", "-n"];
+  // Test files run in parallel, and a second apt-get would fail instead of waiting.
+  const inTurn = ["flock", "/var/lock/owed-apt.lock"];
   // Do not start the package's service: tests run private servers.
-  const [command, ...before] = [...sudo, "env", "DEBIAN_FRONTEND=noninteractive", "RUNLEVEL=1", "apt-get", "-qq"];
+  const apt = ["env", "DEBIAN_FRONTEND=noninteractive", "RUNLEVEL=1", "apt-get", "-qq"];
+  const [command, ...before] = [...sudo, ...inTurn, ...apt];
   try {
     execFileSync(command!, [...before, "update"], { stdio: ["ignore", "ignore", "inherit"] });
     const options = ["install", "-y", "--no-install-recommends", aptPackage];

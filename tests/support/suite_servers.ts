@@ -82,7 +82,6 @@ export class SuiteServers implements AsyncDisposable {
     installPackage(pgbouncer);
     const database = await this.#postgresFor("bun");
     const urls: Record<string, string> = {};
-    // Sequential, because concurrent installations would contend for the package lock.
     for (const variable of brokerVariables) urls[variable] = this.#cleanup.use(await openBroker(variable)).url;
     return {
       names: `Redis, RabbitMQ, NATS, Kafka's mock, PgBouncer, ${database.names}`,
