@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { MIGRATION_DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
-import { rearmSharedTimer } from "../../src/util/shared_timer.ts";
+import { rearmSharedTimer, startTimer } from "../../src/util/shared_timer.ts";
 import { followSource, moveClock } from "./monotonic_clock.ts";
 import { takeTime, turn, waitFor } from "./wait_for.ts";
 
@@ -76,6 +76,15 @@ export class StoppedClock implements Disposable {
   [Symbol.dispose](): void {
     this.#stopped[Symbol.dispose]();
   }
+}
+
+/** Moves the clock on by `ms`, and resolves once the statements' deadlines within that time have expired. */
+export async function passDeadlines(ms: number): Promise<void> {
+  let hasExpired = false;
+  startTimer(ms, () => hasExpired = true);
+  moveClock(ms);
+  rearmSharedTimer();
+  await waitFor(() => hasExpired, { what: "the shared timer" });
 }
 
 /** Expires the deadline of every waiting statement, every `everyMs`, until `work` ends. */

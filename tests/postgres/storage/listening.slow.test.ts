@@ -4,10 +4,12 @@ import { Pool } from "pg";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { channelOf } from "../../../src/storage/postgres/identifiers.ts";
 import type { ListenTimes } from "../../../src/storage/postgres/connection/listen.ts";
+import { realTimers } from "../../../src/util/clock.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { timingOut } from "../../support/manual_time.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
-import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { turn, waitFor } from "../../support/wait_for.ts";
 import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
 import { listenTo } from "./given.ts";
 
@@ -22,9 +24,40 @@ const factories = {
 };
 
 const HOUR_MS = 3_600_000;
-const quick: ListenTimes = { subscribing: HOUR_MS, selfTest: 200, heartbeat: 300, retry: [20, 100] };
-/** Sends one test notification, and never gives up on it. */
-const patient: ListenTimes = { ...quick, selfTest: HOUR_MS };
+/** A listener sends one test notification, and waits for it until `SelfTestTimeout` expires. */
+const TIMES: ListenTimes = { subscribing: HOUR_MS, selfTest: 2 * HOUR_MS, heartbeat: 20, retry: [20, 100] };
+
+/** Lets a test end the listener's wait for its test notification. */
+class SelfTestTimeout implements Disposable {
+  readonly #setTimeout = realTimers.setTimeout;
+  #onTimeout: (() => void) | undefined;
+
+  constructor() {
+    Object.assign(realTimers, {
+      setTimeout: (onTimeout: () => void, ms: number) => {
+        if (ms === TIMES.selfTest) this.#onTimeout = onTimeout;
+        return this.#setTimeout(onTimeout, ms);
+      },
+    });
+  }
+
+  /** Resolves once the listener has sent a test notification, or has failed to. */
+  async started(): Promise<void> {
+    await waitFor(() => this.#onTimeout, { what: "a test notification to be sent" });
+  }
+
+  /** Expires the timeout once it has started, and lets the listener react. */
+  async expire(): Promise<void> {
+    await this.started();
+    this.#onTimeout!();
+    this.#onTimeout = undefined;
+    await turn();
+  }
+
+  [Symbol.dispose](): void {
+    realTimers.setTimeout = this.#setTimeout;
+  }
+}
 
 /** A listener on a channel of its own. */
 class TestListener implements AsyncDisposable {
@@ -40,14 +73,12 @@ class TestListener implements AsyncDisposable {
     this.#connections = connections;
   }
 
-  static async open(driver: keyof typeof factories, through: string, times = quick): Promise<TestListener> {
+  static async open(driver: keyof typeof factories, through: string): Promise<TestListener> {
     const place = await freshSchema(url);
-    // Short, so statements on a silenced connection time out quickly. A patient listener must not lose its only test.
-    const deadlineMs = times === patient ? undefined : 500;
     const factory = factories[driver](through, place.schema) as never;
-    const connections = new Connections<unknown>(factory, null, null, deadlineMs);
+    const connections = new Connections<unknown>(factory, null, null);
     const ear = new TestListener(place, await recordLogs(), connections);
-    await listenTo(connections, place.schema, () => ear.heard++, { signal: ear.#stop.signal, times });
+    await listenTo(connections, place.schema, () => ear.heard++, { signal: ear.#stop.signal, times: TIMES });
     return ear;
   }
 
@@ -83,7 +114,7 @@ class TestListener implements AsyncDisposable {
 for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
   describe(`listening, Postgres ${version}, ${driver}`, () => {
     it("a listener still wakes after each of twenty terminations", async () => {
-      await using ear = await TestListener.open(driver, url, patient);
+      await using ear = await TestListener.open(driver, url);
       for (let times = 0; times < 20; times++) {
         const [pid] = await waitFor(async () => {
           const pids = await ear.backends();
@@ -103,7 +134,7 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
     });
 
     it("notifications arrive only when sent", async () => {
-      await using ear = await TestListener.open(driver, url, patient);
+      await using ear = await TestListener.open(driver, url);
       const tested = () =>
         ear.place.sql`
         select from pg_stat_activity where application_name = ${ear.place.schema} and query ~ 'notify' and state = 'idle'`;
@@ -116,17 +147,26 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
 
     it("replaces a connection that stops receiving, and logs once", async () => {
       await using proxy = await tcpProxy(url);
+      using selfTest = new SelfTestTimeout();
       await using ear = await TestListener.open(driver, proxy.url);
+      await selfTest.started();
       await ear.roundTrip();
       proxy.silence();
-      await waitFor(() => ear.warnings().some((line) => line.includes("stopped receiving")), { what: "the warning" });
       const before = ear.heard;
+      let patienceMs = 100;
+      await waitFor(async () => {
+        // The connection that sends test notifications is silent too, and is replaced only after a timeout.
+        await timingOut(selfTest.started(), patienceMs *= 2);
+        await selfTest.expire();
+        return ear.warnings().some((line) => line.includes("stopped receiving"));
+      }, { what: "the warning" });
       await waitFor(() => ear.heard > before, { what: "the wake at its return: something may have been missed" });
       await ear.roundTrip();
       assert.equal(ear.warnings().filter((line) => line.includes("stopped receiving")).length, 1);
     });
 
     it("warns once and polls if notifications never arrive, as behind a pooler", async () => {
+      using selfTest = new SelfTestTimeout();
       const place = await freshSchema(url);
       const connections = new Connections<unknown>(factories[driver](url, place.schema) as never, null, null);
       const stop = new AbortController();
@@ -145,9 +185,8 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
         }) as Connections<unknown>;
         // Simulates a pooler: LISTEN succeeds, but no notification arrives, because they go to the schema's channel.
         const channel = `other_${place.schema}`;
-        await listenTo(counting, place.schema, () => {}, { signal: stop.signal, times: quick, channel });
-        await waitFor(() => logs.lines("warning", "storage").length > 0, { what: "the warning" });
-        await takeTime((quick.selfTest + quick.heartbeat) * 3);
+        await listenTo(counting, place.schema, () => {}, { signal: stop.signal, times: TIMES, channel });
+        for (let times = 0; times < 4; times++) await selfTest.expire();
         const lines = logs.lines("warning", "storage");
         assert.equal(lines.length, 1, lines.join("\n"));
         assert.match(lines[0]!, /receives no notifications, probably because of a pooler/);

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Pool } from "pg";
-import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
-import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
+import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
 import { message } from "../../suite/consuming/samples.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { passDeadlines } from "../../support/manual_time.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { GivenSchema } from "./given.ts";
@@ -15,11 +14,12 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg", 1);
       const { storage } = given;
       const names = ["idle_in_transaction_session_timeout", "statement_timeout"];
-      for (const [set, expected] of [["0", "30s"], ["1500ms", "1500ms"], ["5s", "5s"], ["2min", "30s"]] as const) {
+      const cases = { "0": "30min", "200500ms": "200500ms", "200s": "200s", "5min": "5min", "2h": "30min" };
+      for (const [set, expected] of Object.entries(cases)) {
         for (const name of names) await given.begin((client) => given.say(client, `set ${name} = '${set}'`));
         await given.fire();
         const [held] = await given.claim();
-        const opened = await storage.acknowledge(held!.fence, { timeoutMs: 30_000 });
+        const opened = await storage.acknowledge(held!.fence, { timeoutMs: 30 * 60_000 });
         for (const name of names) {
           const insert = `insert into ${given.table("notes")} values (current_setting('${name}'))`;
           await given.say(opened!.tx.client, insert);
@@ -34,7 +34,7 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg");
       await given.fire();
       const [held] = await given.claim();
-      const opened = await given.storage.acknowledge(held!.fence, { timeoutMs: 30_000 });
+      const opened = await given.storage.acknowledge(held!.fence, { timeoutMs: HANG_LIMIT_MS });
       await using _opened = { [Symbol.asyncDispose]: () => opened!.abandon() };
       const text = 'could not write to file "base/pgsql_tmp/pgsql_tmp1.0": No space left on device';
       const fill = `do $$ begin raise '${text}' using errcode = 'disk_full'; end $$`;
@@ -44,17 +44,15 @@ for (const { version, url } of postgresUrls()) {
 
     it("a copy of a message waits beyond the deadline for the transaction that is processing it", async () => {
       await using given = await GivenSchema.migrated(url, "pg");
-      const pool = new Pool({ connectionString: url });
-      await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
-      // Connects first, which can take longer than the deadline on a busy machine.
-      await pool.query("select 1");
-      const { inbox } = new PostgresStorage(new Connections(pool as never, null, null, 1000), given.place.schema);
+      const { inbox } = given.storage;
+      const blocked = `select from pg_stat_activity where wait_event_type = 'Lock' and query ~ '${given.place.schema}'`;
       const copy = { ...message(), consumer: "billing", messageId: "1", version: 1, key: null };
       let parked: Promise<unknown> | undefined;
       await given.storage.transaction(async (tx) => {
-        await given.storage.inbox.begin(tx, copy, 30_000);
+        await inbox.begin(tx, copy, HANG_LIMIT_MS);
         parked = inbox.park(copy, { attempts: 0, maxAttempts: 5, wait: { ms: 0 }, error: null }).catch(String);
-        await takeTime(1500);
+        await waitFor(async () => (await given.query(blocked)).length > 0, { what: "the copy to wait for the lock" });
+        await passDeadlines(2 * DEADLINE_MS);
       });
       assert.equal(await parked, false);
     });
