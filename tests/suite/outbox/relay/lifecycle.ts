@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { event, notifyRelay, receiver, runRelay } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
-import { type Cases, upTo } from "../given.ts";
+import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 
@@ -11,12 +11,26 @@ const Keyed = event<{ orderId: number }>("orders.keyed", { key: ({ orderId }) =>
 /** The storage methods that a relay calls. */
 const VERBS = ["claim", "settle", "renew", "nextDue", "strangers", "announce", "releaseUnknown", "wake", "health"];
 
+/** A storage that records how many rows each claim took. The relay may release them before a test can look. */
+function recordingClaims(given: Given) {
+  const claimSizes: number[] = [];
+  const storage = given.changed({
+    claim: async (...request) => {
+      const claimed = await given.storage.claim(...request);
+      claimSizes.push(claimed.length);
+      return claimed;
+    },
+  });
+  return { storage, claimSizes };
+}
+
 /** Relay startup, shutdown and error recovery. */
 export const lifecycleCases: Cases = {
   "deleting a claimed event does not affect the rest of the claim": async (
     given,
   ) => {
     const ran: number[] = [];
+    const { storage, claimSizes } = recordingClaims(given);
     const [started, deleted] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const outbox = given.outbox([
       onOrder("stock", async ({ orderId }) => {
@@ -24,7 +38,7 @@ export const lifecycleCases: Cases = {
         if (orderId === 1) await deleted.promise;
         ran.push(orderId);
       }),
-    ]);
+    ], { storage });
     const [, second] = await given.fire(outbox, ...upTo(3).map(order));
     const relay = await given.relay(outbox, { concurrency: 1 });
     await started.promise;
@@ -36,15 +50,17 @@ export const lifecycleCases: Cases = {
     await given.fire(outbox, order(4));
     await waitFor(() => ran.includes(4), { what: "what is fired afterwards" });
     await relay.stop();
+    assert.equal(claimSizes[0], 3);
     assert.deepEqual(await given.outcomes(), Array(3).fill("stock succeeded 1"));
   },
 
   "releasing does not affect a row that another worker now holds": async (given) => {
+    const { storage, claimSizes } = recordingClaims(given);
     const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const outbox = given.outbox([onOrder("stock", () => {
       started.resolve();
       return gate.promise;
-    })]);
+    })], { storage });
     await given.fire(outbox, ...upTo(3).map(order));
     const relay = await given.relay(outbox, { concurrency: 1 });
     await started.promise;
@@ -52,6 +68,7 @@ export const lifecycleCases: Cases = {
     const stopped = relay.stop();
     gate.resolve();
     await stopped;
+    assert.equal(claimSizes[0], 3);
     for (const row of await given.rows()) assert.deepEqual([row.status, row.claimedBy], ["claimed", "thief"]);
   },
 
