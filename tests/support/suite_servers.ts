@@ -2,6 +2,7 @@
 import { env } from "node:process";
 import postgres from "postgres";
 import { brokerVariables, openBroker } from "./brokers.ts";
+import { installChromium } from "./chromium.ts";
 import type { PostgresUrl } from "./databases.ts";
 import { installPackage } from "./debian.ts";
 import { DEFAULT_MYSQL_VERSION, startMysql } from "./mysql_server.ts";
@@ -36,6 +37,8 @@ export class SuiteServers implements AsyncDisposable {
   async for(suite: Suite, runtime: Runtime): Promise<Servers[]> {
     if (suite === "core") return [{ names: "SQLite, libSQL and PGlite", env: {} }];
     if (suite === "brokers") return [await this.#once("brokers", () => this.#startBrokers())];
+    // Otherwise one test file could start a browser that another is still installing.
+    if (suite === "browser") installChromium();
     if (suite !== "mysql") return [await this.#postgresFor(runtime)];
     const servers: Servers[] = [];
     for (const version of this.#versions.mysqlVersions ?? [DEFAULT_MYSQL_VERSION]) {
