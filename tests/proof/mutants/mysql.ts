@@ -3,7 +3,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const RACES = "tests/mysql/proof/races.slow.test.ts";
 const FENCES = "tests/mysql/proof/fences.slow.test.ts";
 const SUITE = "tests/mysql/storage/conformance.test.ts";
-const OUTBOX = "tests/mysql/outbox.slow.test.ts";
+const OUTBOX = "tests/mysql/outbox.test.ts";
 
 /** The fences, locks and rechecks of MySQL's claims, settlements and limits. */
 export const mysqlMutants: readonly Mutant[] = [

@@ -3,7 +3,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const RACES = "tests/mysql/proof/races.slow.test.ts";
 const FENCES = "tests/mysql/proof/fences.slow.test.ts";
 const SUITE = "tests/mysql/storage/conformance.test.ts";
-const OUTBOX = "tests/mysql/outbox.slow.test.ts";
+const OUTBOX = "tests/mysql/outbox.test.ts";
 const ERASURE = "tests/mysql/storage/erasure_locks.test.ts";
 const INBOX = "tests/mysql/storage/inbox.test.ts";
 const MIGRATING = "tests/mysql/storage/migrating.test.ts";

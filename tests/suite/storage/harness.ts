@@ -42,7 +42,7 @@ export interface StorageHarness {
   readonly skip?: readonly Skip[];
   /** Whether a receiver's transaction can record its success before the work, as it does on Postgres. */
   readonly writesSuccessAhead?: boolean;
-  /** Whether another harness covers this database, so that this one runs only the driver-sensitive topics. */
+  /** Whether it runs only the driver-sensitive topics, unless the runner is given `--all`. */
   readonly isSecondary?: boolean;
   /** Whether the database runs in this process and reads its time from `Date.now`, so that cases can use virtual time. */
   readonly followsVirtualTime?: boolean;
