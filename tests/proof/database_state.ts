@@ -1,10 +1,10 @@
 import { type Outbox, outboxHealth } from "../../mod.ts";
 import { coreOf } from "../../src/core.ts";
-import { createHealthApp } from "../../src/http/mod.ts";
 import type { Instant } from "../../src/util/instant.ts";
 import type { DeliveryRecord } from "../../src/storage/records.ts";
 import type { Storage } from "../../src/storage/storage.ts";
 import type { Row } from "../suite/storage/harness.ts";
+import { patientHealthApp } from "../support/health_app.ts";
 import type { DirectSql, Owed } from "./ledger.ts";
 
 /** The counts that `status` and the metrics show of each receiver. */
@@ -113,7 +113,7 @@ async function claimableAt(storage: Storage, now: Instant): Promise<Set<string>>
 
 /** The gauges of a scrape. */
 async function shownBy(outbox: Outbox): Promise<Map<string, Counts>> {
-  const text = await (await createHealthApp(outbox).request("/metrics")).text();
+  const text = await (await patientHealthApp(outbox).request("/metrics")).text();
   const shown = new Map<string, Record<string, number>>();
   for (const [, state, receiver, count] of text.matchAll(/^owed_deliveries_(\w+)\{receiver="([^"]*)"\} (\d+)$/gm)) {
     shown.set(receiver!, { ...shown.get(receiver!), [state!]: Number(count) });

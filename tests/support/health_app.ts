@@ -1,10 +1,11 @@
 import { createHealthApp, type CreateHealthAppOptions } from "../../src/http/mod.ts";
 import { HANG_LIMIT_MS } from "./wait_for.ts";
 
-/** A health app whose probes and scrapes wait for the database, since a busy machine can miss the default timeout. */
+/** A health app whose requests wait for the database, since a busy machine can miss the default time limits. */
 export function patientHealthApp(
   outboxes: Parameters<typeof createHealthApp>[0],
   options: CreateHealthAppOptions = {},
 ): ReturnType<typeof createHealthApp> {
-  return createHealthApp(outboxes, { timeout: { milliseconds: HANG_LIMIT_MS }, ...options });
+  const limit = { milliseconds: HANG_LIMIT_MS };
+  return createHealthApp(outboxes, { timeout: limit, deadline: limit, ...options });
 }

@@ -15,13 +15,13 @@ import {
   type Subscription,
 } from "../../../mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { describeCause, type FailureCause } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freePort } from "../../support/free_port.ts";
 import { startRelay } from "../../support/relay.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 /** Replaces the timeouts of the adapters once they have started: a timeout at startup is fatal. */
@@ -196,7 +196,7 @@ async function startApplication({ broker, subscription }: Clients, onHandled: (n
     });
   }
   const relay = await startRelay(outbox);
-  const health = createHealthApp(outbox);
+  const health = patientHealthApp(outbox);
   const rows = () => outbox.storage.findDeliveries({});
   return {
     confirmed,

@@ -5,11 +5,11 @@ import { Hono } from "hono";
 import { Webhook } from "standardwebhooks";
 import { createOutbox, event, fire, type Outbox, receiver, type TaskMessage } from "@owed/outbox";
 import { createDashboard } from "@owed/outbox/dashboard";
-import { createHealthApp } from "@owed/outbox/http";
 import { handleTaskRequest, httpTasks } from "@owed/outbox/http-tasks";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { verifyWebhook } from "@owed/outbox/webhook";
 import { serveApp } from "../../../src/http/serve.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 type Handler = (request: Request, server: object) => Response | Promise<Response>;
@@ -41,7 +41,7 @@ it("slow routes still answer after Bun's default server has closed an idle reque
   }
 
   async function deliver(listen: (app: Hono) => string | Promise<string>): Promise<string> {
-    const url = await listen(new Hono().route("/outbox", createHealthApp(await withSlowReceiver(), { token })));
+    const url = await listen(new Hono().route("/outbox", patientHealthApp(await withSlowReceiver(), { token })));
     const response = await fetch(`${url}/outbox/deliver?deadline=10m`, { method: "POST", headers });
     return `${response.status} with ${(await response.json()).counts.succeeded} delivered`;
   }

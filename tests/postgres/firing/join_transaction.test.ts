@@ -14,12 +14,12 @@ import {
   joinTransaction,
   receiver,
 } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { freshSchema, postgresUrls, temporaryFile } from "../../support/databases.ts";
 import { startHrana } from "../../support/hrana_server.ts";
 import { startProcess } from "../../support/processes.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const Placed = event<{ id: number }>("placed");
@@ -59,7 +59,7 @@ describe("firing in a transaction that other code commits", () => {
   for (const form of ["joinTransaction", "joining"]) {
     it(`serves 50 requests on one connection with ${form}, and counts only commits`, async () => {
       await using app = await application(1);
-      const health = createHealthApp(app.outbox);
+      const health = patientHealthApp(app.outbox);
       const inJoining = (id: number) => (client: PoolClient) =>
         app.outbox.joining((join) => fire(join(client), Placed({ id })));
       const place = form === "joining" ? inJoining : app.place;

@@ -4,12 +4,12 @@ import { Pool } from "pg";
 import postgres from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { ManualTimeout, timingOut } from "../../support/manual_time.ts";
 
 const token = "correct-horse-battery";
@@ -55,7 +55,7 @@ for (const { version, url } of postgresUrls()) {
         const core = coreOf(outbox, "finish its maintenance");
         core.startUpkeep();
         await Promise.all(core.background);
-        const response = await createHealthApp(outbox, { token })
+        const response = await patientHealthApp(outbox, { token })
           .request("/deliver?deadline=240s", { method: "POST", headers: { authorization: `Bearer ${token}` } });
         assert.deepEqual([response.status, claims, ended], [503, 1, 0]);
         assert.match(await response.text(), /the deadline of 240 s has passed.*the database does not answer/);
@@ -63,7 +63,7 @@ for (const { version, url } of postgresUrls()) {
         assert.equal(ended, 1);
 
         await using next = createOutbox({ storage: connect(url), receivers: [stock] });
-        const again = await createHealthApp(next, { token })
+        const again = await patientHealthApp(next, { token })
           .request("/deliver", { method: "POST", headers: { authorization: `Bearer ${token}` } });
         assert.equal((await again.json() as { counts: { succeeded: number } }).counts.succeeded, 1);
       });

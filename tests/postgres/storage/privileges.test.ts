@@ -12,10 +12,10 @@ import {
   receiver,
   resume,
 } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { startRelay } from "../../support/relay.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 
@@ -100,7 +100,7 @@ class Given implements AsyncDisposable {
 }
 
 async function ready(outbox: Outbox): Promise<[number, string]> {
-  const response = await createHealthApp(outbox).request("/readyz");
+  const response = await patientHealthApp(outbox).request("/readyz");
   return [response.status, await response.text()];
 }
 

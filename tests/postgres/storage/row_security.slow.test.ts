@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { deliverOne, deliverPending, deliverTask, pruneEvents, runConsumer, runRelay } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { change, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
 
@@ -114,7 +114,7 @@ describe("row-level security", () => {
       signal: stop.signal,
       onReady: async () => {
         await shop.run(ENABLE);
-        const response = await createHealthApp(relay).fetch(new Request("http://localhost/readyz"));
+        const response = await patientHealthApp(relay).fetch(new Request("http://localhost/readyz"));
         assert.equal(response.status, 503);
         assert.match(await response.text(), /row-level security/);
         stop.abort();

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { checkOutbox, deliverOne, deliverPending, deliverTask, fire, replayEvents } from "../../../mod.ts";
-import { createHealthApp } from "../../../src/http/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { startRelay } from "../../support/relay.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { change, Changed, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
 
@@ -114,7 +114,7 @@ describe("a running relay whose sequence falls behind", () => {
       await shop.run("update {}.deliveries set available_at = now() + interval '1 hour'");
       const settings = { poll: { milliseconds: 20 }, ...!hasOutage && { orphanAfter: { seconds: 1 } } };
       const relay = shop.open("relay", { ordered: true }, settings);
-      const readiness = async () => await (await createHealthApp(relay).request("/readyz")).text();
+      const readiness = async () => await (await patientHealthApp(relay).request("/readyz")).text();
       await using _running = await startRelay(relay);
       if (hasOutage) {
         await shop.run("alter table {}.ordered_turns rename to away");

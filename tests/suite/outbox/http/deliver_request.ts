@@ -1,20 +1,21 @@
 import assert from "node:assert/strict";
 import { event, receiver } from "../../../../mod.ts";
 import { coreOf, type Outbox } from "../../../../src/core.ts";
-import { createHealthApp, type CreateHealthAppOptions, type DeliverAnswer } from "../../../../src/http/mod.ts";
+import type { CreateHealthAppOptions, DeliverAnswer } from "../../../../src/http/mod.ts";
 import { ManualTimeout, StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 import { deliveryStateOf } from "../../../../src/delivery/state.ts";
 import { aboutTime } from "../timing.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 
 const token = "correct-horse-battery";
 const none = { pending: 0, succeeded: 0, failed: 0, dead: 0, orphaned: 0 };
 
 function post(outbox: Outbox, path = "/deliver", authorization?: string, options: CreateHealthAppOptions = {}) {
-  const app = createHealthApp(outbox, { token, ...options });
+  const app = patientHealthApp(outbox, { token, ...options });
   return app.request(path, { method: "POST", headers: authorization === undefined ? {} : { authorization } });
 }
 
@@ -26,7 +27,7 @@ async function delivered(outbox: Outbox, query = "", options: CreateHealthAppOpt
 
 export const deliverRequestCases: Cases = {
   "does not exist without a configured token": async (given) => {
-    const app = createHealthApp(given.outbox([onOrder("stock")]));
+    const app = patientHealthApp(given.outbox([onOrder("stock")]));
     assert.equal((await app.request("/deliver", { method: "POST" })).status, 404);
   },
 
@@ -198,7 +199,7 @@ export const deliverRequestCases: Cases = {
       assert.equal(response.status, 400, wrong);
       assert.match(await response.text(), /deadline must be a duration such as 25s/);
     }
-    const app = createHealthApp(outbox, { token });
+    const app = patientHealthApp(outbox, { token });
     const got = await app.request("/deliver", { headers: { authorization: `Bearer ${token}` } });
     assert.deepEqual([got.status, got.headers.get("allow")], [405, "POST"]);
   },

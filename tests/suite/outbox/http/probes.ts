@@ -138,7 +138,7 @@ export const probeCases: Cases = {
     assert.equal((await probe(app, "/readyz"))[0], 200);
   },
 
-  "missing privileges make a relay unready but not a process that only fires": async (given) => {
+  "missing privileges make a relay unready but not a process that only fires": aboutTime(async (given) => {
     const missing: MissingRight[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
     let asked = 0;
     let lacks = true;
@@ -170,7 +170,7 @@ export const probeCases: Cases = {
     assert.equal((await visit()).status, 200);
     assert.equal((await probe(patientHealthApp(outbox), "/readyz"))[0], 200);
     assert.ok(given.logs.lines("info", "relay").includes("the privileges that a relay needs have been restored"));
-  },
+  }),
 
   "/readyz returns 503 while draining": async (given) => {
     const gate = Promise.withResolvers<void>();
