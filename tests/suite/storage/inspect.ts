@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Owing } from "../../../src/storage/operations.ts";
 import { OWED, SETTLED } from "../../../src/storage/states.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { dialectOf, dropIndex } from "./dialect.ts";
 import type { Cases } from "./given.ts";
 import { dead, orphaned, retryIn, succeeded } from "./samples.ts";
@@ -98,6 +99,6 @@ export const inspectCases: Cases = {
 
   "verifies that database notifications arrive": async (given) => {
     const hasNotifications = dialectOf(given.storage) === "postgres";
-    assert.equal(await given.storage.operations.hears(5_000), hasNotifications ? true : null);
+    assert.equal(await given.storage.operations.hears(HANG_LIMIT_MS), hasNotifications ? true : null);
   },
 };
