@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres4";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage, StorageTransaction } from "../../../src/storage/storage.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { waitFor, withinHangLimit } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
 
 const LOCK = 20_260_101;
 
 /** Claims heads of the key's receiver, and gives the events' ids. */
-async function heads(storage: Storage, worker: string): Promise<string[]> {
+async function heads(storage: Storage, worker: string, within?: StorageTransaction): Promise<string[]> {
   const receivers = [{ key: "stock.reserve", leaseMs: 60_000, blocksOnDead: false, keys: [] }];
-  const { rows } = await storage.claimOrdered({ worker, receivers, limit: 10, window: 100 });
+  const { rows } = await storage.claimOrdered({ worker, receivers, limit: 10, window: 100 }, within);
   return rows.map(({ event }) => event.id);
 }
 
@@ -29,6 +29,16 @@ async function pauseAtTheTurns(given: GivenSchema): Promise<void> {
 
 for (const { version, url } of postgresUrls()) {
   describe(`concurrent ordered claims, Postgres ${version}`, () => {
+    it("a claim does not wait for the transaction of its receiver's first claim", async () => {
+      await using given = await GivenSchema.migrated(url, "postgres.js 4");
+      const event = anEvent({ key: "k" });
+      await given.storage.transaction((tx) => given.storage.append(tx, [event], [aDelivery(event, { orderKey: "k" })]));
+      await given.storage.transaction(async (tx) => {
+        assert.deepEqual(await heads(given.storage, "a", tx), [event.id]);
+        assert.deepEqual(await withinHangLimit(heads(given.storage, "b")), []);
+      });
+    });
+
     it("a claim that another one has overtaken takes nothing, though its row is free", async () => {
       await using given = await GivenSchema.isolated(url, "postgres.js 4", 6);
       const paused = postgres(given.place.url, {

@@ -422,6 +422,19 @@ export const postgresMutants: readonly Mutant[] = [
       cases("claimOrdered races"),
     ],
     [
+      "Postgres: an ordered claim never waits for its receiver's first claim",
+      'where ${tryLockKey(`${owed}.ordered_turns`, "k")}',
+      "where true",
+      "does not wait for the transaction",
+      "tests/postgres/storage/ordered_turns.test.ts",
+    ],
+    [
+      "Postgres: a receiver's first claim locks only its own schema",
+      "tryLockKey(`${owed}.ordered_turns`,",
+      'tryLockKey("ordered_turns",',
+      cases("claimOrdered races"),
+    ],
+    [
       "Postgres: one row per key runs at a time",
       "where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null",
       "where d.receiver_key = ${k} and d.running_key = ${o} and false",

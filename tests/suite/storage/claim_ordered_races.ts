@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import type { ClaimedDelivery } from "../../../src/storage/records.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
-import type { Cases, Given } from "./given.ts";
+import { type Cases, Given } from "./given.ts";
 import { claimHeads, fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, anEvent, dead, range, released, retryIn, succeeded } from "./samples.ts";
 
@@ -90,6 +90,19 @@ export const claimOrderedRaceCases: Cases = {
       assert.deepEqual(await heads(given, { by: otherOf(given), worker: "worker-b", now: given.later(60_000) }), []);
     });
     assert.equal((await heads(given, { by: otherOf(given), now: given.later(60_000) })).length, 1);
+  },
+
+  "an uncommitted first claim does not block a receiver with the same key in another outbox": async (given) => {
+    if (given.storage.capabilities.singleWriter) return;
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    const neighbour = new Given(database, () => given.fresh());
+    const receivers = ["first.in.both"];
+    for (const outbox of [given, neighbour]) await outbox.fire({ receivers, orderKey: "a" });
+    await given.storage.transaction(async (tx) => {
+      assert.equal((await heads(given, { receivers, within: tx })).length, 1);
+      assert.equal((await heads(neighbour, { receivers })).length, 1);
+    });
   },
 
   "a lapsed head whose receiver's transaction is open keeps its key, and no other": async (given) => {

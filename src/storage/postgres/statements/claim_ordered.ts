@@ -13,6 +13,7 @@ import {
   probe,
   QUOTAS,
   type Schema,
+  tryLockKey,
   withinBytes,
 } from "./fragments.ts";
 
@@ -285,7 +286,7 @@ from s where (i, c) not in (select id, claimed_at from won)`,
       `
 insert into ${owed}.ordered_turns (receiver_key, turn)
 select k, 0 from json_array_elements_text($1::text::json) k
-where pg_try_advisory_xact_lock(hashtextextended(k, 7301))
+where ${tryLockKey(`${owed}.ordered_turns`, "k")}
 on conflict do nothing`,
     ),
 

@@ -235,6 +235,17 @@ export function stalled(longerThan: string): string {
 }
 
 /**
+ * A condition that locks one key of a table until the transaction ends, and is false if another transaction has that
+ * lock. An INSERT has no SKIP LOCKED, so without this it would wait for an uncommitted row with the same key.
+ *
+ * @param table the table's name with its schema, because all schemas of a database share its advisory locks
+ * @param key a text expression
+ */
+export function tryLockKey(table: string, key: string): string {
+  return `pg_try_advisory_xact_lock(hashtextextended(${literal(`${table} `)} || ${key}, 0))`;
+}
+
+/**
  * An opaque LIMIT, which cuts the planner's row estimate to a tenth. A high estimate triggers table scans, or slow JIT
  * compilation on every run, and we can disable neither on a shared client.
  */

@@ -1,5 +1,4 @@
-import { literal } from "../identifiers.ts";
-import { clock, isAbsent, type Schema } from "./fragments.ts";
+import { clock, isAbsent, type Schema, tryLockKey } from "./fragments.ts";
 
 /** The deliveries `d` that still hold a slot of record `l`. */
 export function holdersOf(owed: string): string {
@@ -10,8 +9,7 @@ export function holdersOf(owed: string): string {
 
 /** Builds a schema's statements for global limits. */
 export function limitStatements({ owed, named }: Schema) {
-  const unlessLocked = (key: string): string =>
-    `where pg_try_advisory_xact_lock(hashtextextended(${literal(`${owed}.receiver_limits `)} || ${key}, 0))`;
+  const unlessLocked = (key: string): string => `where ${tryLockKey(`${owed}.receiver_limits`, key)}`;
 
   return {
     // $1 JSON of receiver keys, $2 now.
