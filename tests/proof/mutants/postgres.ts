@@ -435,6 +435,13 @@ export const postgresMutants: readonly Mutant[] = [
       cases("claimOrdered races"),
     ],
     [
+      "Postgres: an ordered claim never waits for an earlier release's first claim",
+      "and pg_try_advisory_xact_lock_shared(hashtextextended(k, 7301))",
+      "",
+      "first claim by release",
+      "tests/postgres/storage/ordered_turns.test.ts",
+    ],
+    [
       "Postgres: one row per key runs at a time",
       "where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null",
       "where d.receiver_key = ${k} and d.running_key = ${o} and false",

@@ -280,13 +280,16 @@ select null, n, null, null, null, null, null, null::int, null, null, null, null,
 from s where (i, c) not in (select id, claimed_at from won)`,
     ),
 
-    // $1 JSON of receivers. The advisory lock skips a key that another session is inserting, which would block.
+    // $1 JSON of receivers. The advisory locks skip a key that another session is inserting, which would block.
+    // Releases up to 0.4.0, which may run during a deployment, take only the second lock, in exclusive mode. Its key
+    // has no schema, so we take it in shared mode, which does not exclude the outboxes of other schemas.
     giveTurns: named(
       "give_turns",
       `
 insert into ${owed}.ordered_turns (receiver_key, turn)
 select k, 0 from json_array_elements_text($1::text::json) k
 where ${tryLockKey(`${owed}.ordered_turns`, "k")}
+  and pg_try_advisory_xact_lock_shared(hashtextextended(k, 7301))
 on conflict do nothing`,
     ),
 
