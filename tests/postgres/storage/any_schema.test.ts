@@ -8,8 +8,9 @@ import { quoted } from "../../../src/storage/postgres/identifiers.ts";
 import { roleOf } from "../../../src/storage/postgres/roles.ts";
 import { anyText } from "../../support/any_text.ts";
 import { freshDatabase } from "../../support/databases.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 
-const Placed = event<null>("orders.placed");
+const Placed = event<null>("orders.placed", { key: () => "order" });
 
 it("any schema name is rejected up front or used exactly", async () => {
   await using database = await freshDatabase();
@@ -28,12 +29,14 @@ it("any schema name is rejected up front or used exactly", async () => {
         assert.ok(error instanceof TypeError, String(error));
         return;
       }
-      await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "see", () => {})] });
+      const receivers = [receiver(Placed, "see", () => {}), receiver(Placed, "follow", () => {}, { ordered: true })];
+      await using outbox = createOutbox({ storage, receivers });
       await storage.migrate();
       assert.deepEqual(await schemas(), [schema]);
       await sql.unsafe(storage.rolesScript()!);
       await outbox.transaction((tx) => fire(tx, Placed(null), { dedupeKey: "one" }));
-      assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+      assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
+      assert.equal(await storage.inbox.endStalled(HANG_LIMIT_MS), 0);
       await outbox.close();
       await storage.close();
       await sql.unsafe(`drop schema ${quoted(schema)} cascade`);

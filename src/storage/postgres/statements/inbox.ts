@@ -1,5 +1,6 @@
 import { IDLE_LIMIT_MS } from "../../shared/deadline.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../rows.ts";
 import { allHeld, clock, fence, idleLimit, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
@@ -26,7 +27,7 @@ export function inboxStatements({ owed, named, lookup }: Schema) {
 with s as materialized (${stalled(ms(1))})
 select pg_terminate_backend(pid)::text from s where exists (
   select from pg_locks l
-  where l.pid = s.pid and l.relation = '${inbox}'::regclass and l.mode = 'RowExclusiveLock' and l.granted)`,
+  where l.pid = s.pid and l.relation = ${literal(inbox)}::regclass and l.mode = 'RowExclusiveLock' and l.granted)`,
     ),
 
     // $6 timeout in ms, $7 now. The unique constraint deduplicates, waiting for any concurrent insert of the message.
