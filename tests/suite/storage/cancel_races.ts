@@ -50,7 +50,9 @@ export const cancelRaceCases: Cases = {
           cancel(given.second, given, ids, now),
         ]);
         for (const [n, id] of ids.entries()) {
-          assert.equal(answers[n], gone.includes(id) ? "lost" : "applied");
+          // A row is busy until the cancel commits. A relay then sends its outcome again.
+          const answer = answers[n] === "busy" ? await given.settle(claimed[n]!, settlement, now) : answers[n];
+          assert.equal(answer, gone.includes(id) ? "lost" : "applied");
           assert.equal((await given.row(id)).status, gone.includes(id) ? "cancelled" : settlement.kind);
         }
         await given.database.clear();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { ClaimedMessage, Parking } from "../../../src/storage/inbox.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import { aMessage, range } from "./samples.ts";
 
@@ -16,17 +17,20 @@ const idsOf = (messages: readonly { readonly messageId: string }[]) => messages.
 export const inboxCases: Cases = {
   "a message is claimed once, in the transaction that carries its work": async (given) => {
     const { inbox } = given.storage;
-    const begin = (id: string) => given.storage.transaction((tx) => inbox.begin(tx, aMessage(id), 1000, given.now));
+    const begin = (id: string) =>
+      given.storage.transaction((tx) => inbox.begin(tx, aMessage(id), HANG_LIMIT_MS, given.now));
     assert.equal(await begin("1"), true);
     assert.equal(await begin("1"), false);
     const undone = given.storage.transaction(async (tx) => {
-      assert.equal(await inbox.begin(tx, aMessage("2"), 1000, given.now), true);
+      assert.equal(await inbox.begin(tx, aMessage("2"), HANG_LIMIT_MS, given.now), true);
       throw new Error("undone");
     });
     await assert.rejects(undone, /undone/);
     assert.equal(await begin("2"), true);
     assert.equal(
-      await given.storage.transaction((tx) => inbox.begin(tx, aMessage("1", { consumer: "search" }), 1000, given.now)),
+      await given.storage.transaction((tx) =>
+        inbox.begin(tx, aMessage("1", { consumer: "search" }), HANG_LIMIT_MS, given.now)
+      ),
       true,
       "Each consumer has it",
     );
@@ -152,13 +156,13 @@ export const inboxCases: Cases = {
     await inbox.park(aMessage("1"), NOW, given.now);
     const [one] = await claimed(given);
     const undone = given.storage.transaction(async (tx) => {
-      assert.equal(await inbox.open(tx, one!.fence, 1000), true);
+      assert.equal(await inbox.open(tx, one!.fence, HANG_LIMIT_MS), true);
       assert.equal(await inbox.settle(one!.fence, { kind: "processed" }, given.now, tx), true);
       throw new Error("undone");
     });
     await assert.rejects(undone, /undone/);
     assert.equal(await inbox.settle(one!.fence, { kind: "processed" }, given.now), true);
-    assert.equal(await given.storage.transaction((tx) => inbox.open(tx, one!.fence, 1000)), false);
+    assert.equal(await given.storage.transaction((tx) => inbox.open(tx, one!.fence, HANG_LIMIT_MS)), false);
   },
 
   "a message open in a transaction is locked and skipped": async (given) => {
@@ -183,7 +187,10 @@ export const inboxCases: Cases = {
     assert.equal(await inbox.bury(aMessage("1"), burial, given.now), false);
     assert.equal(await inbox.park(aMessage("1"), NOW, given.now), false);
     assert.equal((await inbox.dead({ limit: 10 })).length, 1);
-    assert.equal(await given.storage.transaction((tx) => inbox.begin(tx, aMessage("1"), 1000, given.now)), false);
+    assert.equal(
+      await given.storage.transaction((tx) => inbox.begin(tx, aMessage("1"), HANG_LIMIT_MS, given.now)),
+      false,
+    );
   },
 
   "accepts higher and equal ranks, not lower ones, across the bigint range": async (given) => {
