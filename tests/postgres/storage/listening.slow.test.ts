@@ -152,6 +152,8 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
       await selfTest.started();
       await ear.roundTrip();
       proxy.silence();
+      await selfTest.expire();
+      assert.deepEqual(ear.warnings(), [], "the first test notification arrived");
       const before = ear.heard;
       let patienceMs = 100;
       await waitFor(async () => {

@@ -14,6 +14,7 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg", 1);
       const { storage } = given;
       const names = ["idle_in_transaction_session_timeout", "statement_timeout"];
+      // Even the shortest of these timeouts outlasts a stalled test.
       const cases = { "0": "30min", "200500ms": "200500ms", "200s": "200s", "5min": "5min", "2h": "30min" };
       for (const [set, expected] of Object.entries(cases)) {
         for (const name of names) await given.begin((client) => given.say(client, `set ${name} = '${set}'`));

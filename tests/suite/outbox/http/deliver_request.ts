@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { event, receiver } from "../../../../mod.ts";
 import { coreOf, type Outbox } from "../../../../src/core.ts";
-import type { CreateHealthAppOptions, DeliverAnswer } from "../../../../src/http/mod.ts";
+import { createHealthApp, type CreateHealthAppOptions, type DeliverAnswer } from "../../../../src/http/mod.ts";
 import { ManualTimeout, StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, upTo } from "../given.ts";
@@ -137,6 +137,18 @@ export const deliverRequestCases: Cases = {
     const row = await given.row();
     assert.deepEqual([row.status, row.attempts, row.lapses], ["pending", 0, 0]);
   },
+
+  "the default deadline is 25 seconds": aboutTime(async (given) => {
+    const gate = Promise.withResolvers<void>();
+    const storage = given.changed({ claim: () => gate.promise.then(() => []) });
+    const outbox = given.outbox([onOrder("stock")], { storage });
+    await given.fire(outbox, order());
+    const app = createHealthApp(outbox, { token });
+    const response = await app.request("/deliver", { method: "POST", headers: { authorization: `Bearer ${token}` } });
+    gate.resolve();
+    assert.equal(response.status, 503);
+    assert.match(await response.text(), /the deadline of 25 s has passed/);
+  }),
 
   "starts nothing after the deadline": async (given) => {
     using timeout = new ManualTimeout();
