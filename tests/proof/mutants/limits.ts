@@ -17,7 +17,12 @@ export const limitMutants: readonly Mutant[] = [
       "d.leased_until > ${clock(2)}",
       LAPSED,
     ],
-    ["Postgres: a limit's write never waits", "where pg_try", "where true or pg_try", "transaction obeys limits"],
+    [
+      "Postgres: a limit's write never waits",
+      "where ${tryLockKey(",
+      "where true or ${tryLockKey(",
+      "transaction obeys limits",
+    ],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/limits.ts", SQLITE, [
     ["SQLite: a limit's write checks the version", " where version = ?2", "", RACE],
