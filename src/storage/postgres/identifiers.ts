@@ -35,6 +35,11 @@ export function literal(text: string): string {
   return `E'${text.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`;
 }
 
+/** Prepares SQL to follow `--`. A name may contain line breaks, which would end the comment. */
+export function commented(sql: string): string {
+  return sql.replaceAll(/[\r\n]/g, "$&-- ");
+}
+
 /** Replaces a statement's parameters with literals. A `$1` inside quotes, as in a schema's name, is left alone. */
 export function withLiterals(text: string, parameters: readonly (string | number | null)[]): string {
   return text.replace(/"[^"]*"|'[^']*'|\$(\d+)/g, (match, position?: string) => {

@@ -1,4 +1,4 @@
-import { digest, literal, quoted } from "./identifiers.ts";
+import { commented, digest, literal, quoted } from "./identifiers.ts";
 
 /** A role's privileges by table. */
 export type Grants = readonly (readonly [table: string, rights: readonly string[]])[];
@@ -70,11 +70,6 @@ ${granted(schema, PRODUCER, producer)}
 -- For relays, consumers and operators.
 ${granted(schema, RELAY, relay)}
 `;
-}
-
-// A name may contain line breaks, which would end the SQL comment.
-function commented(sql: string): string {
-  return sql.replaceAll(/[\r\n]/g, "$&-- ");
 }
 
 // Roles are server-wide, and CREATE ROLE has no IF NOT EXISTS.

@@ -53,3 +53,23 @@ it("any schema name is rejected up front or used exactly", async () => {
   assert.ok(made >= 2);
   await sql.end();
 });
+
+it("an upgrade script and its index advice run in a schema with a line break in its name", async () => {
+  await using database = await freshDatabase();
+  const sql = postgres(database.url, { max: 1, onnotice: () => {} });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => sql.end());
+  for (const schema of ["carriage\rreturn", "line\nfeed"]) {
+    const storage = postgresStorage(database.url, { driver: postgres, schema });
+    cleanup.defer(() => storage.close());
+    const [upToVersion8] = storage.migrationScript().split("-- Migration 9 ");
+    await sql.unsafe(`${upToVersion8}commit;`);
+
+    const upgrade = storage.migrationScript(8);
+    const advised = upgrade.replaceAll(/^-- /gm, "").match(/create index concurrently .+? is not null$/gms)!;
+    assert.equal(advised.length, 2);
+    for (const statement of advised) await sql.unsafe(statement);
+    await sql.unsafe(upgrade);
+    assert.deepEqual(await storage.migrate(), []);
+  }
+});

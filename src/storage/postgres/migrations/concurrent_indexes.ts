@@ -37,7 +37,7 @@ select pg_sleep(${POLL_MS / 1000})::text where pg_try_advisory_xact_lock(hashtex
 /** An index of `deliveries` that a migration skips if it exists. */
 export interface ConcurrentIndex {
   readonly name: string;
-  /** The statement that builds it without blocking writes. */
+  /** The statement that builds it without blocking writes, on one line to be copied from a script. */
   readonly sql: string;
 }
 
@@ -49,7 +49,7 @@ export function concurrentIndexesOf(schema: string, { sql }: Migration): Concurr
   );
   return [...found].map(([, name, definition]) => ({
     name: name!,
-    sql: `create index concurrently if not exists ${name} on ${table}${definition}`,
+    sql: `create index concurrently if not exists ${name} on ${table}${definition!.replaceAll(/\s*\n\s*/g, " ")}`,
   }));
 }
 

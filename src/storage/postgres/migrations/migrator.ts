@@ -19,7 +19,7 @@ import type { Migration } from "../../storage.ts";
 import { type Connections, sessionOf } from "../connection/connections.ts";
 import type { Joined, Parameter, Session, Statement } from "../drivers/client.ts";
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";
-import { lockOf, quoted } from "../identifiers.ts";
+import { commented, lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
 import { buildIndexesConcurrently, concurrentIndexesOf } from "./concurrent_indexes.ts";
 import { BASELINE, migrationsOf, type Step } from "./migrations.ts";
@@ -83,7 +83,7 @@ export class Migrator {
 
   /** A script is one transaction, in which no index can be built concurrently. */
   #indexAdvice(step: Step): string {
-    const lines = concurrentIndexesOf(this.schema, step).map(({ sql }) => `--   ${sql.replaceAll(/\s*\n\s*/g, " ")}\n`);
+    const lines = concurrentIndexesOf(this.schema, step).map(({ sql }) => `--   ${commented(sql)}\n`);
     if (lines.length === 0) return "";
     return "-- This blocks every fire while it runs. If the table is large, run each of these before this script, outside a\n" +
       `-- transaction. If one fails, drop its index and repeat it.\n${lines.join("")}`;
