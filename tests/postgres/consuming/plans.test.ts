@@ -3,6 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
+import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { isolatedSchema } from "../storage/given.ts";
 
 const CLAIM = { worker: "w", limit: 10, leaseMs: 60_000, outside: false };
@@ -46,7 +47,9 @@ for (const { version, url } of postgresUrls()) {
     it("settling looks up by id and pruning by settlement time", async () => {
       const fence = { id: "1", claimedBy: "w", claimedAt: 1n };
       assert.deepEqual(await readsOf(({ inbox }) => inbox.settle(fence, { kind: "processed" })), ["inbox_pkey"]);
-      const open = await readsOf((storage) => storage.transaction((tx) => storage.inbox.open(tx, fence, 1_000)));
+      const open = await readsOf((storage) =>
+        storage.transaction((tx) => storage.inbox.open(tx, fence, HANG_LIMIT_MS))
+      );
       assert.deepEqual(open, ["inbox_pkey"]);
       const sweep = await readsOf(({ inbox }) => inbox.prune("billing", 3_600_000, 100));
       assert.ok(sweep.includes("inbox_completed"), sweep.join(" "));

@@ -153,7 +153,7 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
       await ear.roundTrip();
       proxy.silence();
       await selfTest.expire();
-      assert.deepEqual(ear.warnings(), [], "the first test notification arrived");
+      assert.deepEqual(ear.warnings(), [], "expected no warning about a notification that arrived");
       const before = ear.heard;
       let patienceMs = 100;
       await waitFor(async () => {

@@ -10,7 +10,7 @@ import { aDelivery, aMessage, anEvent, forgotten, range, released, succeeded } f
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { allSentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
-import { takeTime } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, takeTime } from "../../support/wait_for.ts";
 import { GivenSchema, isolatedSchema } from "./given.ts";
 
 interface Node {
@@ -71,7 +71,7 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
     "claim by event": (storage) => storage.claimOnly({ ...claim, only: { eventIds: [event.id] } }),
     cancel: ({ operations }) => operations.cancel([LOST.id], "why"),
     "outrank a message": (storage) => storage.transaction((tx) => storage.inbox.outrank(tx, aMessage("a"))),
-    "open a message": (storage) => storage.transaction((tx) => storage.inbox.open(tx, LOST, 1_000)),
+    "open a message": (storage) => storage.transaction((tx) => storage.inbox.open(tx, LOST, HANG_LIMIT_MS)),
     "settle a message": ({ inbox }) => inbox.settle(LOST, { kind: "processed" }),
     "renew messages": ({ inbox }) => inbox.renew([LOST], 1),
     "reconcile messages": ({ inbox }) => inbox.reconcile([LOST.id]),

@@ -19,7 +19,7 @@ import { retry } from "../../../src/consuming/retry.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
 import { message, raw } from "./samples.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
-import { turn } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, turn } from "../../support/wait_for.ts";
 
 const failing = (error: unknown) => () => {
   throw error;
@@ -388,7 +388,10 @@ export const failureCases: Cases = {
     assert.ok(first && rival);
     assert.equal(rival.lapses, 1);
     assert.equal(await given.storage.inbox.settle(first.fence, { kind: "processed" }), false);
-    assert.equal(await given.storage.transaction((tx) => given.storage.inbox.open(tx, first.fence, 1000)), false);
+    assert.equal(
+      await given.storage.transaction((tx) => given.storage.inbox.open(tx, first.fence, HANG_LIMIT_MS)),
+      false,
+    );
     assert.deepEqual([...await given.storage.inbox.renew([first.fence], 60_000)], []);
     assert.deepEqual([...await given.storage.inbox.renew([rival.fence], 60_000)], [rival.fence.id]);
     assert.equal(await given.storage.inbox.settle(rival.fence, { kind: "processed" }), true);

@@ -84,7 +84,7 @@ export const cancelCases: Cases = {
       assert.equal(await given.settle(held, settlement, given.later(2)), "lost");
       assert.deepEqual(await given.storage.renew([{ fence: held.fence, leaseMs: 1_000 }], given.now), new Set());
       assert.equal(await given.storage.take({ fence: held.fence, worker: "w", leaseMs: 1_000, now: given.now }), null);
-      assert.equal(await given.storage.acknowledge(held.fence, { timeoutMs: 1_000 }), null);
+      assert.equal(await given.storage.acknowledge(held.fence, given.limits), null);
       assert.equal((await given.row()).status, "cancelled");
       await given.database.clear();
     }

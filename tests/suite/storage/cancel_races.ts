@@ -50,7 +50,7 @@ export const cancelRaceCases: Cases = {
           cancel(given.second, given, ids, now),
         ]);
         for (const [n, id] of ids.entries()) {
-          // A row is busy until the cancel commits. A relay then sends its outcome again.
+          // A row is busy until the cancel commits. A relay repeats a settlement that was answered busy.
           const answer = answers[n] === "busy" ? await given.settle(claimed[n]!, settlement, now) : answers[n];
           assert.equal(answer, gone.includes(id) ? "lost" : "applied");
           assert.equal((await given.row(id)).status, gone.includes(id) ? "cancelled" : settlement.kind);

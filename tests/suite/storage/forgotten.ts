@@ -46,7 +46,7 @@ export const forgottenCases: Cases = {
     await given.settled(held, forgotten);
     assert.equal(await given.settle(held, forgotten), "gone");
     assert.equal(await given.settle(held, retryIn(0)), "gone");
-    assert.equal(await given.storage.acknowledge(held.fence, { timeoutMs: 1_000 }), null);
+    assert.equal(await given.storage.acknowledge(held.fence, given.limits), null);
     assert.equal(await given.storage.take({ fence: held.fence, worker: "task", leaseMs: 1_000 }), null);
     assert.deepEqual(await given.claim({ now: given.later(3_600_000) }), []);
     assert.deepEqual(await given.rows(), []);

@@ -78,7 +78,7 @@ export const takeCases: Cases = {
     const task = await taken(given, held);
     assert.equal(await given.settle(held, dead()), "lost");
     assert.deepEqual(await given.storage.renew([{ fence: held.fence, leaseMs: 1 }], given.now), new Set());
-    assert.equal(await given.storage.acknowledge(held.fence, { timeoutMs: 1_000 }), null);
+    assert.equal(await given.storage.acknowledge(held.fence, given.limits), null);
     await given.settled(task, succeeded);
   },
 
