@@ -106,7 +106,8 @@ returning 1`,
     ),
 
     // $1 consumer, $2 worker, $3 limit, $4 lease in ms, $5 whether to set the status to claimed, $6 now, $7 JSON of
-    // topics to skip. Scans `inbox_owed`, which also holds the few gaps.
+    // topics to skip. Scans `inbox_owed`, which also holds the few gaps. The planner may scan a small table for the
+    // update, so EXISTS skips the update when no message is due.
     claimMessages: named(
       "claim_messages",
       `
@@ -121,7 +122,7 @@ u as (
     ${REQUIRE_FAILURES_COLUMN},
     leased_until = ${clock(6)} + ${ms(4)}, lapses = d.lapses + (d.leased_until is not null)::int,
     status = case when $5::text::boolean then 'claimed' else d.status end
-  where d.id = any(array(select id from c)) returning d.*)
+  where exists (select from c) and d.id = any(array(select id from c)) returning d.*)
 select u.id::text, ${encodeInstant("u.claimed_at")}, u.consumer, u.message_id, u.topic, u.version, u.key, u.attempts,
   u.max_attempts, u.lapses, (extract(epoch from ${clock(6)} - u.received_at) * 1000)::float8::text,
   encode(u.body, 'hex'), u.headers::text

@@ -48,15 +48,17 @@ where d.id = any(${ids}) and ${isAbsent("d.completed_at")} and d.status = 'claim
     ),
 
     // $1 consumer, $2 window in ms, $3 limit, $4 now. Keeps dead rows, or a redelivery would duplicate the dead
-    // message.
+    // message. The planner may scan a small table for the delete, so EXISTS skips the delete when no row has expired.
     pruneMessages: named(
       "prune_messages",
       `
-delete from ${inbox} d where d.id = any(array(
+with expired as materialized (
   select d.id from ${inbox} d
   where d.completed_at < ${clock(4)} - $2::text::float8 * interval '1 millisecond' and d.consumer = $1::text
     and d.status <> 'dead'
-  order by d.completed_at limit $3::int for update skip locked)) returning 1`,
+  order by d.completed_at limit $3::int for update skip locked)
+delete from ${inbox} d
+where exists (select from expired) and d.id = any(array(select id from expired)) returning 1`,
     ),
 
     // $1 consumer, $2 JSON [{t: topic, v: version}], $3 now.
