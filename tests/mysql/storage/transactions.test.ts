@@ -500,6 +500,23 @@ describe("transactions on MySQL", () => {
     }]);
   });
 
+  it("does not deadlock when overlapping batches list their dedupe keys in opposite order", async () => {
+    await using outbox = outboxOf();
+    const append = (connection: PoolConnection, keys: string[]) =>
+      outbox.storage.append(outbox.storage.join(connection), keys.map((dedupeKey) => anEvent({ dedupeKey })), []);
+    const keys = ["first", "middle", "last"];
+    // Holding the middle key makes the batches overlap. In the order given, each would hold the other's last key.
+    const batches = await inTransaction(async (holder) => {
+      await append(holder, ["middle"]);
+      const waiting = [keys, keys.toReversed()].map((order) => inTransaction((other) => append(other, order)));
+      await waitForLockWaits(2);
+      return waiting;
+    });
+    const results = await Promise.all(batches);
+    assert.deepEqual(results.map(({ duplicates }) => duplicates.size).sort(), [1, 3]);
+    assert.deepEqual(await stored(), { ...NOTHING, events: 3 });
+  });
+
   it("does not forgive a failure that is reported before the rollback that it follows", async () => {
     const open = await new Connections(db.pool, mysqlTables("owed_"), 4, undefined).begin("test");
     try {

@@ -163,8 +163,8 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "MySQL: keys are locked in order",
       "[...values.keys()].sort()",
       "[...values.keys()]",
-      "keys in opposite order do not deadlock",
-      SUITE,
+      "dedupe keys in opposite order",
+      TRANSACTIONS,
     ],
   ]),
 ];
