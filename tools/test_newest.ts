@@ -46,7 +46,7 @@ const GUARD_TESTS: readonly string[] = [
   "postgres/storage/late_statements",
   "postgres/storage/postgresjs4",
   "postgres/storage/private_members.slow",
-  "postgres/storage/stranded_queries",
+  "postgres/storage/unsent_queries",
   "postgres/storage/unawaited",
   "mysql/orms.slow.bun",
   "mysql/storage/idle_connections",

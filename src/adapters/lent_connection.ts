@@ -1,10 +1,10 @@
 /** The driver connections that an ORM gets in place of one from its pool. */
 import { hasMethods, LENT_CLIENT } from "../firing/join_orm.ts";
-import { boundaryIn, type Dialect } from "../storage/shared/boundaries.ts";
+import { boundaryIn, type DatabaseKind } from "../storage/shared/boundaries.ts";
 import type { LentConnection } from "./adapter.ts";
 
 /** Given a statement that begins or ends a transaction, whether to report success without running it. */
-type Skips = (statement: string, dialect: Dialect) => boolean;
+type Skips = (statement: string, dialect: DatabaseKind) => boolean;
 
 interface PgHandle {
   query(...args: unknown[]): Promise<unknown>;

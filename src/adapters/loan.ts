@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CONNECTION_PROBE, hasMethods } from "../firing/join_orm.ts";
-import { type Dialect, isPlainBegin } from "../storage/shared/boundaries.ts";
+import { type DatabaseKind, isPlainBegin } from "../storage/shared/boundaries.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
 import { lentConnection } from "./lent_connection.ts";
@@ -79,7 +79,7 @@ export class Loan<Trx> {
   }
 
   /** Whether a statement that begins or ends a transaction is the ORM's own. The guarded handle refuses any other. */
-  #skips(statement: string, dialect: Dialect): boolean {
+  #skips(statement: string, dialect: DatabaseKind): boolean {
     if (this.#phase === "ended") return true;
     if (this.#phase === "starting" && isPlainBegin(statement, dialect)) {
       this.#phase = "begun";

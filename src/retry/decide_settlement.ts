@@ -73,13 +73,13 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
       };
     case "undeclaredEvent":
       return settleVersionSkew(
-        outcome.metForMs,
+        outcome.firstSeenAgoMs,
         context,
         `in which receiver "${context.receiverKey}" listens to event "${context.eventName}"`,
       );
     case "newerVersion":
       return settleVersionSkew(
-        outcome.metForMs,
+        outcome.firstSeenAgoMs,
         context,
         `that declares event "${context.eventName}" version ${context.version}`,
       );
@@ -270,9 +270,9 @@ function isConflict(error: unknown): boolean {
   }
 }
 
-function settleVersionSkew(metForMs: number, { graceMs }: RetryContext, process: string): Settlement {
-  if (metForMs < graceMs) {
-    return { kind: "postponed", delayMs: Math.min(VERSION_SKEW_RETRY_MS, graceMs - metForMs) };
+function settleVersionSkew(firstSeenAgoMs: number, { graceMs }: RetryContext, process: string): Settlement {
+  if (firstSeenAgoMs < graceMs) {
+    return { kind: "postponed", delayMs: Math.min(VERSION_SKEW_RETRY_MS, graceMs - firstSeenAgoMs) };
   }
   return {
     kind: "dead",

@@ -3,7 +3,7 @@
  *
  * - `lost`: another worker holds the row and will record its own outcome.
  * - `unrecorded`: the connection failed, so it is unknown whether the work committed.
- * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `metForMs`.
+ * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `firstSeenAgoMs`.
  * - `removedEvent`: the event was erased, or deleted by hand.
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
  * - `handedOver`: the row was enqueued, and the task worker records the outcome.
@@ -14,8 +14,8 @@ export type Outcome =
   | { readonly kind: "failed"; readonly error: unknown }
   | { readonly kind: "undecodable"; readonly error: unknown }
   | { readonly kind: "unknownReceiver" }
-  | { readonly kind: "undeclaredEvent"; readonly metForMs: number }
-  | { readonly kind: "newerVersion"; readonly metForMs: number }
+  | { readonly kind: "undeclaredEvent"; readonly firstSeenAgoMs: number }
+  | { readonly kind: "newerVersion"; readonly firstSeenAgoMs: number }
   | { readonly kind: "removedEvent"; readonly reason: string }
   | { readonly kind: "lapsedTooOften" }
   | { readonly kind: "handedOver" }

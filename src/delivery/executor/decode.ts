@@ -66,5 +66,5 @@ async function markMissingEvent(core: Core, attempt: Attempt, skew: VersionSkew)
 
 // The row needs another release. The handler does not run, so no attempt is counted.
 function markVersionSkew(skew: VersionSkew, attempt: Attempt, kind: "undeclaredEvent" | "newerVersion"): void {
-  attempt.end({ kind, metForMs: skew.observe(attempt.delivery) });
+  attempt.end({ kind, firstSeenAgoMs: skew.observe(attempt.delivery) });
 }

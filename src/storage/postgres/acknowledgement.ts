@@ -289,7 +289,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
       const { begun, session: [pid, since] } = this.#own;
       const session = [Number(pid), String(since)];
       for (const end of [statements.cancelBackend, statements.terminateBackend]) {
-        const request = connections.hot("end a hung session", end, session);
+        const request = connections.onRelayPool("end a hung session", end, session);
         await settlesWithin(request.catch(() => {}), ABORT_STEP_TIMEOUT_MS);
         if (await settlesWithin(over, ABORT_STEP_TIMEOUT_MS)) return;
       }
@@ -386,7 +386,7 @@ class OpenAcknowledgement<Tx> implements Acknowledgement<Tx> {
       if (this.#abandoned) return this.#lost();
     }
     if (this.#outerLeft) {
-      return await settle((s, p) => connections.hot("settle", s, p), statements, fenced, delayStartOf(fenced));
+      return await settle((s, p) => connections.onRelayPool("settle", s, p), statements, fenced, delayStartOf(fenced));
     }
     if (!this.#innerLeft) {
       this.#innerLeft = true;

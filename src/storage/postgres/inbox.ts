@@ -75,7 +75,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   ): Promise<ClaimedMessage[]> {
     const except = JSON.stringify(exceptTopics);
     const parameters = [consumer, worker, limit, String(leaseMs), String(outside), stampOrNull(now), except];
-    const rows = await this.#connections.hot("claim messages", this.#statements.claimMessages, parameters);
+    const rows = await this.#connections.onRelayPool("claim messages", this.#statements.claimMessages, parameters);
     return rows.map((row) => claimedMessageOf(row, worker, instant));
   }
 
@@ -109,19 +109,23 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     if (fences.length === 0) return new Set();
     const list = fences.map(({ id, claimedBy, claimedAt }) => ({ i: id, w: claimedBy, c: stamp(claimedAt) }));
     const parameters = [JSON.stringify(list), String(leaseMs), stampOrNull(now)];
-    const rows = await this.#connections.hot("renew claims of messages", this.#statements.renewMessages, parameters);
+    const rows = await this.#connections.onRelayPool(
+      "renew claims of messages",
+      this.#statements.renewMessages,
+      parameters,
+    );
     return new Set(rows.map(([id]) => String(id)));
   }
 
   async endStalled(afterMs: number): Promise<number> {
     const { endStalledMessages } = this.#statements;
-    return (await this.#connections.hot("find stalled sessions", endStalledMessages, [String(afterMs)])).length;
+    return (await this.#connections.onRelayPool("find stalled sessions", endStalledMessages, [String(afterMs)])).length;
   }
 
   async #storable<Outcome extends object>(outcome: Outcome, within?: StorageTransaction): Promise<Outcome> {
     const run: Run = (statement, parameters) =>
       within === undefined
-        ? this.#connections.cold("read the database encoding", statement, parameters)
+        ? this.#connections.onWorkPool("read the database encoding", statement, parameters)
         : this.#runner.inMessage(within)(statement, parameters);
     const [described] = await storable(run, this.#statements, [outcome]);
     return described!;

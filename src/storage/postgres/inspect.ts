@@ -20,7 +20,7 @@ export async function inspect(
   now: Instant | undefined,
 ): Promise<Omit<Inspection, "owing" | "announced">> {
   const query = (statement: Statement, parameters: readonly Parameter[] = []): Promise<readonly Row[]> =>
-    connections.cold("inspect the database", statement, parameters, connections.longTimeoutMs);
+    connections.onWorkPool("inspect the database", statement, parameters, connections.longTimeoutMs);
   const at = stampOrNull(now);
   const [currentTime] = await query(statements.currentTime, [at]);
   const drawn = new Map(
@@ -74,7 +74,7 @@ export async function receivesNotifications(
     channel,
     // A notification from another process counts too.
     () => received.resolve(),
-    () => void connections.cold("notify", wakeTest, []).catch(received.reject),
+    () => void connections.onWorkPool("notify", wakeTest, []).catch(received.reject),
     stop.signal,
   );
   const ended = listening.then(() => {}, received.reject);

@@ -47,12 +47,14 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     this.#statements = statements;
     this.#schema = schema;
     this.erasure.mayHideEvents = async () =>
-      (await connections.cold("erase or clean up rows", statements.mayHideEvents, []))[0]?.[0] === "true";
+      (await connections.onWorkPool("erase or clean up rows", statements.mayHideEvents, []))[0]?.[0] === "true";
   }
 
   async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
     const ids = JSON.stringify(joined.flatMap(({ id }) => id ?? []));
-    const rows = await this.#connections.hot("find ended transactions", this.#statements.endedTransactions, [ids]);
+    const rows = await this.#connections.onRelayPool("find ended transactions", this.#statements.endedTransactions, [
+      ids,
+    ]);
     const ended = new Set(rows.map(([id]) => id));
     return joined.filter(({ id }) => id === undefined || ended.has(id));
   }
@@ -60,7 +62,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
     const { databaseId } = this.#statements;
     const [row] = within === undefined
-      ? await this.#connections.hot("identify the database", databaseId, [])
+      ? await this.#connections.onRelayPool("identify the database", databaseId, [])
       : await asPostgres(within).joined.run(databaseId, [], this.#connections.prepare);
     return row && String(row[0]);
   }
@@ -110,8 +112,8 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
     const { failuresOfEvent, failuresOfDelivery } = this.#statements;
     const rows = deliveryId === undefined
-      ? await this.#connections.cold("read failed attempts", failuresOfEvent, [eventId])
-      : await this.#connections.cold("read failed attempts", failuresOfDelivery, [eventId, deliveryId]);
+      ? await this.#connections.onWorkPool("read failed attempts", failuresOfEvent, [eventId])
+      : await this.#connections.onWorkPool("read failed attempts", failuresOfDelivery, [eventId, deliveryId]);
     return new Map(rows.map(([id, failures]) => [String(id), JSON.parse(String(failures))]));
   }
 

@@ -51,7 +51,10 @@ export async function missingRights(
   needs: RelayNeeds,
 ): Promise<MissingRight[]> {
   const all = neededBy(needs).flatMap(([t, rights]) => rights.map((p) => ({ t, p })));
-  const rows = await connections.cold("check privileges", statements.missingRights, [schema, JSON.stringify(all)]);
+  const rows = await connections.onWorkPool("check privileges", statements.missingRights, [
+    schema,
+    JSON.stringify(all),
+  ]);
   const [[role, quotedSchema], ...lacking] = rows.map((row) => row.map(String)) as [string[], ...string[][]];
   // Restore the requested order, which the join does not preserve.
   const order = ([table, right]: string[]) => all.findIndex(({ t, p }) => t === table && p === right);

@@ -57,7 +57,7 @@ export async function rowSecurity(
   workload: Workload,
 ): Promise<DatabaseFault[]> {
   const commands = JSON.stringify([...READ_BY_ALL, ...RELAY].flatMap(([t, rights]) => rights.map((p) => ({ t, p }))));
-  const rows = await connections.cold(
+  const rows = await connections.onWorkPool(
     "check row-level security",
     statements.rowSecurity,
     [schema, commands],
@@ -90,7 +90,7 @@ async function evaluate(
     quoted(schema)
   }.${table}, $1::text::json) as ${table}`;
   try {
-    const [row] = await connections.cold(
+    const [row] = await connections.onWorkPool(
       "check row-level security",
       { name: "owed_evaluate_policy", text },
       [SAMPLE_ROW],

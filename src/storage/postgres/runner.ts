@@ -76,7 +76,10 @@ export class PostgresRunner implements Runner {
   /** Runs statements on `within`, or else on the relay pools. */
   relay(what: string, within?: StorageTransaction, commit?: CommitMode): Run {
     if (within === undefined) {
-      return this.#translating(what, (statement, values) => this.connections.hot(what, statement, values, commit));
+      return this.#translating(
+        what,
+        (statement, values) => this.connections.onRelayPool(what, statement, values, commit),
+      );
     }
     const on = asPostgres(within).joined;
     if (on.throughOrm && what !== "settle") {
@@ -87,7 +90,10 @@ export class PostgresRunner implements Runner {
 
   /** Runs statements on the work pool, because they may be slow and must not occupy the relay pools. */
   background(what: string, deadlineMs: number = this.connections.longTimeoutMs): Run {
-    return this.#translating(what, (statement, values) => this.connections.cold(what, statement, values, deadlineMs));
+    return this.#translating(
+      what,
+      (statement, values) => this.connections.onWorkPool(what, statement, values, deadlineMs),
+    );
   }
 
   /** Runs statements in a message's transaction. */
@@ -162,13 +168,13 @@ export class PostgresRunner implements Runner {
     if (route === "brief") return this.background(what, connections.deadlineMs);
     if (route === "poll" || route === "heartbeat") {
       const commit = route === "poll" ? "synchronous" : "asynchronous";
-      return (statement, parameters) => connections.hot(what, statement, parameters, commit);
+      return (statement, parameters) => connections.onRelayPool(what, statement, parameters, commit);
     }
     if (within === undefined) {
       const deadlineMs = route === "quick" || route === "inMessage"
         ? connections.deadlineMs
         : connections.longTimeoutMs;
-      return (statement, parameters) => connections.cold(what, statement, parameters, deadlineMs);
+      return (statement, parameters) => connections.onWorkPool(what, statement, parameters, deadlineMs);
     }
     if (route === "beforeHandler" || route === "inMessage") return this[route](within);
     return (statement, parameters) => asPostgres(within).joined.run(statement, parameters, false);

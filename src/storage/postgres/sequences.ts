@@ -14,7 +14,7 @@ export async function laggingSequences(
   workload: Workload,
 ): Promise<DatabaseFault[]> {
   const faults: DatabaseFault[] = [];
-  for (const row of await connections.cold("check sequences", statements.sequences, [schema])) {
+  for (const row of await connections.onWorkPool("check sequences", statements.sequences, [schema])) {
     const [table, sequence, method] = row.map(String) as [IdentityTable, string, string];
     const [isBehind, overtakes] = method === "read"
       ? await read(connections, statements.readSequence[table])
@@ -34,7 +34,7 @@ export async function laggingSequences(
 
 async function read(connections: Connections<unknown>, statement: Statement): Promise<Row> {
   try {
-    return (await connections.cold("check sequences", statement, []))[0] ?? [];
+    return (await connections.onWorkPool("check sequences", statement, []))[0] ?? [];
   } catch (error) {
     // Other checks report a table that is missing or cannot be read.
     if (isStatementError(error)) return [];

@@ -281,7 +281,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async wake(): Promise<void> {
     // A lost notification is harmless: the next poll finds the work.
-    await this.#connections.hot("wake the relay", this.#statements.wake, []).catch(() => {});
+    await this.#connections.onRelayPool("wake the relay", this.#statements.wake, []).catch(() => {});
   }
 
   async listen(onWake: () => void, signal: AbortSignal): Promise<void> {

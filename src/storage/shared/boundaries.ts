@@ -4,7 +4,7 @@
  */
 
 /** The dialects differ in how they quote names and whether comments nest. */
-export type Dialect = "postgres" | "sqlite" | "mysql";
+export type DatabaseKind = "postgres" | "sqlite" | "mysql";
 
 /** A statement that begins or ends a transaction. `COMMIT AND CHAIN` does both. */
 export interface Boundary {
@@ -34,7 +34,7 @@ const COMMIT_CANDIDATE =
   /\b(?:create|drop|lock|password|alter|truncate|rename|grant|revoke|analyze|optimize|repair|check|flush|(?:un)?install)\b/i;
 
 /** Statements that may set a savepoint. On MySQL, a procedure or a prepared statement can set one for its caller. */
-const SAVEPOINTS: Record<Dialect, RegExp> = {
+const SAVEPOINTS: Record<DatabaseKind, RegExp> = {
   postgres: /\bsavepoint\b/i,
   sqlite: /\bsavepoint\b/i,
   mysql: /(?<![a-z_])(?:savepoint|call|execute)\b/i,
@@ -70,7 +70,7 @@ const BODIES: readonly RegExp[] = [
 ];
 
 /** The start of a comment, string or quoted name. */
-const OPENERS: Record<Dialect, RegExp> = {
+const OPENERS: Record<DatabaseKind, RegExp> = {
   postgres: /--|\/\*|['"]|(?<![\w$\x80-\uffff])(?:e'|\$(?!\d)[\w\x80-\uffff]*\$)/gi,
   sqlite: /--|\/\*|['"`[]/g,
   // The server runs the content of a comment that starts with `/*!`.
@@ -78,12 +78,12 @@ const OPENERS: Record<Dialect, RegExp> = {
 };
 
 /** The first command in an SQL text that begins or ends a transaction, if any. */
-export function boundaryIn(text: string, dialect: Dialect = "postgres"): string | undefined {
+export function boundaryIn(text: string, dialect: DatabaseKind = "postgres"): string | undefined {
   return boundariesIn(text, dialect)[0]?.command;
 }
 
 /** The boundaries of a text that runs in an open transaction, in order. Write a template's values as `?`. */
-export function boundariesIn(text: string, dialect: Dialect = "postgres"): Boundary[] {
+export function boundariesIn(text: string, dialect: DatabaseKind = "postgres"): Boundary[] {
   if (!CANDIDATE.test(text)) return [];
   const found: Boundary[] = [];
   const statements = statementsIn(text, dialect);
@@ -119,7 +119,7 @@ export function implicitCommitIn(text: string): string | undefined {
 }
 
 /** Whether any statement in an SQL text may set a savepoint. */
-export function maySetSavepoint(text: string, dialect: Dialect = "postgres"): boolean {
+export function maySetSavepoint(text: string, dialect: DatabaseKind = "postgres"): boolean {
   const keyword = SAVEPOINTS[dialect];
   return keyword.test(text) && statementsIn(text, dialect).some((statement) => statement.search(keyword) === 0);
 }
@@ -140,7 +140,7 @@ export function mayHaveSeveralResults(text: string): boolean {
 }
 
 /** Whether a text only begins a transaction, without options such as an isolation level. */
-export function isPlainBegin(text: string, dialect: Dialect): boolean {
+export function isPlainBegin(text: string, dialect: DatabaseKind): boolean {
   return /^(?:begin|start\s+transaction)$/i.test(statementsIn(text, dialect).join(";"));
 }
 
@@ -176,14 +176,14 @@ function asWord(quoted: string): string {
   return quoted.slice(1, -1).replace(/[^\w$\x80-\uffff]/g, (character) => `%${character.charCodeAt(0)}%`);
 }
 
-function statementsIn(text: string, dialect: Dialect, mask: Mask = () => "?"): string[] {
+function statementsIn(text: string, dialect: DatabaseKind, mask: Mask = () => "?"): string[] {
   const bare = withoutQuoted(text, dialect, mask);
   const statements = (dialect === "mysql" ? bare.replaceAll(/\/\*!\d*|\*\//g, " ") : bare).split(";");
   return statements.map((part) => part.trim()).filter(Boolean);
 }
 
 /** Replaces comments with a space, and masks strings and quoted names. */
-function withoutQuoted(text: string, dialect: Dialect, mask: Mask): string {
+function withoutQuoted(text: string, dialect: DatabaseKind, mask: Mask): string {
   let result = "";
   for (let position = 0;;) {
     const match = search(OPENERS[dialect], text, position);
@@ -197,7 +197,7 @@ function withoutQuoted(text: string, dialect: Dialect, mask: Mask): string {
 }
 
 /** Loops over delimiters, because one pattern for a whole literal overflows the stack on megabytes of text. */
-function endOfQuoted(text: string, opener: string, start: number, dialect: Dialect): number {
+function endOfQuoted(text: string, opener: string, start: number, dialect: DatabaseKind): number {
   if (opener === "--" || opener === "#") {
     return search(dialect === "postgres" ? /[\r\n]/g : /\n/g, text, start)?.index ?? text.length;
   }

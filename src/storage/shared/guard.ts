@@ -3,14 +3,14 @@
  * writing on a connection that already serves another transaction.
  */
 import { isDirectInstance, isPromise } from "../../util/realm.ts";
-import { boundaryIn, type Dialect, mayChangePrivileges, maySetSavepoint } from "./boundaries.ts";
+import { boundaryIn, type DatabaseKind, mayChangePrivileges, maySetSavepoint } from "./boundaries.ts";
 
 /** The state that a guarded handle checks before each use, and the hooks it reports to. */
 export interface GuardState {
   /** The error message to throw on use, or null while the handle is usable. */
   refusal: string | null;
   /** Default: Postgres. */
-  readonly dialect?: Dialect;
+  readonly dialect?: DatabaseKind;
   readonly foreignSavepoints: ForeignSavepoints;
   /** Called for each rejected statement, even if user code handles the rejection. */
   failed?(error: unknown): void;

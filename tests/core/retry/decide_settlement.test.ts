@@ -28,7 +28,7 @@ const row: RetryContext = {
 const last = { ...row, attempt: 5 };
 const conflict = (code: string) => Object.assign(new Error("could not serialize access"), { code });
 const failed = (error: unknown): Outcome => ({ kind: "failed", error });
-const newer = (metForMs: number): Outcome => ({ kind: "newerVersion", metForMs });
+const newer = (firstSeenAgoMs: number): Outcome => ({ kind: "newerVersion", firstSeenAgoMs });
 const text = "could not serialize access";
 const bounded = { ...row, giveUpAfterMs: 172_800_000 };
 const soon = new Date(Date.now() + 3_600_000);
@@ -295,11 +295,11 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     error: 'No process that declares event "orders.placed" version 2 has taken the row lately; deploy the release ' +
       "that does and call replayEvents",
   }],
-  ["undeclared event, just met", { kind: "undeclaredEvent", metForMs: 0 }, last, 0.5, {
+  ["undeclared event, just met", { kind: "undeclaredEvent", firstSeenAgoMs: 0 }, last, 0.5, {
     kind: "postponed",
     delayMs: 30_000,
   }],
-  ["undeclared event, at the end of the grace", { kind: "undeclaredEvent", metForMs: 900_000 }, row, 0.5, {
+  ["undeclared event, at the end of the grace", { kind: "undeclaredEvent", firstSeenAgoMs: 900_000 }, row, 0.5, {
     kind: "dead",
     counted: false,
     error: 'No process in which receiver "stock.reserve" listens to event "orders.placed" has taken the row lately; ' +

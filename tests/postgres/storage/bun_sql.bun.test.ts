@@ -140,7 +140,10 @@ describe("Bun.sql clients", () => {
     const connections = new Connections((options) => newBunSql(url, { ...options, connection }), null, null);
     try {
       const text = "select current_setting('enable_seqscan'), current_setting('work_mem')";
-      assert.deepEqual((await connections.hot("read settings", { name: "settings", text }, []))[0], ["off", "7MB"]);
+      assert.deepEqual((await connections.onRelayPool("read settings", { name: "settings", text }, []))[0], [
+        "off",
+        "7MB",
+      ]);
     } finally {
       await connections.close();
     }
@@ -150,7 +153,7 @@ describe("Bun.sql clients", () => {
     const connections = new Connections((options) => newBunSql(url, options), false, null);
     try {
       const text = "select count(*)::int from pg_prepared_statements where $1::int = 1";
-      assert.deepEqual((await connections.hot("count", { name: "count", text }, [1]))[0], [0]);
+      assert.deepEqual((await connections.onRelayPool("count", { name: "count", text }, [1]))[0], [0]);
     } finally {
       await connections.close();
     }

@@ -8,7 +8,7 @@ const refused = () => Object.assign(new Error("connect ECONNREFUSED 127.0.0.1:1"
 describe("connection loss detection in a transaction", () => {
   it("an application's own error that looks like a lost connection is thrown at once", async () => {
     const error = refused();
-    const thrown = new ConnectionState().keep(() => Promise.reject(error)).catch((caught) => caught);
+    const thrown = new ConnectionState().runUnlessLost(() => Promise.reject(error)).catch((caught) => caught);
     // The rejection precedes any timer, however busy the machine is.
     assert.equal(await Promise.race([thrown, takeTime(0).then(() => "later")]), error);
   });
@@ -16,7 +16,7 @@ describe("connection loss detection in a transaction", () => {
   it("a query error stays pending if the connection then closes", async () => {
     const life = new ConnectionState();
     const error = Object.assign(refused(), { query: "select 1" });
-    const kept = life.keep(() => Promise.reject(error)).then(() => "ended", () => "ended");
+    const kept = life.runUnlessLost(() => Promise.reject(error)).then(() => "ended", () => "ended");
     assert.equal(await Promise.race([kept, takeTime(0).then(() => "waits")]), "waits");
     life.end(error);
     assert.equal(await Promise.race([kept, takeTime(20).then(() => "never")]), "never");
@@ -25,6 +25,9 @@ describe("connection loss detection in a transaction", () => {
 
   it("a query error is thrown after a delay if the connection stays open", async () => {
     const error = Object.assign(refused(), { query: "select 1" });
-    await assert.rejects(new ConnectionState().keep(() => Promise.reject(error)), (thrown) => thrown === error);
+    await assert.rejects(
+      new ConnectionState().runUnlessLost(() => Promise.reject(error)),
+      (thrown) => thrown === error,
+    );
   });
 });

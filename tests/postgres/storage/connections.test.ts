@@ -39,7 +39,11 @@ for (const { version, url } of postgresUrls()) {
       const printed = t.mock.method(console, "log", () => {});
       const logs = await recordLogs();
       const connections = new Connections<unknown>(factory as never, null, null);
-      await connections.cold("remark", { name: "remark", text: "do $$ begin raise warning 'secret'; end $$" }, []);
+      await connections.onWorkPool(
+        "remark",
+        { name: "remark", text: "do $$ begin raise warning 'secret'; end $$" },
+        [],
+      );
       await connections.close();
       assert.deepEqual(logs.lines("debug", "storage"), ["server notice: WARNING 01000"]);
       assert.equal(printed.mock.callCount(), 0);
@@ -51,8 +55,8 @@ for (const { version, url } of postgresUrls()) {
       it(`fixes the plans of claims, Postgres ${version}, a factory of ${driver} ${way}`, async () => {
         const connections = new Connections<unknown>(factory as never, null, null);
         try {
-          assert.deepEqual([...await connections.hot("look", show, [])], [["off", "off", "ours"]]);
-          const [work] = await connections.cold("look", show, []);
+          assert.deepEqual([...await connections.onRelayPool("look", show, [])], [["off", "off", "ours"]]);
+          const [work] = await connections.onWorkPool("look", show, []);
           assert.deepEqual([work?.[0], work?.[2]], ["on", "ours"]);
         } finally {
           await connections.close();
@@ -91,7 +95,7 @@ for (const { version, url } of postgresUrls()) {
       get: (target, name) => name === "unsafe" ? unsafe : Reflect.get(target, name),
     });
     const connections = new Connections<unknown>(pooled as never, null, null);
-    assert.deepEqual([...await connections.cold("look", { name: "one", text: "select 1" }, [])], [[1]]);
+    assert.deepEqual([...await connections.onWorkPool("look", { name: "one", text: "select 1" }, [])], [[1]]);
     assert.equal(calls, 2);
     await sql.end();
   });

@@ -182,7 +182,7 @@ for (const driver of Object.keys(factories) as (keyof typeof factories)[]) {
               return connections.listen(...args);
             },
           },
-          hot: { value: connections.hot.bind(connections) },
+          onRelayPool: { value: connections.onRelayPool.bind(connections) },
           address: { value: connections.address },
         }) as Connections<unknown>;
         // Simulates a pooler: LISTEN succeeds, but no notification arrives, because they go to the schema's channel.

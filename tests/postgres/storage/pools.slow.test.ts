@@ -47,7 +47,7 @@ it("names the cause when the server allows no connection, and recovers", async (
     null,
     null,
   );
-  const claim = () => connections.hot("claim", { name: "one", text: "select 1" }, []);
+  const claim = () => connections.onRelayPool("claim", { name: "one", text: "select 1" }, []);
   try {
     await assert.rejects(claim(), /^DatabaseUnreachable: Cannot claim: .* has too many connections \(53300\)/);
     await sql.unsafe(`alter role ${role} connection limit 5`);

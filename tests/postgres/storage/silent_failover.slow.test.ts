@@ -18,9 +18,9 @@ if ("Bun" in globalThis) SETUPS.push("a factory of Bun.sql");
 
 /** The database's address for each answered check of a session. */
 const checked: string[] = [];
-const { hot } = Connections.prototype;
-Connections.prototype.hot = async function (...args) {
-  const rows = await hot.apply(this, args);
+const { onRelayPool } = Connections.prototype;
+Connections.prototype.onRelayPool = async function (...args) {
+  const rows = await onRelayPool.apply(this, args);
   if (args[1].name === "owed_check_session") checked.push(this.address);
   return rows;
 };

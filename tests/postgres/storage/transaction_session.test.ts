@@ -29,7 +29,7 @@ async function startWatching(stack: AsyncDisposableStack, state: string, knowsPi
   const session = new TransactionSession({
     deadlineMs: 40,
     isSingle: false,
-    async hot(_, { text }, values) {
+    async onRelayPool(_, { text }, values) {
       const { rows } = await checking.query({ text, values: [...values], rowMode: "array" });
       seen.checks++;
       return rows;

@@ -127,7 +127,7 @@ for (const { version, url } of postgresUrls()) {
         const connections = new Connections<unknown>(given.client as never, null, null);
         const read = { name: "read", text: `select ${IDLE_LIMIT}` };
         assert.equal((await runWrite(connections, "read", (on) => on.run(read, [], false)))[0]![0], expected);
-        assert.equal((await connections.cold("read", read, []))[0]![0], own);
+        assert.equal((await connections.onWorkPool("read", read, []))[0]![0], own);
       }
     });
 

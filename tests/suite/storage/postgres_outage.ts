@@ -325,17 +325,17 @@ export function outageSuite(driver: Driver): void {
     const failing = { name: "fails", text: "select 1 / $1::int" };
     try {
       // Opening a pool may call the factory more than once, so count from when both are open.
-      await connections.hot("look", failing, [1]);
-      await connections.cold("look", failing, [1]);
+      await connections.onRelayPool("look", failing, [1]);
+      await connections.onWorkPool("look", failing, [1]);
       const before = made.length;
       for (let times = 0; times < 5; times++) {
-        await assert.rejects(connections.hot("look", failing, [0]), (error) => codeOf(error) === "22012");
-        await assert.rejects(connections.cold("look", failing, [0]), (error) => codeOf(error) === "22012");
+        await assert.rejects(connections.onRelayPool("look", failing, [0]), (error) => codeOf(error) === "22012");
+        await assert.rejects(connections.onWorkPool("look", failing, [0]), (error) => codeOf(error) === "22012");
       }
       assert.equal(made.length, before, "no client was replaced");
       const killing = { name: "kill", text: "select pg_terminate_backend(pg_backend_pid()), $1::int" };
-      await assert.rejects(connections.hot("look", killing, [0]), DatabaseUnreachable);
-      const works = () => connections.hot("look", failing, [1]).then(() => true, () => false);
+      await assert.rejects(connections.onRelayPool("look", killing, [0]), DatabaseUnreachable);
+      const works = () => connections.onRelayPool("look", failing, [1]).then(() => true, () => false);
       await waitFor(works, { what: "a new connection" });
     } finally {
       await connections.close();
@@ -369,19 +369,21 @@ export function outageSuite(driver: Driver): void {
     const table = given.table("shapes");
     await given.place.sql.unsafe(`create table ${table} (a int)`);
     const all = { name: "shapes", text: `select * from ${table} where $1::int = 1` };
-    await given.connections.hot("look", all, [1]);
+    await given.connections.onRelayPool("look", all, [1]);
     await given.place.sql.unsafe(`alter table ${table} add column b int`);
     // Sequential: postgres.js loses one of several pipelined queries, which then waits for the deadline.
-    for (let times = 0; times < 3; times++) assert.equal((await given.connections.hot("look", all, [1])).length, 0);
+    for (let times = 0; times < 3; times++) {
+      assert.equal((await given.connections.onRelayPool("look", all, [1])).length, 0);
+    }
   });
 
   it("after a stop the relay sends nothing any more", async () => {
     await using given = await Given.migrated(driver);
     const { connections } = given;
-    const [hot, listen] = [connections.hot.bind(connections), connections.listen.bind(connections)];
+    const [onRelayPool, listen] = [connections.onRelayPool.bind(connections), connections.listen.bind(connections)];
     let unfinished = 0;
     const counted = <R>(work: Promise<R>) => (unfinished++, work.finally(() => unfinished--));
-    connections.hot = (...args) => counted(hot(...args));
+    connections.onRelayPool = (...args) => counted(onRelayPool(...args));
     connections.listen = (...args) => counted(listen(...args));
     const outbox = given.outbox([]);
     const relay = runRelay(outbox, { signal: given.stop.signal });

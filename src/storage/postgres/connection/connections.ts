@@ -147,20 +147,20 @@ export class Connections<Tx> {
   }
 
   /** Runs a hot-path statement (claim, settle, renew) on the relay pools, if there are any. */
-  async hot(
+  async onRelayPool(
     what: string,
     statement: Statement,
     parameters: readonly Parameter[],
     commit: CommitMode = "synchronous",
   ): Promise<readonly Row[]> {
-    if (this.#relayPools === null) return await this.cold(what, statement, parameters);
+    if (this.#relayPools === null) return await this.onWorkPool(what, statement, parameters);
     const work = this.#work;
     try {
       const rows = await this.#relayPools.run(statement, parameters, commit);
       this.#endHungSessions();
       return rows;
     } catch (error) {
-      if (causeOf(error) === "connectionLimit") return await this.cold(what, statement, parameters);
+      if (causeOf(error) === "connectionLimit") return await this.onWorkPool(what, statement, parameters);
       if (causeOf(error) === "noReply") this.lost(work);
       throw this.translateError(what, error);
     }
@@ -170,7 +170,7 @@ export class Connections<Tx> {
    * Runs any other single statement, unprepared because it is rare or its plan depends on the data. It may still
    * execute after a timeout; use `runWrite` where that is unacceptable.
    */
-  async cold(
+  async onWorkPool(
     what: string,
     statement: Statement,
     parameters: readonly Parameter[],
@@ -278,7 +278,7 @@ export class Connections<Tx> {
   /** Runs the queued terminations, and requeues those that fail. */
   #endHungSessions(): void {
     for (const ending of this.#hung.splice(0)) {
-      this.hot("end a hung session", ...ending).catch(() => this.#hung.push(ending));
+      this.onRelayPool("end a hung session", ...ending).catch(() => this.#hung.push(ending));
     }
   }
 
@@ -436,7 +436,7 @@ interface PoolUsage {
 
 /** A session that runs each statement on the current work pool. */
 export function sessionOf(connections: Connections<unknown>, what: string): Session {
-  return { run: (statement, parameters) => connections.cold(what, statement, parameters) };
+  return { run: (statement, parameters) => connections.onWorkPool(what, statement, parameters) };
 }
 
 /** Logs a server notice, which postgres.js would otherwise print. Omits the text, which may quote stored data. */

@@ -26,7 +26,7 @@ const log = logger(["storage", "postgres"]);
 interface Pools {
   readonly address: string;
   readonly pools: readonly Pick<Client<unknown>, "evict">[];
-  cold(what: string, statement: Statement, parameters: readonly []): Promise<readonly Row[]>;
+  onWorkPool(what: string, statement: Statement, parameters: readonly []): Promise<readonly Row[]>;
 }
 
 /**
@@ -49,7 +49,7 @@ export class Failover implements StorageFailover {
 
   async isReadOnly(): Promise<boolean> {
     const isReadOnly = this.#foundReadOnly && this.#isSweeping ||
-      (await this.#connections.cold("check for a read-only server", READ_ONLY_SESSION, [])).length > 0;
+      (await this.#connections.onWorkPool("check for a read-only server", READ_ONLY_SESSION, [])).length > 0;
     if (isReadOnly) this.#requestSweep();
     return isReadOnly;
   }

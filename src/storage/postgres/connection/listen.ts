@@ -132,7 +132,10 @@ class Listener {
   async #watch(round: AbortController): Promise<void> {
     while (!round.signal.aborted) {
       const sentAt = performance.now();
-      const sent = await this.#connections.hot("notify", this.#statements.wakeTest, []).then(() => true, () => false);
+      const sent = await this.#connections.onRelayPool("notify", this.#statements.wakeTest, []).then(
+        () => true,
+        () => false,
+      );
       await realSleep(this.#times.selfTest, round.signal);
       if (round.signal.aborted) return;
       if (sent && this.#receivedAt < sentAt) {

@@ -27,7 +27,7 @@ from watched`,
 interface Pools {
   readonly deadlineMs: number;
   readonly isSingle: boolean;
-  hot(what: string, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]>;
+  onRelayPool(what: string, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]>;
 }
 
 /** The server's session of a transaction that this library has begun. */
@@ -69,7 +69,7 @@ export class TransactionSession {
 
   async #isGone(): Promise<boolean> {
     const parameters = [this.pid ?? null, this.#begunBy];
-    const [row] = await this.#connections.hot("check a transaction's session", CHECK_SESSION, parameters);
+    const [row] = await this.#connections.onRelayPool("check a transaction's session", CHECK_SESSION, parameters);
     const [isGone, begunBy] = row!;
     this.#begunBy = String(begunBy);
     return isGone === "true";

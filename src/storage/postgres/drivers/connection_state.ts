@@ -67,7 +67,7 @@ export class ConnectionState {
    * Runs a transaction or savepoint callback, and never settles once the connection is lost. The result is boxed
    * because postgres.js would await the elements of an array.
    */
-  async keep<R>(work: () => Promise<R>): Promise<{ readonly value: R }> {
+  async runUnlessLost<R>(work: () => Promise<R>): Promise<{ readonly value: R }> {
     let value: R;
     running++;
     try {

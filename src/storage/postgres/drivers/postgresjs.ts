@@ -17,7 +17,7 @@ import {
 } from "./client.ts";
 import { patchQueries, preventResend, protectTransaction } from "./postgresjs3_queries.ts";
 import { checkTemplateClient } from "./private_members.ts";
-import { StrandedQueries } from "./stranded_queries.ts";
+import { UnsentQueries } from "./unsent_queries.ts";
 
 /** A postgres.js query, which runs when awaited. */
 export interface PostgresJsQuery extends PromiseLike<unknown> {
@@ -184,10 +184,10 @@ class PostgresJsJoined<Tx> implements Begun<Tx> {
   /** The driver cannot close one connection, so this queues a rollback and does not wait for it. */
   readonly cut = () => this.#state.end(new NoAnswer());
   readonly #state: ConnectionState;
-  readonly #stranded: StrandedQueries | undefined;
+  readonly #unsent: UnsentQueries | undefined;
 
-  constructor(handle: Tx, state: ConnectionState, stranded?: StrandedQueries) {
-    this.#stranded = stranded;
+  constructor(handle: Tx, state: ConnectionState, unsent?: UnsentQueries) {
+    this.#unsent = unsent;
     this.handle = handle;
     this.#state = state;
   }
@@ -200,7 +200,7 @@ class PostgresJsJoined<Tx> implements Begun<Tx> {
         // Version 4 resends statements only outside transactions.
         if (isOfVersion4(sql)) return;
         preventResend(query);
-        this.#stranded?.watch(query);
+        this.#unsent?.watch(query);
       });
       return await Promise.race([result, this.#state.lost]);
     } catch (error) {
@@ -214,7 +214,7 @@ class PostgresJsJoined<Tx> implements Begun<Tx> {
     const state = this.#state;
     state.check();
     const done: Promise<{ readonly value: R }> = (this.handle as PostgresJsTransaction).savepoint((inner: Tx) =>
-      state.keep(() => work(new PostgresJsJoined(withOptions(withoutEndMethods(inner), this.handle), state)))
+      state.runUnlessLost(() => work(new PostgresJsJoined(withOptions(withoutEndMethods(inner), this.handle), state)))
     );
     const { value } = await Promise.race([done, state.lost]);
     return value;
@@ -254,8 +254,8 @@ function withOptions<Tx>(handle: Tx, parent: unknown): Tx {
 /** Adapts a postgres.js transaction that the caller opened. */
 export function joinPostgresJs<Tx>(handle: Tx): Joined<Tx> {
   const sql = handle as PostgresJsTransaction;
-  const stranded = isOfVersion4(handle) ? undefined : new StrandedQueries(() => sql.unsafe(""));
-  return new PostgresJsJoined<Tx>(handle, new ConnectionState(), stranded);
+  const unsent = isOfVersion4(handle) ? undefined : new UnsentQueries(() => sql.unsafe(""));
+  return new PostgresJsJoined<Tx>(handle, new ConnectionState(), unsent);
 }
 
 /** Adapts a postgres.js client. */
@@ -346,7 +346,7 @@ async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<Tx>) => 
   let isDone = false;
   try {
     const done = released(sql, (handle) =>
-      connection.keep(async () => {
+      connection.runUnlessLost(async () => {
         if (!isOfVersion4(handle)) protectTransaction(handle as PostgresJsTransaction);
         const tx = new PostgresJsJoined(withOptions(withoutEndMethods(handle), sql), state);
         const result = await Promise.race([state.lost, work(tx)]);

@@ -98,7 +98,7 @@ export class Migrator {
     // Without the first migration, a table of that name may not be ours.
     if (pending[0]?.version === 1) return;
     const run = (text: string, parameters: readonly Parameter[]) =>
-      connections.cold("migrate", named("migrate", text), parameters, MIGRATION_DEADLINE_MS);
+      connections.onWorkPool("migrate", named("migrate", text), parameters, MIGRATION_DEADLINE_MS);
     try {
       for (const step of pending) await buildIndexesConcurrently(run, this.schema, step);
     } catch (error) {

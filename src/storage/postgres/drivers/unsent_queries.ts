@@ -12,7 +12,7 @@ interface Query extends PromiseLike<unknown> {
  * Rejects statements that postgres.js 3 will never send. It queues a transaction's statements behind an unprepared one,
  * and abandons that queue if the server reports no open transaction, as it does after an inner COMMIT or ROLLBACK.
  */
-export class StrandedQueries {
+export class UnsentQueries {
   readonly #pending = new Set<Query>();
   readonly #probe: () => PromiseLike<unknown>;
 
