@@ -1,5 +1,5 @@
-import { NOT_IN_SET } from "../delivery/attempt.ts";
-import { LeaseRenewer } from "../delivery/lease_renewer.ts";
+import { NOT_IN_SET } from "../delivery/attempt/attempt.ts";
+import { LeaseRenewer } from "../delivery/attempt/lease_renewer.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import type { InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";

@@ -6,7 +6,7 @@ import { captureContext } from "../util/async_context.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
 import type { WriteOutage } from "../util/write_outage.ts";
-import { Attempt } from "./attempt.ts";
+import { Attempt } from "./attempt/attempt.ts";
 import { commit } from "./completer/commit.ts";
 import { Completer, type CompleterOptions } from "./completer/completer.ts";
 import { AttemptTimeouts } from "./executor/attempt_timeouts.ts";
@@ -17,9 +17,10 @@ import { enqueueTask } from "./executor/enqueue_task.ts";
 import { runMiddleware } from "./executor/middleware.ts";
 import { groupForBatches, OpenBatches } from "./executor/open_batches.ts";
 import type { ReceiverTransactionOptions } from "./executor/receiver_transaction.ts";
-import type { LeaseRenewer } from "./lease_renewer.ts";
+import type { LeaseRenewer } from "./attempt/lease_renewer.ts";
 import type { Limiter } from "./limits/limiter.ts";
 import type { PauseCache } from "./pauses/pause_cache.ts";
+import type { Runner } from "./scheduler/scheduler.ts";
 import type { DeliveryState } from "./state.ts";
 
 const log = logger(["delivery"]);
@@ -71,7 +72,7 @@ export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage" | 
  * A step is awaited only if it returns a promise. That keeps a fast drain cheap, and lets a handler that throws at once
  * suspend its receiver before the next attempt starts.
  */
-export class AttemptRunner {
+export class AttemptRunner implements Runner {
   readonly completer: Completer;
   readonly batches: OpenBatches;
   readonly #core: Core;

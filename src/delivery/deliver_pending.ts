@@ -10,7 +10,7 @@ import { CircuitBreaker } from "./admission/circuit_breaker.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
-import { assignOrderKeys } from "./fetcher/ordered_claims.ts";
+import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
 

@@ -6,7 +6,7 @@ import { isDeliveryId } from "../storage/shared/keys.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
-import { deliveryStateOf } from "./state.ts";
+import { localSlotsOf } from "./limits/local_slots.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 
 const log = logger(["delivery"]);
@@ -66,7 +66,7 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
   }
   const worker = workerName(options.workerId, "task-");
   // The relay has applied the global limits.
-  using _slot = receiver?.policy.limits === undefined ? null : await deliveryStateOf(core).localSlots.acquire(
+  using _slot = receiver?.policy.limits === undefined ? null : await localSlotsOf(core).acquire(
     receiver,
     row!.target,
     options.signal ? AbortSignal.any([options.signal, core.closing]) : core.closing,

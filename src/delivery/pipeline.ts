@@ -7,14 +7,15 @@ import { WriteOutage } from "../util/write_outage.ts";
 import { Admission, type AdmissionOptions } from "./admission/admission.ts";
 import { admissible, type Claim, type Hold, planClaims, refusalOf } from "./admission/policy.ts";
 import { Rotation } from "./admission/receiver_state.ts";
-import type { Attempt } from "./attempt.ts";
+import type { Attempt } from "./attempt/attempt.ts";
 import { AttemptRunner, type AttemptScheduler } from "./attempt_runner.ts";
 import type { Completer, DeliveryCounts } from "./completer/completer.ts";
 import type { SettlementBatcherOptions } from "./completer/settlement_batcher.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
-import { HandOver } from "./hand_over.ts";
-import { LeaseRenewer } from "./lease_renewer.ts";
+import { HandOver } from "./fetcher/hand_over.ts";
+import { LeaseRenewer } from "./attempt/lease_renewer.ts";
 import { Limiter } from "./limits/limiter.ts";
+import { localSlotsOf } from "./limits/local_slots.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
 import { Suspensions } from "./scheduler/suspensions.ts";
@@ -115,7 +116,7 @@ export class DeliveryPipeline implements Disposable {
       runsTasks,
       ignoresRate: options.ignoreBackoff ?? false,
       reservesForTargets: options.reservesForTargets ?? (reservedSlots > 0 && !resolved.isStrict),
-      localSlots: shared.localSlots,
+      localSlots: localSlotsOf(core),
       onClaimable,
     });
     const { keyCursor, orderingKeys } = shared;

@@ -2,7 +2,6 @@ import type { Core } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { Rotation } from "./admission/receiver_state.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
-import { LocalSlots } from "./limits/local_slots.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
 import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
@@ -23,7 +22,6 @@ export class DeliveryState {
   readonly keyCursor: KeyCursor = new KeyCursor();
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
   readonly ambiguousFailures: AmbiguousFailures = new AmbiguousFailures();
-  readonly localSlots: LocalSlots = new LocalSlots();
   /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
   readonly eagerBacklogUntil: Map<string, number> = new Map();
   /** Monotonic time until which eager delivery counts on a relay for each receiver. */
@@ -34,10 +32,6 @@ export class DeliveryState {
   readonly longTransactions: Set<string> = new Set();
   /** Receivers already warned about deferring without `giveUpAfter`. */
   readonly warnedOfDeferral: Set<string> = new Set();
-  /** Monotonic time at which missing ordering keys were last assigned. */
-  orderKeysAssignedAt = -Infinity;
-  /** Whether an idle relay has skipped that since, so that the next ordered claim must do it first. */
-  hasSkippedOrderKeys = false;
   /** How many attempts have been settled. */
   settledAttempts = 0;
   readonly #core: Core;

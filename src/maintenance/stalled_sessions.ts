@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { errorType, logger } from "../util/log.ts";
-import { timeoutOf } from "../delivery/attempt.ts";
+import { timeoutOf } from "../delivery/attempt/attempt.ts";
 
 const log = logger(["storage"]);
 

@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import { maintainOrderKeys } from "../delivery/fetcher/ordered_claims.ts";
+import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
 import { prune, type PruneCursors } from "../operations/remove/prune.ts";
 import { errorType, logger } from "../util/log.ts";

@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { refusalOf } from "../delivery/admission/policy.ts";
-import { timeoutOf } from "../delivery/attempt.ts";
+import { timeoutOf } from "../delivery/attempt/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import type { ReceiverWait, RelayReport } from "../operations/monitor/workers.ts";
 import type { Instant } from "../util/instant.ts";

@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { type Hold, holdOf, refusalOf } from "../delivery/admission/policy.ts";
-import type { Attempt } from "../delivery/attempt.ts";
+import type { Attempt } from "../delivery/attempt/attempt.ts";
 import { orderedOf } from "../delivery/fetcher/ordered_claims.ts";
 import { reachedLimits } from "../delivery/limits/reached_limits.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";

@@ -1,6 +1,4 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import type { Attempt } from "../attempt.ts";
-import type { AttemptQueue } from "../scheduler/queue.ts";
 import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
@@ -40,6 +38,15 @@ export interface AdmissionInputs extends ReceiverInputs {
   batchRoom(receiverKey: string): number;
 }
 
+/** The policy's view of a scheduler's queue: the claimed rows of one receiver or target that wait for a slot. */
+export interface WaitingRows {
+  readonly state: ReceiverState;
+  /** Undefined if the receiver has no targets. */
+  readonly target: Target | undefined;
+  /** The row that would start next. */
+  readonly firstRow: { readonly target: string };
+}
+
 /**
  * What the [policy](./policy.ts) knows: slots, suspensions, and what recent claims and starts have shown.
  *
@@ -51,7 +58,7 @@ export class Admission {
   readonly slots: SlotPool;
   readonly served: readonly ReceiverState[];
   /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
-  readonly suspending: Map<Attempt, readonly [CircuitBreaker, string]> = new Map();
+  readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
   /** Whether a crash suspect is running alone, or waiting to. */
   hasSuspect = false;
   /** Caps the next claim after lapsed rows. They come in runs, and surplus rows would only be released again. */
@@ -89,9 +96,10 @@ export class Admission {
   }
 
   /** Whether an outcome that is being recorded will suspend the queue's first row. */
-  isSuspending({ state, entries }: AttemptQueue): boolean {
+  isSuspending(queue: WaitingRows): boolean {
     if (this.suspending.size === 0) return false;
-    const target = state.targetOf(entries[0]!.attempt.delivery);
+    const { state, firstRow } = queue;
+    const target = state.targetOf(firstRow);
     return [...this.suspending.values()].some(([breaker, circuit]) =>
       breaker === this.options.breaker
         ? circuit === state.circuit

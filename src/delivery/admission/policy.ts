@@ -6,8 +6,7 @@
  * is released uses no turn. A contended slot goes to the one with the fewest running deliveries.
  */
 import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
-import type { AttemptQueue } from "../scheduler/queue.ts";
-import { type Admission, SLOT_WAIT_TIMEOUT_MS } from "./admission.ts";
+import { type Admission, SLOT_WAIT_TIMEOUT_MS, type WaitingRows } from "./admission.ts";
 import type { Probe } from "./circuit_breaker.ts";
 import type { ReceiverState } from "./receiver_state.ts";
 import type { Target } from "./target_shares.ts";
@@ -260,12 +259,12 @@ export function mayHandOver(admission: Admission, state: ReceiverState, success:
  *
  * @param queues in the order in which their first rows were claimed
  */
-export function nextToStart(
+export function nextToStart<Queue extends WaitingRows>(
   admission: Admission,
-  queues: readonly AttemptQueue[],
-  joinsBatch: (queue: AttemptQueue) => boolean,
-): AttemptQueue | undefined {
-  let next: AttemptQueue | undefined;
+  queues: readonly Queue[],
+  joinsBatch: (queue: Queue) => boolean,
+): Queue | undefined {
+  let next: Queue | undefined;
   let lowest = Infinity;
   for (const queue of queues) {
     const { state, target } = queue;

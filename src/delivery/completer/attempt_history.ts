@@ -3,7 +3,7 @@ import { errorDetail } from "../../retry/error_detail.ts";
 import { type Mask, type Masked, maskOf, storedPrivateValues, withMask } from "../../retry/private_values.ts";
 import type { NewFailure } from "../../storage/failures.ts";
 import type { Settlement } from "../../storage/settlement.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 
 const OUTCOMES = { retryAt: "failed", deferredUntil: "deferred", dead: "dead" } as const;
 

@@ -1,4 +1,4 @@
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptOutcome, AttemptReport } from "../../util/observers.ts";
 
 /** Builds the metrics report of a completed attempt. */

@@ -7,7 +7,7 @@ import type { Answer, Settlement } from "../../storage/settlement.ts";
 import { blameOf } from "../../storage/shared/errors.ts";
 import { withDelayStart } from "../../storage/shared/settle.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import { type Attempt, type AttemptTransaction, retryContextOf } from "../attempt.ts";
+import { type Attempt, type AttemptTransaction, retryContextOf } from "../attempt/attempt.ts";
 import { withHistoryEntry } from "./attempt_history.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */

@@ -5,7 +5,7 @@ import type { Answer, FencedSettlement } from "../../storage/settlement.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import type { Instant } from "../../util/instant.ts";
 import { LogThrottle } from "../../util/log.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 import { reportOf } from "./attempt_report.ts";
 import { reportFailure } from "./failure_reporter.ts";
 import {

@@ -2,7 +2,7 @@ import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
-import { type Attempt, retryContextOf } from "../attempt.ts";
+import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { errorClass, withCause } from "../../retry/error_text.ts";
 import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
 import { completesWithin } from "../../util/timeout.ts";

@@ -1,6 +1,6 @@
 import { ReceiverTimeout } from "../../errors.ts";
-import type { Attempt } from "../attempt.ts";
-import { AttemptSet } from "../attempt_set.ts";
+import type { Attempt } from "../attempt/attempt.ts";
+import { AttemptSet } from "../attempt/attempt_set.ts";
 
 /**
  * Ends attempts that outlive their timeout. One timer for all, set to the earliest deadline: a timer per delivery

@@ -1,7 +1,7 @@
 import type { BatchContext } from "../../declaration/batch.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
-import type { Attempt, AttemptBatch } from "../attempt.ts";
+import type { Attempt, AttemptBatch } from "../attempt/attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 

@@ -2,7 +2,7 @@ import type { BatchContext, BatchDelivery } from "../../declaration/batch.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { type Logger, logger } from "../../util/log.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 
 const log = logger(["receiver"]);
 

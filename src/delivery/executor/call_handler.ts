@@ -1,7 +1,7 @@
 import { runWithAmbient } from "../../firing/ambient.ts";
 import { isThrown } from "../../retry/control_errors.ts";
 import type { Outcome } from "../../retry/outcome.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 
 const SUCCEEDED: Outcome = Object.freeze({ kind: "succeeded" });
 

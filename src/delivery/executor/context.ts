@@ -16,7 +16,7 @@ import { type FiringSource, TxScope } from "../../firing/transaction.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { ClaimedDelivery, EventRecord } from "../../storage/records.ts";
 import type { IntakeDelivery } from "../../storage/intake.ts";
-import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt.ts";
+import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt/attempt.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
 import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver_transaction.ts";
 

@@ -5,7 +5,7 @@ import { ReceiverTimeout } from "../../errors.ts";
 import type { VersionSkew } from "../../retry/version_skew.ts";
 import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/shared/erased.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 
 /**
  * Sets the attempt's payload, or its outcome if the handler cannot run. Returns a promise only for an asynchronous

@@ -3,8 +3,8 @@ import type { TaskMessage } from "../../declaration/task.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import type { Attempt } from "../attempt.ts";
-import type { LeaseRenewer } from "../lease_renewer.ts";
+import type { Attempt } from "../attempt/attempt.ts";
+import type { LeaseRenewer } from "../attempt/lease_renewer.ts";
 
 const log = logger(["delivery"]);
 

@@ -1,6 +1,6 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
 import { errorType, logger } from "../../util/log.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 import { completesWithin } from "../../util/timeout.ts";
 
 const log = logger(["delivery"]);

@@ -1,7 +1,7 @@
 import { Batch } from "./batch.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 /** Admits the members of a batch that stops accepting others. It may delay the handler by up to `maxWaitMs`. */

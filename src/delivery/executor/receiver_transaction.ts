@@ -10,7 +10,7 @@ import { realSleep } from "../../util/clock.ts";
 import { UNLIMITED_MS } from "../../util/duration.ts";
 import { failureCauseOf } from "../../util/failure_policy.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
-import type { Attempt, AttemptTransaction } from "../attempt.ts";
+import type { Attempt, AttemptTransaction } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 import { type Release, slotsOf } from "./transaction_slots.ts";
 

@@ -8,7 +8,7 @@ import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/
 import { errorType, logger } from "../../util/log.ts";
 import { Rest } from "../../util/rest.ts";
 import { type Claim, kindOf } from "../admission/policy.ts";
-import { type Attempt, leaseOf } from "../attempt.ts";
+import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";

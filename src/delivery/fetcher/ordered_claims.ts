@@ -4,17 +4,15 @@ import type { OrderedReceiver } from "../../storage/ordered.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { ClaimSize } from "../../storage/shared/claimed.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
-import { leaseOf } from "../attempt.ts";
-import { deliveryStateOf } from "../state.ts";
+import { leaseOf } from "../attempt/attempt.ts";
 import type { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
-import { RECENT_ROWS, targetedOf } from "./target_finder.ts";
+import { assignSkippedOrderKeys } from "./missing_order_keys.ts";
 
 /** The minimum number of keys that a claim scans per receiver. */
 const WINDOW = 128;
 /** How long an idle relay scans blocked keys per poll. */
 const SCAN_BUDGET_MS = 50;
-const ASSIGN_INTERVAL_MS = 60_000;
 
 /** Describes the ordered receivers among `keys` for the storage. */
 export function orderedOf(core: Core, keys: readonly string[]): OrderedReceiver[] {
@@ -83,41 +81,4 @@ export async function claimHeads(
     if (rows.length > 0 || scans.length === 0) return rows;
     if (!thorough && performance.now() - startedAt > SCAN_BUDGET_MS) return rows;
   }
-}
-
-/**
- * Gives ordering keys to rows written before their receiver became ordered, or by a release in which it is not. No claim
- * would find them otherwise. Throttled, because it reads all rows owed to ordered receivers.
- */
-export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_INTERVAL_MS): Promise<void> {
-  const { registry: { orderedKeys }, storage } = core;
-  const delivery = deliveryStateOf(core);
-  if (orderedKeys.length === 0 || performance.now() - delivery.orderKeysAssignedAt < intervalMs) return;
-  delivery.orderKeysAssignedAt = performance.now();
-  let assigned = 1;
-  while (assigned > 0) assigned = await storage.giveOrder(orderedKeys);
-  delivery.hasSkippedOrderKeys = false;
-}
-
-/** A relay's periodic `assignOrderKeys`. While it is idle, scheduled rows need no key until something is claimed. */
-export async function maintainOrderKeys(core: Core, isIdle: boolean): Promise<void> {
-  if (!isIdle || await mayLackOrderKeys(core)) await assignOrderKeys(core, 0);
-  else deliveryStateOf(core).hasSkippedOrderKeys = true;
-}
-
-/** Call before an ordered claim, which would overtake a scheduled row that has no key yet. */
-export async function assignSkippedOrderKeys(core: Core): Promise<void> {
-  const delivery = deliveryStateOf(core);
-  if (!delivery.hasSkippedOrderKeys) return;
-  // Also cleared after a failure, so that a scan that keeps failing does not stop every claim.
-  await assignOrderKeys(core, 0).finally(() => delivery.hasSkippedOrderKeys = false);
-}
-
-/** Whether a due row may be waiting for `assignOrderKeys`. Reads no scheduled rows. */
-async function mayLackOrderKeys(core: Core): Promise<boolean> {
-  const { registry, storage: { targets }, clock } = core;
-  if (!await targets.isIndexed()) return true;
-  const receivers = registry.orderedKeys.map((key) => ({ ...targetedOf(core, key), lookaheadMs: 0 }));
-  const rows = await targets.recent(receivers, RECENT_ROWS, clock.now());
-  return rows.length >= RECENT_ROWS || rows.some(({ orderKey }) => orderKey === null);
 }

@@ -6,10 +6,10 @@ import type { StorageTransaction } from "../../storage/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Admission } from "../admission/admission.ts";
 import { type Claim, hasSlotFor, mayHoldTargets, planTargets } from "../admission/policy.ts";
-import { leaseOf } from "../attempt.ts";
+import { leaseOf } from "../attempt/attempt.ts";
 import type { Limiter, TargetQuotas } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
-import { assignSkippedOrderKeys } from "./ordered_claims.ts";
+import { assignSkippedOrderKeys } from "./missing_order_keys.ts";
 import { type FinderContext, TargetFinder } from "./target_finder.ts";
 import { MAX_CANDIDATES } from "./target_set.ts";
 

@@ -1,5 +1,15 @@
+import type { Core } from "../../core.ts";
 import type { Receiver } from "../../declaration/receiver.ts";
 import { beyondReserve } from "./allowance.ts";
+
+const slotsByOutbox = new WeakMap<Core, LocalSlots>();
+
+/** Returns the outbox's local slots, which are created on first use. */
+export function localSlotsOf(core: Core): LocalSlots {
+  let slots = slotsByOutbox.get(core);
+  if (slots === undefined) slotsByOutbox.set(core, slots = new LocalSlots());
+  return slots;
+}
 
 /**
  * Enforces the `concurrency` of receivers and targets across the pipelines of one outbox: relays, eager deliveries and

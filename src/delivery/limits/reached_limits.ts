@@ -4,7 +4,7 @@ import type { LimitUsage } from "../../storage/limits.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type ReachedLimit, reachedLimit } from "./allowance.ts";
-import { deliveryStateOf } from "../state.ts";
+import { localSlotsOf } from "./local_slots.ts";
 
 /** Reads the usage of those receivers that have a global limit. Sends no query if none has. */
 export async function readUsage(
@@ -32,7 +32,7 @@ export async function reachedLimits(
     const usage = usages.get(key);
     const global = usage && reachedLimit(receiver.policy.limits, usage);
     if (global) reached.set(key, global);
-    else if (deliveryStateOf(core).localSlots.free(receiver) === 0) reached.set(key, { limit: "concurrency" });
+    else if (localSlotsOf(core).free(receiver) === 0) reached.set(key, { limit: "concurrency" });
   }
   return reached;
 }

@@ -1,6 +1,8 @@
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { WaitingRows } from "../admission/admission.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import type { BatchGroup, Target } from "../admission/target_shares.ts";
-import type { Attempt } from "../attempt.ts";
+import type { Attempt } from "../attempt/attempt.ts";
 
 /** The progress of one claim's attempts through the queues. */
 export class Submission {
@@ -31,7 +33,7 @@ export class QueueEntry {
 }
 
 /** The claimed attempts of one receiver, or of one of its targets, that have not started. */
-export class AttemptQueue {
+export class AttemptQueue implements WaitingRows {
   readonly state: ReceiverState;
   readonly target: Target | undefined;
   /** Oldest first. */
@@ -40,6 +42,10 @@ export class AttemptQueue {
   constructor(state: ReceiverState, target: Target | undefined) {
     this.state = state;
     this.target = target;
+  }
+
+  get firstRow(): ClaimedDelivery {
+    return this.entries[0]!.attempt.delivery;
   }
 
   /** The first entry's place in the order of arrival. */

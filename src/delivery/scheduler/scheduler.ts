@@ -6,9 +6,9 @@ import { yieldIfDue } from "../../util/event_loop.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Admission } from "../admission/admission.ts";
 import { mayHandOver, nextToStart, refusalOf } from "../admission/policy.ts";
-import type { Attempt } from "../attempt.ts";
-import type { AttemptRunner } from "../attempt_runner.ts";
-import { AttemptSet } from "../attempt_set.ts";
+import type { Attempt } from "../attempt/attempt.ts";
+import { AttemptSet } from "../attempt/attempt_set.ts";
+import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Limiter } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import type { OrderingKeyGuard } from "./ordering_key_guard.ts";
@@ -19,14 +19,22 @@ const RELEASE_WAIT_MS = 1000;
 /** Bounds how often a waiting crash suspect's place in a rate limit is renewed. */
 const RATE_RENEWAL_MS = { min: 25, max: 60_000 };
 
+/** Takes the attempts that leave a queue; see `AttemptRunner`. Both methods must lead to `Scheduler.onFinished`. */
+export interface Runner {
+  readonly batches: OpenBatches;
+  /** Runs an attempt that has been given a slot. */
+  start(attempt: Attempt): void;
+  /** Gives up the claim of an attempt that will not start. Its row is claimable again after `delayMs`. */
+  release(attempt: Attempt, delayMs: number): Promise<void>;
+}
+
 /** The collaborators of {@linkcode Scheduler}. */
 export interface SchedulerDependencies {
   readonly admission: Admission;
   readonly pauses: PauseCache;
   readonly orderingKeys: OrderingKeyGuard;
   readonly limiter: Limiter | undefined;
-  /** Takes the attempts that leave the queue. Either call must lead to `onFinished`. */
-  readonly runner: Pick<AttemptRunner, "batches" | "start" | "release">;
+  readonly runner: Runner;
   /** Called when a target that was left out of claims may have a slot. */
   onClaimable(): void;
 }
@@ -46,7 +54,7 @@ export interface WaitLimits {
 export class Scheduler {
   readonly #core: Core;
   readonly #admission: Admission;
-  readonly #runner: SchedulerDependencies["runner"];
+  readonly #runner: Runner;
   readonly #dependencies: SchedulerDependencies;
   readonly #running = new AttemptSet("runningIndex");
   readonly #unfinished = new AttemptSet("unfinishedIndex");

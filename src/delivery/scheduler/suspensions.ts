@@ -12,7 +12,7 @@ import { describeCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
-import { type Attempt, retryContextOf } from "../attempt.ts";
+import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { type AmbiguousFailures, isFirstTry } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
 

@@ -7,7 +7,7 @@ import { receiver } from "../../../src/declaration/receiver.ts";
 import type { ReceiverOptions } from "../../../src/declaration/receiver_options.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import { resolveSettings, type Settings } from "../../../src/declaration/settings.ts";
-import { Attempt, type Interruption } from "../../../src/delivery/attempt.ts";
+import { Attempt, type Interruption } from "../../../src/delivery/attempt/attempt.ts";
 import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts.ts";
 import { DurableContext } from "../../../src/delivery/executor/context.ts";
 import type { ClaimedDelivery } from "../../../src/storage/records.ts";

@@ -20,7 +20,7 @@ export const ruleMutants: readonly Mutant[] = [
       "(unawaited|inline receivers|ctx.transaction)",
     ],
   ]),
-  ...mutantsOf("src/delivery/hand_over.ts", OUTBOX, [
+  ...mutantsOf("src/delivery/fetcher/hand_over.ts", OUTBOX, [
     [
       "a release of lost claims waits for a hand-over",
       "return this.#inTurn(async () => {\n      await release();",
@@ -121,7 +121,7 @@ export const ruleMutants: readonly Mutant[] = [
       ],
     ],
   ),
-  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/core/delivery/lease_renewer.test.ts", [
+  ...mutantsOf("src/delivery/attempt/lease_renewer.ts", "tests/core/delivery/attempt/lease_renewer.test.ts", [
     [
       "a lease that was not renewed is lost",
       "      else this.#lost(lease);\n",
@@ -338,7 +338,7 @@ export const ruleMutants: readonly Mutant[] = [
       "dedupe key",
     ],
   ]),
-  ...mutantsOf("src/delivery/lease_renewer.ts", "tests/core/delivery/lease_renewer.test.ts", [
+  ...mutantsOf("src/delivery/attempt/lease_renewer.ts", "tests/core/delivery/attempt/lease_renewer.test.ts", [
     [
       "enqueuing a task waits for a renewal in flight",
       "    await this.#renewing;\n",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Attempt } from "../../../../src/delivery/attempt.ts";
+import { Attempt } from "../../../../src/delivery/attempt/attempt.ts";
 import type { Outcome } from "../../../../src/retry/outcome.ts";
 import { reportOf } from "../../../../src/delivery/completer/attempt_report.ts";
 import type { Answer, Settlement } from "../../../../src/storage/settlement.ts";

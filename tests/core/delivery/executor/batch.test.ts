@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { BatchContext } from "../../../../src/declaration/batch.ts";
-import type { Attempt } from "../../../../src/delivery/attempt.ts";
+import type { Attempt } from "../../../../src/delivery/attempt/attempt.ts";
 import { OpenBatches } from "../../../../src/delivery/executor/open_batches.ts";
 import { AttemptTimeouts } from "../../../../src/delivery/executor/attempt_timeouts.ts";
 import { callHandler } from "../../../../src/delivery/executor/call_handler.ts";

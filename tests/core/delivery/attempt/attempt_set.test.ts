@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { AttemptSet, type IndexField } from "../../../src/delivery/attempt_set.ts";
-import { attemptOf, coreOf } from "./given.ts";
+import { AttemptSet, type IndexField } from "../../../../src/delivery/attempt/attempt_set.ts";
+import { attemptOf, coreOf } from "../given.ts";
 
 const core = coreOf({});
 const four = () => [1, 2, 3, 4].map((id) => attemptOf(core, id).attempt);

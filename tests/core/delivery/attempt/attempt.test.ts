@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Settings } from "../../../src/declaration/settings.ts";
-import type { ReceiverOptions } from "../../../src/declaration/receiver_options.ts";
-import { Attempt, retryContextOf } from "../../../src/delivery/attempt.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import { claimed, coreOf } from "./given.ts";
+import type { Settings } from "../../../../src/declaration/settings.ts";
+import type { ReceiverOptions } from "../../../../src/declaration/receiver_options.ts";
+import { Attempt, retryContextOf } from "../../../../src/delivery/attempt/attempt.ts";
+import type { ClaimedDelivery } from "../../../../src/storage/records.ts";
+import { claimed, coreOf } from "../given.ts";
 
 function given(row: Partial<ClaimedDelivery>, settings: Settings = {}, options: ReceiverOptions = {}) {
   const core = coreOf({}, settings, options);

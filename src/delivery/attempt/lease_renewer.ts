@@ -1,8 +1,8 @@
-import type { Fence } from "../storage/settlement.ts";
-import { claimKey, latestClaims } from "../storage/shared/settle.ts";
-import type { Renewal } from "../storage/storage.ts";
-import { errorType, logger } from "../util/log.ts";
-import type { WriteOutage } from "../util/write_outage.ts";
+import type { Fence } from "../../storage/settlement.ts";
+import { claimKey, latestClaims } from "../../storage/shared/settle.ts";
+import type { Renewal } from "../../storage/storage.ts";
+import { errorType, logger } from "../../util/log.ts";
+import type { WriteOutage } from "../../util/write_outage.ts";
 import { AttemptSet } from "./attempt_set.ts";
 
 const log = logger(["delivery"]);

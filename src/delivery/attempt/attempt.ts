@@ -1,18 +1,18 @@
-import type { Core } from "../core.ts";
-import type { DeliveryContext } from "../declaration/context.ts";
-import type { Receiver } from "../declaration/receiver.ts";
-import { LeaseLost } from "../errors.ts";
-import type { Ambient, AmbientTransaction } from "../firing/ambient.ts";
-import type { TxScope } from "../firing/transaction.ts";
-import type { RetryContext } from "../retry/decide_settlement.ts";
-import type { Outcome } from "../retry/outcome.ts";
-import type { Masked } from "../retry/private_values.ts";
-import type { ClaimedDelivery } from "../storage/records.ts";
-import type { Answer, Fence, Settlement } from "../storage/settlement.ts";
-import { waitingSince } from "../storage/shared/claimed.ts";
-import { type Isolate, isolate } from "../util/async_context.ts";
-import type { Probe } from "./admission/circuit_breaker.ts";
-import type { TargetSlot } from "./admission/target_shares.ts";
+import type { Core } from "../../core.ts";
+import type { DeliveryContext } from "../../declaration/context.ts";
+import type { Receiver } from "../../declaration/receiver.ts";
+import { LeaseLost } from "../../errors.ts";
+import type { Ambient, AmbientTransaction } from "../../firing/ambient.ts";
+import type { TxScope } from "../../firing/transaction.ts";
+import type { RetryContext } from "../../retry/decide_settlement.ts";
+import type { Outcome } from "../../retry/outcome.ts";
+import type { Masked } from "../../retry/private_values.ts";
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { Answer, Fence, Settlement } from "../../storage/settlement.ts";
+import { waitingSince } from "../../storage/shared/claimed.ts";
+import { type Isolate, isolate } from "../../util/async_context.ts";
+import type { Probe } from "../admission/circuit_breaker.ts";
+import type { TargetSlot } from "../admission/target_shares.ts";
 
 /** Why an attempt was ended before its handler returned. */
 export type Interruption = { readonly kind: "timeout" | "lost" | "released"; readonly reason: unknown };

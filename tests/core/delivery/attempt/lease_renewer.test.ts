@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { LeaseRenewer } from "../../../src/delivery/lease_renewer.ts";
-import { LeaseLost } from "../../../src/errors.ts";
-import type { Renewal } from "../../../src/storage/storage.ts";
-import { attemptOf, coreOf } from "./given.ts";
-import { turn } from "../../support/wait_for.ts";
-import { VirtualTime } from "../../support/virtual_time.ts";
+import { LeaseRenewer } from "../../../../src/delivery/attempt/lease_renewer.ts";
+import { LeaseLost } from "../../../../src/errors.ts";
+import type { Renewal } from "../../../../src/storage/storage.ts";
+import { attemptOf, coreOf } from "../given.ts";
+import { turn } from "../../../support/wait_for.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 
 /** A stub database that can lose chosen leases or fail on demand. */
 class Database {

@@ -1,0 +1,61 @@
+/**
+ * Fills in the ordering key of deliveries that lack one: rows that were written before their receiver became ordered, or
+ * by a release in which it is not. An ordered claim searches by key, so it would never find those rows.
+ */
+import type { Core } from "../../core.ts";
+import { RECENT_ROWS, targetedOf } from "./target_finder.ts";
+
+const ASSIGN_INTERVAL_MS = 60_000;
+
+/** What an outbox remembers between runs of {@linkcode assignOrderKeys}. */
+interface AssignmentState {
+  /** Monotonic time at which the last run began. */
+  orderKeysAssignedAt: number;
+  /** Whether an idle relay has skipped a run since then. If so, the next ordered claim must make up for it first. */
+  hasSkippedOrderKeys: boolean;
+}
+
+const states = new WeakMap<Core, AssignmentState>();
+
+function stateOf(core: Core): AssignmentState {
+  let state = states.get(core);
+  if (state === undefined) states.set(core, state = { orderKeysAssignedAt: -Infinity, hasSkippedOrderKeys: false });
+  return state;
+}
+
+/**
+ * Gives ordering keys to rows written before their receiver became ordered, or by a release in which it is not. No claim
+ * would find them otherwise. Throttled, because it reads all rows owed to ordered receivers.
+ */
+export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_INTERVAL_MS): Promise<void> {
+  const { registry: { orderedKeys }, storage } = core;
+  const state = stateOf(core);
+  if (orderedKeys.length === 0 || performance.now() - state.orderKeysAssignedAt < intervalMs) return;
+  state.orderKeysAssignedAt = performance.now();
+  let assigned = 1;
+  while (assigned > 0) assigned = await storage.giveOrder(orderedKeys);
+  state.hasSkippedOrderKeys = false;
+}
+
+/** A relay's periodic `assignOrderKeys`. While it is idle, scheduled rows need no key until something is claimed. */
+export async function maintainOrderKeys(core: Core, isIdle: boolean): Promise<void> {
+  if (!isIdle || await mayLackOrderKeys(core)) await assignOrderKeys(core, 0);
+  else stateOf(core).hasSkippedOrderKeys = true;
+}
+
+/** Call before an ordered claim, which would overtake a scheduled row that has no key yet. */
+export async function assignSkippedOrderKeys(core: Core): Promise<void> {
+  const state = stateOf(core);
+  if (!state.hasSkippedOrderKeys) return;
+  // Also cleared after a failure, so that a scan that keeps failing does not stop every claim.
+  await assignOrderKeys(core, 0).finally(() => state.hasSkippedOrderKeys = false);
+}
+
+/** Whether a due row may be waiting for `assignOrderKeys`. Reads no scheduled rows. */
+async function mayLackOrderKeys(core: Core): Promise<boolean> {
+  const { registry, storage: { targets }, clock } = core;
+  if (!await targets.isIndexed()) return true;
+  const receivers = registry.orderedKeys.map((key) => ({ ...targetedOf(core, key), lookaheadMs: 0 }));
+  const rows = await targets.recent(receivers, RECENT_ROWS, clock.now());
+  return rows.length >= RECENT_ROWS || rows.some(({ orderKey }) => orderKey === null);
+}
