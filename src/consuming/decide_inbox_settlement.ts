@@ -35,7 +35,7 @@ function applyRetryPolicy(
   { consumer, envelope, attempt, maxAttempts, ageMs }: InboxAttempt,
   error: unknown,
 ): FailureSettlement {
-  const { clock, policy: { curve, giveUpAfterMs } } = consumer;
+  const { clock, policy: { backoff, giveUpAfterMs } } = consumer;
   const settlement = decideSettlement({ kind: "failed", error }, {
     receiverKey: consumer.name,
     who: describeConsumer(consumer),
@@ -46,10 +46,10 @@ function applyRetryPolicy(
     attempt,
     maxAttempts,
     lapses: 0,
-    curve,
+    backoff,
     owedSince: (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(Math.round(ageMs * 1000)),
     owedForMs: ageMs,
-    graceMs: consumer.settings.orphanAfterMs,
+    orphanAfterMs: consumer.settings.orphanAfterMs,
     giveUpAfterMs,
     maxRetryAfterMs: consumer.settings.maxRetryAfterMs,
   }, Math.random());
@@ -94,11 +94,16 @@ export function mismatched(attempt: InboxAttempt, error: unknown): FailureSettle
  * when this process first saw it, not from its arrival: the other release may have deferred it for days.
  */
 export function awaitOtherRelease({ consumer, parked }: InboxAttempt, what: string): FailureSettlement {
-  const graceMs = consumer.settings.orphanAfterMs;
+  const orphanAfterMs = consumer.settings.orphanAfterMs;
   const waitedMs = parked === undefined ? 0 : consumer.versionSkew.observe(parked);
   const error = storable(`Consumer "${consumer.name}" has no handler for ${what}; deploy the release that has one`);
-  if (waitedMs >= graceMs) return { kind: "dead", counted: false, reason: "unknown", error };
-  return { kind: "parked", counted: false, wait: { ms: Math.min(VERSION_SKEW_RETRY_MS, graceMs - waitedMs) }, error };
+  if (waitedMs >= orphanAfterMs) return { kind: "dead", counted: false, reason: "unknown", error };
+  return {
+    kind: "parked",
+    counted: false,
+    wait: { ms: Math.min(VERSION_SKEW_RETRY_MS, orphanAfterMs - waitedMs) },
+    error,
+  };
 }
 
 /** A message whose claim lapsed too often is dead, since it probably crashes its workers. */

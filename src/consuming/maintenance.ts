@@ -1,5 +1,5 @@
 import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
-import { sweep } from "../maintenance/sweep.ts";
+import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
 import { logger } from "../util/log.ts";
 import type { BoundConsumer } from "./consumer.ts";
@@ -23,7 +23,7 @@ export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upk
   const tasks: UpkeepTask[] = [
     { name: "announce its topics", everyMs: 300_000, run: () => announce(consumer) },
     { name: "end stalled sessions", everyMs: 60_000, run: () => logEndedSessions(inbox.endStalled(stalledMs)) },
-    { name: "clean up", everyMs: 60_000, run: (signal) => sweep(consumer, "page", signal) },
+    { name: "clean up", everyMs: 60_000, run: (signal) => sweepRemovedEvents(consumer, "page", signal) },
     {
       name: "prune its inbox",
       everyMs: settings.prune ? settings.pruneEveryMs : Infinity,

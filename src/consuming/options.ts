@@ -5,7 +5,7 @@ import type { ResolvedSettings, Settings } from "../declaration/settings.ts";
 import { DecodeError } from "../messaging/content.ts";
 import type { MessageDecoder } from "../messaging/decoder.ts";
 import { errorText } from "../retry/error_text.ts";
-import type { Curve } from "../retry/backoff.ts";
+import type { BackoffPolicy } from "../retry/backoff.ts";
 import { type Duration, longDuration, optional } from "../util/duration.ts";
 import type { DeadReason } from "../storage/inbox.ts";
 import type { Storage } from "../storage/storage.ts";
@@ -138,7 +138,7 @@ export interface ConsumerPolicy {
   readonly current: ConsumerOptions["current"];
   readonly onDead: ConsumerOptions["onDead"];
   readonly maxAttempts: number;
-  readonly curve: Curve;
+  readonly backoff: BackoffPolicy;
   readonly giveUpAfterMs: number | undefined;
   readonly leaseMs: number;
   readonly timeoutMs: number | null;
@@ -192,7 +192,7 @@ export function policyOf(name: string, options: ConsumerOptions, settings: Resol
     onDead,
     maxAttempts,
     // If the consumer's base exceeds the default cap, the base becomes the cap.
-    curve: Object.freeze({ baseMs, capMs: capMs ?? Math.max(settings.backoffCapMs, baseMs) }),
+    backoff: Object.freeze({ baseMs, capMs: capMs ?? Math.max(settings.backoffCapMs, baseMs) }),
     giveUpAfterMs: giveUpAfter === undefined ? undefined : longDuration(giveUpAfter, 1, of("giveUpAfter")),
     leaseMs: optional(lease, of("lease")) ?? settings.leaseMs,
     timeoutMs: timeout === null ? null : optional(timeout, of("timeout")) ?? settings.timeoutMs,

@@ -134,7 +134,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
       return await record(consumer, worker, claimed, decideOrRelease(work, error), error);
     }
     if (blame === "outage" && worker.claims.outage.stop) {
-      const ms = outageWaitMs(consumer.policy.curve, work.ageMs, Math.random(), error);
+      const ms = outageWaitMs(consumer.policy.backoff, work.ageMs, Math.random(), error);
       await worker.claims.settle(fence, { ...DUE_NOW, wait: { ms } });
     }
     // The row was never locked, or the commit's result is unknown. If it did not commit, the lease lapses.

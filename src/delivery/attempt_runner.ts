@@ -62,7 +62,7 @@ export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage" | 
   /** Keeps each attempt's slot until its outcome is recorded. */
   readonly serial: boolean;
   readonly runsTasks?: boolean;
-  readonly graceMs?: number;
+  readonly orphanAfterMs?: number;
 }
 
 /**
@@ -107,7 +107,7 @@ export class AttemptRunner implements Runner {
 
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
   accept(rows: readonly ClaimedDelivery[], claimedAt: number): readonly Attempt[] {
-    const options = { claimedAt, graceMs: this.#options.graceMs, isolate: this.#isolate };
+    const options = { claimedAt, orphanAfterMs: this.#options.orphanAfterMs, isolate: this.#isolate };
     const attempts = groupForBatches(rows.map((row) => new Attempt(this.#core, row, options)));
     // A caller's transaction keeps its rows locked, so their leases need no renewal.
     if (!this.#options.within) this.#leases.add(attempts, claimedAt);

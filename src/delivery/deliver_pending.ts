@@ -91,7 +91,7 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
     limit: limit ?? batchSize ?? core.settings.batchSize,
     once: limit !== undefined,
     concurrency: options.concurrency ?? 1,
-    graceMs: core.settings.orphanAfterMs,
+    orphanAfterMs: core.settings.orphanAfterMs,
     lane: options.lane ?? null,
     claimNow: now,
     settleNow: now,
@@ -106,7 +106,7 @@ export interface DueRequest extends DeliveryPipelineOptions {
   /** Stops after one claim. */
   readonly once: boolean;
   /** How long a row may wait for a process that can run it. */
-  readonly graceMs: number;
+  readonly orphanAfterMs: number;
   readonly lane: LaneSelection;
   readonly stop: AbortSignal | undefined;
 }
@@ -131,7 +131,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   });
   const { fetcher, completer } = pipeline;
   // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.
-  if (!within && request.graceMs > 0) {
+  if (!within && request.orphanAfterMs > 0) {
     core.announceIfDue();
     core.startUpkeep();
   }

@@ -53,7 +53,7 @@ export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = 
     limit: core.settings.batchSize,
     once: false,
     concurrency: 1,
-    graceMs: 0,
+    orphanAfterMs: 0,
     ignoreBackoff: true,
     lane: null,
     claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),

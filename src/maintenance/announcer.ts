@@ -9,16 +9,16 @@ const log = logger(["firing"]);
 export class Announcer {
   readonly #storage: Storage;
   readonly #announcement: Announcement;
-  readonly #graceMs: number;
+  readonly #orphanAfterMs: number;
   readonly #clock: Clock;
   #attemptedAt = -Infinity;
   #since: number | undefined;
   #lastAt = -Infinity;
 
-  constructor(storage: Storage, announcement: Announcement, graceMs: number, clock: Clock) {
+  constructor(storage: Storage, announcement: Announcement, orphanAfterMs: number, clock: Clock) {
     this.#storage = storage;
     this.#announcement = announcement;
-    this.#graceMs = graceMs;
+    this.#orphanAfterMs = orphanAfterMs;
     this.#clock = clock;
   }
 
@@ -32,7 +32,7 @@ export class Announcer {
     }
     const now = this.#clock.monotonic();
     // A long gap may have been an outage that also kept other processes from announcing.
-    if (now - this.#lastAt > this.#graceMs / 2) this.#since = undefined;
+    if (now - this.#lastAt > this.#orphanAfterMs / 2) this.#since = undefined;
     this.#since ??= now;
     this.#lastAt = now;
   }
@@ -45,7 +45,7 @@ export class Announcer {
   /** Announces in the background if due. Failures are only logged. */
   announceIfDue(background: Set<Promise<void>>): void {
     // An announcement protects rows only for the grace period.
-    if (this.#clock.monotonic() - this.#attemptedAt < this.#graceMs / 3) return;
+    if (this.#clock.monotonic() - this.#attemptedAt < this.#orphanAfterMs / 3) return;
     const running = this.announce().catch((error) => {
       log.debug("could not announce the receivers ({error})", { error: errorType(error) });
     });

@@ -3,7 +3,7 @@ import { type LaneSelection, servesOrphans } from "../delivery/lanes.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
-import type { LoopHeartbeat } from "../util/liveness.ts";
+import type { LoopWatchdog } from "../util/liveness.ts";
 import { roundMsOf, upkeepOf } from "./tasks.ts";
 
 /** Options of {@linkcode runMaintenance}. */
@@ -18,30 +18,30 @@ export async function runMaintenance(
   core: Core,
   pipeline: DeliveryPipeline,
   { signal, batchSize, lane }: RunMaintenanceOptions,
-  heartbeat: LoopHeartbeat,
+  watchdog: LoopWatchdog,
 ): Promise<void> {
   const roundMs = roundMsOf(core);
   const backoff = new ErrorBackoff(core.settings.pollMs);
   await using upkeep = upkeepOf(core, "round", signal);
   while (!signal.aborted) {
     let waitMs = roundMs;
-    heartbeat.tick();
+    watchdog.tick();
     try {
       await core.announce();
       // A late announcement restarts the grace period of orphans, so waits neither for tasks nor long for slots.
       void upkeep.runDue();
-      heartbeat.extend();
+      watchdog.extend();
       const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
       const ended = orphans?.rows.length && await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: roundMs / 2 });
-      backoff.over();
+      backoff.recordSuccess();
       if (ended === batchSize) continue;
     } catch (error) {
-      waitMs = backoff.failed("look for orphans", error);
-      heartbeat.extend();
+      waitMs = backoff.recordFailure("look for orphans", error);
+      watchdog.extend();
       // Logs the privilege, if one is missing.
       await missingRights(core).catch(() => {});
     }
-    heartbeat.tick(waitMs);
+    watchdog.tick(waitMs);
     await core.clock.sleep(waitMs, signal);
   }
 }

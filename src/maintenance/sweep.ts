@@ -16,7 +16,7 @@ export function sweeperOf(host: ErasureHost): RemovedEventSweeper {
  * @param scan `page` in a loop that calls this every minute, and `all` in a single pass
  * @param isIdle whether to look for deleted events of ordered deliveries only if a due delivery is waiting
  */
-export async function sweep(
+export async function sweepRemovedEvents(
   host: ErasureHost & Partial<Pick<Core, "registry">>,
   scan: "page" | "all",
   signal: AbortSignal,

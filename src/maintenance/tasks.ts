@@ -6,7 +6,7 @@ import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
 import { checkpointSuccesses } from "./last_successes.ts";
 import { endStalled } from "./stalled_sessions.ts";
-import { sweep, sweeperOf } from "./sweep.ts";
+import { sweeperOf, sweepRemovedEvents } from "./sweep.ts";
 import { Upkeep, type UpkeepTask } from "./upkeep.ts";
 
 const log = logger(["relay"]);
@@ -51,7 +51,7 @@ export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: numbe
       name: "clean up",
       on: ["round", "pass"],
       everyMs,
-      run: idleAware(core, (isIdle, signal) => sweep(core, "page", signal, isIdle)),
+      run: idleAware(core, (isIdle, signal) => sweepRemovedEvents(core, "page", signal, isIdle)),
     },
     {
       name: "prune",

@@ -15,7 +15,7 @@ import { upkeepOf } from "../maintenance/tasks.ts";
 import type { DatabaseFault } from "../storage/operations.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
-import type { LoopHeartbeat } from "../util/liveness.ts";
+import type { LoopWatchdog } from "../util/liveness.ts";
 import { logger } from "../util/log.ts";
 import { Alarm } from "./alarm.ts";
 import { ClaimSizer } from "./claim_sizer.ts";
@@ -44,7 +44,7 @@ export class ClaimLoop {
   readonly monitor: StallMonitor;
   readonly #core: Core;
   readonly #options: ResolvedRunRelayOptions;
-  readonly #heartbeat: LoopHeartbeat;
+  readonly #watchdog: LoopWatchdog;
   readonly #receivers: readonly string[];
   readonly #alarm: Alarm;
   readonly #sizer: ClaimSizer;
@@ -61,11 +61,11 @@ export class ClaimLoop {
   #claimError: unknown;
   #awaitedRecovery: Promise<void> | undefined;
 
-  constructor(core: Core, options: ResolvedRunRelayOptions, heartbeat: LoopHeartbeat) {
+  constructor(core: Core, options: ResolvedRunRelayOptions, watchdog: LoopWatchdog) {
     const { pollMs } = core.settings;
     this.#core = core;
     this.#options = options;
-    this.#heartbeat = heartbeat;
+    this.#watchdog = watchdog;
     this.#receivers = receiversOf(core, options.lane);
     this.#alarm = new Alarm(core.clock);
     this.#sizer = new ClaimSizer(options.batchSize, options.maxBatchSize);
@@ -90,13 +90,13 @@ export class ClaimLoop {
         signal: options.signal,
         slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
         isOn: () =>
-          options.passes === Infinity && !options.signal.aborted && !this.#errorBackoff.ongoing && !this.#blockedBy,
+          options.passes === Infinity && !options.signal.aborted && !this.#errorBackoff.isFailing && !this.#blockedBy,
       },
     });
     this.monitor = new StallMonitor(core, this.pipeline, {
       receivers: this.#receivers,
       signal: options.signal,
-      stalled: heartbeat.stalled,
+      stalled: watchdog.stalled,
     });
   }
 
@@ -127,11 +127,11 @@ export class ClaimLoop {
         if (signal.aborted) break;
         if (this.#alarm.rang) this.#pollBackoff.reset();
         this.#alarm.reset();
-        this.#heartbeat.tick();
+        this.#watchdog.tick();
         missedRows.scanIfDue(this.#receivers);
         this.pipeline.suspensions.deferrals.checkIfDue();
         try {
-          if (this.#errorBackoff.ongoing) await this.#recheckDatabase();
+          if (this.#errorBackoff.isFailing) await this.#recheckDatabase();
           const { size } = this.#sizer;
           const [claim, previous] = await Promise.all([this.#claim(size), this.#previous]);
           // Rows that were claimed ahead must not overtake those that were just released, so the pass is repeated.
@@ -159,10 +159,10 @@ export class ClaimLoop {
           if (outage.over !== this.#awaitedRecovery) {
             void (this.#awaitedRecovery = outage.over)?.then(() => this.#alarm.ring());
           }
-          await this.#sleep(this.#errorBackoff.failed("claim", error, isPermanent));
+          await this.#sleep(this.#errorBackoff.recordFailure("claim", error, isPermanent));
         }
       }
-      this.#heartbeat.rest();
+      this.#watchdog.stop();
     } finally {
       await this.#previous;
     }
@@ -197,7 +197,7 @@ export class ClaimLoop {
     const claim = await pipeline.claim(size, this.#isAhead);
     this.#core.liveness.succeeded();
     this.#claimError = undefined;
-    const wasOutage = this.#errorBackoff.over();
+    const wasOutage = this.#errorBackoff.recordSuccess();
     if (wasOutage) this.#cursors.onOutageOver();
     try {
       if (wasOutage || pipeline.handOver.mayHaveLostClaims) {
@@ -217,7 +217,7 @@ export class ClaimLoop {
     this.#isAhead = rows.length >= size && previous === "prompt" && rows.every(({ lapses }) => lapses === 0);
     const hasSuspect = rows.some((row) => pipeline.scheduler.isSuspect(row));
     // A suspect waits until nothing else runs, however long that takes.
-    if (hasSuspect) this.#heartbeat.tick(Infinity);
+    if (hasSuspect) this.#watchdog.tick(Infinity);
     const began = this.#core.clock.monotonic();
     const submitted = pipeline.submit(claim, {
       signal: this.#options.signal,
@@ -237,7 +237,7 @@ export class ClaimLoop {
     const { admission, scheduler, runner } = this.pipeline;
     const { signal } = this.#options;
     const waited = new AbortController();
-    this.#heartbeat.tick(Infinity);
+    this.#watchdog.tick(Infinity);
     void this.#core.clock.sleep(SATURATION_WARNING_MS, waited.signal).then(() => {
       if (waited.signal.aborted || signal.aborted) return;
       log.warn(
@@ -273,7 +273,7 @@ export class ClaimLoop {
   }
 
   #sleep(ms: number): Promise<void> {
-    this.#heartbeat.tick(ms);
+    this.#watchdog.tick(ms);
     return this.#alarm.sleep(ms, this.#options.signal);
   }
 }

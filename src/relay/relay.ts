@@ -4,7 +4,7 @@ import { MigrationsMissing } from "../errors.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
 import { runMaintenance } from "../maintenance/maintenance_loop.ts";
 import { inBackground } from "../util/background.ts";
-import type { LoopHeartbeat, RelayLiveness } from "../util/liveness.ts";
+import type { LoopWatchdog, RelayLiveness } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { ClaimLoop } from "./claim_loop.ts";
@@ -77,16 +77,16 @@ async function runOne(core: Core, options: RunRelayOptions): Promise<DeliveryCou
 
 async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Promise<DeliveryCounts> {
   const liveness = core.liveness.begin(options.signal);
-  const heartbeat = liveness.begin("deliver");
+  const watchdog = liveness.begin("deliver");
   try {
-    const loop = new ClaimLoop(core, options, heartbeat);
+    const loop = new ClaimLoop(core, options, watchdog);
     using pipeline = loop.pipeline;
-    await using reporter = new Heartbeat(core, options.worker, () => loop.monitor.report(), () => loop.databaseError);
+    await using heartbeat = new Heartbeat(core, options.worker, () => loop.monitor.report(), () => loop.databaseError);
     using _readiness = core.liveness.watch(() => loop.databaseError);
-    await shutDown(core, pipeline, runLoops(core, loop, options, liveness, reporter), options);
+    await shutDown(core, pipeline, runLoops(core, loop, options, liveness, heartbeat), options);
     return pipeline.completer.counts;
   } catch (error) {
-    heartbeat.giveUp();
+    watchdog.giveUp();
     throw error;
   } finally {
     core.liveness.end(liveness);
@@ -99,7 +99,7 @@ async function runLoops(
   loop: ClaimLoop,
   options: ResolvedRunRelayOptions,
   liveness: RelayLiveness,
-  reporter: Heartbeat,
+  heartbeat: Heartbeat,
 ): Promise<void> {
   const { onReady } = options;
   const ended = new AbortController();
@@ -108,13 +108,15 @@ async function runLoops(
   let laneCheck: Promise<void> | undefined;
   try {
     if (core.settings.wake === "notify") await core.storage.listen(() => loop.onNotified(), signal);
-    const heartbeat = liveness.begin("upkeep");
-    maintenance = supervise(heartbeat, runMaintenance(core, loop.pipeline, { ...options, signal }, heartbeat));
+    const watchdog = liveness.begin("upkeep");
+    maintenance = supervise(watchdog, runMaintenance(core, loop.pipeline, { ...options, signal }, watchdog));
     // Precedes the first claim, so that a failure leaves no leases.
     await untilAborted((async () => await onReady())(), options.signal);
     // Eager attempts leave a backlog its share of their limits only once they have seen a relay's heartbeat.
-    if ([...core.registry.receivers.values()].some(({ policy }) => policy.eager && policy.limits)) void reporter.beat();
-    void reporter.run();
+    if ([...core.registry.receivers.values()].some(({ policy }) => policy.eager && policy.limits)) {
+      void heartbeat.beat();
+    }
+    void heartbeat.run();
     laneCheck = warnOfUnservedLanes(core, options.lane, options.signal, signal);
     await loop.run();
   } finally {
@@ -126,14 +128,14 @@ async function runLoops(
 }
 
 /** A background loop only throws because of a bug. That fails the liveness probe instead of crashing the process. */
-async function supervise(heartbeat: LoopHeartbeat, loop: Promise<void>): Promise<void> {
+async function supervise(watchdog: LoopWatchdog, loop: Promise<void>): Promise<void> {
   try {
     await loop;
-    heartbeat.rest();
+    watchdog.stop();
   } catch (error) {
-    heartbeat.giveUp();
+    watchdog.giveUp();
     log.error("the relay's loop {loop} gave up with {error}; restart the process", {
-      loop: heartbeat.name,
+      loop: watchdog.name,
       error: errorType(error),
     });
   }

@@ -4,7 +4,7 @@ import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverPending } from "../delivery/deliver_pending.ts";
-import { sweep, sweeperOf } from "../maintenance/sweep.ts";
+import { sweeperOf, sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { tasksOf } from "../maintenance/tasks.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 
@@ -46,7 +46,7 @@ export function runOnce(outbox: Outbox, options: RunOnceOptions): Promise<RunOnc
 
 /** Cleans up after erased and deleted events, as a pass does, for callers that deliver by other means. */
 export async function sweepOnce(outbox: Outbox, signal: AbortSignal): Promise<void> {
-  await sweep(coreOf(outbox, "finish erasures"), "all", signal);
+  await sweepRemovedEvents(coreOf(outbox, "finish erasures"), "all", signal);
 }
 
 async function runPass(
@@ -69,7 +69,7 @@ async function runPass(
     let pruned = 0;
     for (const task of tasksOf(core, "pass", (events) => pruned = events)) await task.run(stop);
     // Comes last: it grows with the erased events, and only pruning reduces those.
-    if (sweeperOf(core).hasUnchecked) await sweep(core, "all", stop);
+    if (sweeperOf(core).hasUnchecked) await sweepRemovedEvents(core, "all", stop);
     const dueMs = await nextDue(core);
     const durations = deliveryStateOf(core).trackDurations();
     return {

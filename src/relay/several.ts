@@ -48,13 +48,13 @@ async function keepStarting(
       return await run(() => {
         hasStarted = true;
         startError = undefined;
-        backoff.over();
+        backoff.recordSuccess();
         return onReady();
       });
     } catch (error) {
       if (hasStarted || pass >= passes) throw error;
       startError = error;
-      await core.clock.sleep(backoff.failed("start", error, !(error instanceof DatabaseUnreachable)), signal);
+      await core.clock.sleep(backoff.recordFailure("start", error, !(error instanceof DatabaseUnreachable)), signal);
     }
   }
   return {};

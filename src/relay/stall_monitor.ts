@@ -5,7 +5,7 @@ import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import type { ReceiverWait, RelayReport } from "../operations/monitor/workers.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger } from "../util/log.ts";
-import { Rest } from "../util/rest.ts";
+import { Cooldown } from "../util/cooldown.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
@@ -17,11 +17,11 @@ const log = logger(["relay"]);
 const STALLED_AFTER_MS = 30_000;
 /** A slower sample goes into a later report, so that the relay does not appear lost. */
 const SAMPLE_TIMEOUT_MS = 5_000;
-/** A sample is followed by a rest of this many times its duration, which bounds the load on a slow database. */
-const REST_RATIO = 20;
-const MAX_REST_MS = 60_000;
+/** A sample is followed by a cooldown of this many times its duration, which bounds the load on a slow database. */
+const COOLDOWN_RATIO = 20;
+const MAX_COOLDOWN_MS = 60_000;
 /** An older sample no longer describes the relay. */
-const MAX_SAMPLE_AGE_MS = MAX_REST_MS + STALLED_AFTER_MS;
+const MAX_SAMPLE_AGE_MS = MAX_COOLDOWN_MS + STALLED_AFTER_MS;
 /** The maximum JSON length of each list in a report. */
 const MAX_LIST_LENGTH = 16_000;
 
@@ -54,7 +54,7 @@ export class StallMonitor {
   readonly #lastStarts = new Map<string, number>();
   #watches = new Map<string, Watch>();
   #waits: readonly ReceiverWait[] = [];
-  readonly #rest: Rest;
+  readonly #cooldown: Cooldown;
   #sampling = Promise.resolve();
   #sampledAt = -Infinity;
 
@@ -62,7 +62,7 @@ export class StallMonitor {
     this.#core = core;
     this.#pipeline = pipeline;
     this.#options = options;
-    this.#rest = new Rest(core.clock, { ratio: REST_RATIO, maxMs: MAX_REST_MS });
+    this.#cooldown = new Cooldown(core.clock, { ratio: COOLDOWN_RATIO, maxMs: MAX_COOLDOWN_MS });
   }
 
   /** Takes a sample if one is due, and describes the relay. */
@@ -70,7 +70,7 @@ export class StallMonitor {
     const { identity, registry, clock } = this.#core;
     const { scheduler, admission } = this.#pipeline;
     const { receivers, signal } = this.#options;
-    if (this.#rest.isOver) this.#sampling = this.#sample();
+    if (this.#cooldown.isOver) this.#sampling = this.#sample();
     await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
     const isMonitoring = !signal.aborted && clock.monotonic() - this.#sampledAt < MAX_SAMPLE_AGE_MS;
     let isPartial = false;
@@ -104,12 +104,12 @@ export class StallMonitor {
 
   async #sample(): Promise<void> {
     try {
-      this.#publish(await this.#rest.after(() => this.#findWaits()));
+      this.#publish(await this.#cooldown.run(() => this.#findWaits()));
       this.#sampledAt = this.#core.clock.monotonic();
     } catch (error) {
       // The claim loop reports outages, and their duration does not count towards a stall.
       this.#watches.clear();
-      this.#rest.end();
+      this.#cooldown.end();
       this.#sampledAt = -Infinity;
       log.debug("could not check for stalls ({error})", { error: errorType(error) });
     }

@@ -2,7 +2,7 @@ import { NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts"
 import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import type { Settlement } from "../storage/settlement.ts";
-import { backoffMs, ceilingMs, type Curve, outageWaitMs } from "./backoff.ts";
+import { backoffMs, type BackoffPolicy, ceilingMs, outageWaitMs } from "./backoff.ts";
 import { errorText, storable } from "./error_text.ts";
 import { VERSION_SKEW_RETRY_MS } from "./version_skew.ts";
 import type { Outcome } from "./outcome.ts";
@@ -23,13 +23,13 @@ export interface RetryContext {
   readonly lapses: number;
   /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
   readonly ambiguousFailures?: number | undefined;
-  readonly curve: Curve;
+  readonly backoff: BackoffPolicy;
   /** When the row became owed. */
   readonly owedSince: Instant;
   /** How long the row has been owed, by the claim's clock, to the microsecond. Excludes pauses. */
   readonly owedForMs: number;
   /** How long a row may wait for a process that can run it. */
-  readonly graceMs: number;
+  readonly orphanAfterMs: number;
   /** How long a deferral may go on; undefined when the receiver declares no bound. */
   readonly giveUpAfterMs: number | undefined;
   /** The longest wait that a receiver may ask for. */
@@ -93,12 +93,12 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
           `dies or outlives its lease each time`,
       };
     case "databaseOutage":
-      return { kind: "postponed", delayMs: outageWaitMs(context.curve, context.owedForMs, random, outcome.error) };
+      return { kind: "postponed", delayMs: outageWaitMs(context.backoff, context.owedForMs, random, outcome.error) };
     case "released":
       return { kind: "released" };
-    case "notHandedOver":
-      return { kind: "postponed", delayMs: context.curve.baseMs };
-    case "handedOver":
+    case "notEnqueued":
+      return { kind: "postponed", delayMs: context.backoff.baseMs };
+    case "enqueued":
     case "lost":
     case "unrecorded":
       return null;
@@ -111,8 +111,8 @@ function failed(error: unknown, context: RetryContext, random: number): Settleme
   const text = errorText(error, context.who);
   if (isThrown(error, NoLongerNeeded)) return { kind: "cancelled", error: text, counted: true };
   if (isThrown(error, PermanentFailure)) return { kind: "dead", error: text, counted: true };
-  const blame = blameOf(error, context);
-  if (blame === "outage") return deferForOutage(text, context, context.curve.baseMs, random);
+  const blame = blameForHandlerError(error, context);
+  if (blame === "outage") return deferForOutage(text, context, context.backoff.baseMs, random);
   if (blame === "either") return deferForOutage(text, context, ambiguousWaitMs(context), random);
   if (isThrown(error, NotAccepted) && (!error.counts || isOverdue(context))) {
     return deferForOutage(text, context, Math.max(ambiguousWaitMs(context), topicWaitMs(context)), random);
@@ -142,7 +142,7 @@ export function suspensionMs(outcome: Outcome, context: RetryContext): number | 
 
 /** Whether the attempt failed because its destination was, or may be, unavailable. Such attempts are not counted. */
 export function isDestinationUnavailable(outcome: Outcome, context: RetryContext): boolean {
-  return outcome.kind === "failed" && blameOf(outcome.error, context) !== "delivery";
+  return outcome.kind === "failed" && blameForHandlerError(outcome.error, context) !== "delivery";
 }
 
 /** Why a destination did not take a message. Undefined for other errors, and if a user's broker gave no cause. */
@@ -152,7 +152,7 @@ export function unavailabilityOf(error: unknown, { publishes }: RetryContext): F
 }
 
 /** Who the error of a handler counts against. */
-export function blameOf(error: unknown, context: RetryContext): Blame {
+export function blameForHandlerError(error: unknown, context: RetryContext): Blame {
   const cause = unavailabilityOf(error, context);
   return cause ? blameFor(cause) : isBrokerOutage(error) ? "outage" : "delivery";
 }
@@ -214,13 +214,13 @@ function isOverdue({ owedForMs, giveUpAfterMs = Infinity }: RetryContext): boole
 }
 
 // Only attempts that have counted lengthen the wait beyond the limit.
-function ambiguousWaitMs({ curve, attempt, ambiguousFailures = 1 }: RetryContext): number {
-  return Math.max(ceilingMs(curve, attempt), Math.min(ceilingMs(curve, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS));
+function ambiguousWaitMs({ backoff, attempt, ambiguousFailures = 1 }: RetryContext): number {
+  return Math.max(ceilingMs(backoff, attempt), Math.min(ceilingMs(backoff, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS));
 }
 
 // Claims cannot skip a topic, so older rows wait longer. Otherwise a large backlog would be rewritten continuously.
-function topicWaitMs({ curve, owedForMs }: RetryContext): number {
-  return Math.max(curve.baseMs, Math.min(owedForMs / 10, curve.capMs, MAX_TOPIC_WAIT_MS));
+function topicWaitMs({ backoff, owedForMs }: RetryContext): number {
+  return Math.max(backoff.baseMs, Math.min(owedForMs / 10, backoff.capMs, MAX_TOPIC_WAIT_MS));
 }
 
 // Without `giveUpAfter`, uncounted retries would never end.
@@ -253,7 +253,7 @@ function waitMs(error: unknown, context: RetryContext, random: number): number {
   if (isConflict(error) && context.attempt <= CONFLICTS_IN_A_ROW) {
     return CONFLICT_WAIT_MS.from + random * (CONFLICT_WAIT_MS.to - CONFLICT_WAIT_MS.from);
   }
-  return backoffMs(context.curve, context.attempt, random);
+  return backoffMs(context.backoff, context.attempt, random);
 }
 
 // Serialization failures and deadlocks usually succeed on a prompt retry.
@@ -270,9 +270,9 @@ function isConflict(error: unknown): boolean {
   }
 }
 
-function settleVersionSkew(firstSeenAgoMs: number, { graceMs }: RetryContext, process: string): Settlement {
-  if (firstSeenAgoMs < graceMs) {
-    return { kind: "postponed", delayMs: Math.min(VERSION_SKEW_RETRY_MS, graceMs - firstSeenAgoMs) };
+function settleVersionSkew(firstSeenAgoMs: number, { orphanAfterMs }: RetryContext, process: string): Settlement {
+  if (firstSeenAgoMs < orphanAfterMs) {
+    return { kind: "postponed", delayMs: Math.min(VERSION_SKEW_RETRY_MS, orphanAfterMs - firstSeenAgoMs) };
   }
   return {
     kind: "dead",

@@ -6,7 +6,7 @@
  * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `firstSeenAgoMs`.
  * - `removedEvent`: the event was erased, or deleted by hand.
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
- * - `handedOver`: the row was enqueued, and the task worker records the outcome.
+ * - `enqueued`: the row was enqueued, and the task worker records the outcome.
  * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
  */
 export type Outcome =
@@ -18,8 +18,8 @@ export type Outcome =
   | { readonly kind: "newerVersion"; readonly firstSeenAgoMs: number }
   | { readonly kind: "removedEvent"; readonly reason: string }
   | { readonly kind: "lapsedTooOften" }
-  | { readonly kind: "handedOver" }
-  | { readonly kind: "notHandedOver" }
+  | { readonly kind: "enqueued" }
+  | { readonly kind: "notEnqueued" }
   | { readonly kind: "databaseOutage"; readonly error: unknown }
   | { readonly kind: "released"; readonly reason?: Error }
   | { readonly kind: "lost" }

@@ -18,12 +18,12 @@ export class ErrorBackoff {
   }
 
   /** Whether the last query failed. */
-  get ongoing(): boolean {
+  get isFailing(): boolean {
     return this.#waitMs > 0;
   }
 
   /** Records a failure and returns the retry delay in milliseconds. A permanent one is logged as an error. */
-  failed(what: string, error: unknown, isPermanent = false): number {
+  recordFailure(what: string, error: unknown, isPermanent = false): number {
     this.#waitMs = this.#waitMs === 0 ? this.#firstWaitMs : Math.min(this.#waitMs * 2, MAX_DELAY_MS);
     this.#what = what;
     const message = isPermanent
@@ -39,8 +39,8 @@ export class ErrorBackoff {
   }
 
   /** Records a success and returns whether it ended an outage. */
-  over(): boolean {
-    const was = this.ongoing;
+  recordSuccess(): boolean {
+    const was = this.isFailing;
     this.#waitMs = 0;
     if (was) log.info("can {what} again", { what: this.#what });
     return was;

@@ -1,7 +1,7 @@
 import type { Clock } from "./clock.ts";
 
 /** Tracks whether one loop is making progress. */
-export class LoopHeartbeat {
+export class LoopWatchdog {
   readonly name: string;
   /** The receivers whose due deliveries the loop fails to start. */
   readonly stalled: Set<string> = new Set();
@@ -17,7 +17,7 @@ export class LoopHeartbeat {
   }
 
   /**
-   * Records a heartbeat and when the next is due. Pass the duration before sleeping, or Infinity before waiting for
+   * Records a tick and when the next is due. Pass the duration before sleeping, or Infinity before waiting for
    * receivers, which have their own timeouts.
    */
   tick(nextWithinMs = 0): void {
@@ -31,8 +31,8 @@ export class LoopHeartbeat {
     this.#tickedAt = this.#liveness.clock.monotonic();
   }
 
-  /** Records a requested stop. No more heartbeats are expected. */
-  rest(): void {
+  /** Records a requested stop. No more ticks are expected. */
+  stop(): void {
     this.#nextWithinMs = Infinity;
   }
 
@@ -51,17 +51,17 @@ export class LoopHeartbeat {
     return this.#gaveUp;
   }
 
-  /** Milliseconds by which the next heartbeat is overdue. */
+  /** Milliseconds by which the next tick is overdue. */
   get lateMs(): number {
     return Math.max(0, this.#liveness.clock.monotonic() - this.#tickedAt - this.#nextWithinMs);
   }
 }
 
-/** The heartbeats of one running or crashed relay. */
+/** The ticks of one running or crashed relay. */
 export class RelayLiveness {
   readonly #liveness: Liveness;
   readonly #stop: AbortSignal;
-  readonly #loops: LoopHeartbeat[] = [];
+  readonly #loops: LoopWatchdog[] = [];
 
   constructor(liveness: Liveness, stop: AbortSignal) {
     this.#liveness = liveness;
@@ -69,13 +69,13 @@ export class RelayLiveness {
   }
 
   /** Registers a loop. */
-  begin(name: string): LoopHeartbeat {
-    const heartbeat = new LoopHeartbeat(name, this.#liveness);
-    this.#loops.push(heartbeat);
-    return heartbeat;
+  begin(name: string): LoopWatchdog {
+    const watchdog = new LoopWatchdog(name, this.#liveness);
+    this.#loops.push(watchdog);
+    return watchdog;
   }
 
-  get loops(): readonly LoopHeartbeat[] {
+  get loops(): readonly LoopWatchdog[] {
     return this.#loops;
   }
 
@@ -139,7 +139,7 @@ export class Liveness {
     return [...this.#workers].map((findError) => findError()).find((error) => error !== undefined);
   }
 
-  /** Counts a heartbeat. */
+  /** Counts a tick. */
   count(loop: string): void {
     this.#ticks.set(loop, (this.#ticks.get(loop) ?? 0) + 1);
   }

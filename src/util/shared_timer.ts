@@ -1,6 +1,6 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import type { Timers } from "./clock.ts";
-import { Roster } from "./roster.ts";
+import { SlotList } from "./slot_list.ts";
 
 /** A pending timeout on the shared timer. */
 export interface SharedTimer {
@@ -25,7 +25,7 @@ export const nativeTimers: { setTimeout: typeof setTimeout; clearTimeout: typeof
  * Cancelling clears the callback. Otherwise an entry promoted to the old generation would retain its closure until the
  * next full garbage collection, which also slows firing.
  */
-const pending = new Roster<SharedTimer>();
+const pending = new SlotList<SharedTimer>();
 let timer: ReturnType<typeof setTimeout> | undefined;
 let firesAt = Infinity;
 

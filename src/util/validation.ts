@@ -1,11 +1,11 @@
-/** Throws unless `options` is an object with only `allowed` keys. `attempt` completes "Cannot ...". */
-export function rejectUnknownOptions(options: unknown, allowed: readonly string[], attempt: string): void {
+/** Throws unless `options` is an object with only `allowed` keys. `action` completes "Cannot ...". */
+export function rejectUnknownOptions(options: unknown, allowed: readonly string[], action: string): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
-    throw new TypeError(`Cannot ${attempt}: options must be an object`);
+    throw new TypeError(`Cannot ${action}: options must be an object`);
   }
   for (const key of Object.keys(options)) {
     if (!allowed.includes(key)) {
-      throw new TypeError(`Cannot ${attempt}: unknown option "${key}", allowed are ${allowed.join(", ")}`);
+      throw new TypeError(`Cannot ${action}: unknown option "${key}", allowed are ${allowed.join(", ")}`);
     }
   }
 }
@@ -14,10 +14,10 @@ export function rejectUnknownOptions(options: unknown, allowed: readonly string[
  * Throws unless `name` can be stored and typed on a command line: a non-blank string of at most 255 characters, without
  * control characters or lone surrogates.
  */
-export function requireName(name: unknown, attempt: string, which: string): asserts name is string {
+export function requireName(name: unknown, action: string, which: string): asserts name is string {
   if (typeof name !== "string" || name.trim() === "") {
     throw new TypeError(
-      `Cannot ${attempt}: ${which} must be a non-empty string, got ${
+      `Cannot ${action}: ${which} must be a non-empty string, got ${
         typeof name === "string" ? "a blank one" : show(name)
       }`,
     );
@@ -25,7 +25,7 @@ export function requireName(name: unknown, attempt: string, which: string): asse
   // deno-lint-ignore no-control-regex -- the pattern detects control characters
   if (name.length > 255 || /[\u0000-\u001f\u007f]/.test(name) || !name.isWellFormed()) {
     throw new TypeError(
-      `Cannot ${attempt}: ${which} must have at most 255 characters, no control character and no lone surrogate`,
+      `Cannot ${action}: ${which} must have at most 255 characters, no control character and no lone surrogate`,
     );
   }
 }
@@ -38,15 +38,15 @@ export function requireInteger(value: unknown, min: number, max: number, what: s
 }
 
 /** Throws unless `value` is a boolean or undefined. The string "false" would otherwise count as true. */
-export function requireFlag(value: unknown, attempt: string, option: string): asserts value is boolean | undefined {
+export function requireFlag(value: unknown, action: string, option: string): asserts value is boolean | undefined {
   if (value === undefined || typeof value === "boolean") return;
-  throw new TypeError(`Cannot ${attempt}: ${option} must be true or false, got ${show(value)}`);
+  throw new TypeError(`Cannot ${action}: ${option} must be true or false, got ${show(value)}`);
 }
 
 /** Throws unless `value` is a function or undefined. */
-export function requireCallable(value: unknown, attempt: string, option: string): void {
+export function requireCallable(value: unknown, action: string, option: string): void {
   if (value === undefined || typeof value === "function") return;
-  throw new TypeError(`Cannot ${attempt}: ${option} must be a function, got ${show(value)}`);
+  throw new TypeError(`Cannot ${action}: ${option} must be a function, got ${show(value)}`);
 }
 
 /** Describes a value for an error message: numbers and booleans literally, anything else by type. */

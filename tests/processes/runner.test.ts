@@ -19,14 +19,14 @@ describe("the test runner", () => {
     });
 
     it(`${runtime} --filter fails if no title matches`, () => {
-      const { status, stdout } = runTests(runtime, "--filter", "no such title", "util/roster", "testing/native");
+      const { status, stdout } = runTests(runtime, "--filter", "no such title", "util/slot_list", "testing/native");
       assert.match(stdout, /No test with "no such title" in its title ran/);
       assert.equal(status, 1);
     });
   }
 
   it("fails if one of its paths matches nothing", () => {
-    const { status, stdout } = runTests("util/roster", "util/nowhere");
+    const { status, stdout } = runTests("util/slot_list", "util/nowhere");
     assert.match(stdout, /No test file has "util\/nowhere" in its path/);
     assert.equal(status, 1);
   });

@@ -25,7 +25,7 @@ export interface AttemptOptions {
   /** Monotonic time just before the claim was sent. */
   readonly claimedAt?: number;
   /** How long a row may wait for a process that can run it. Default: the setting `orphanAfter`. */
-  readonly graceMs?: number | undefined;
+  readonly orphanAfterMs?: number | undefined;
   /** Enters the async context in which the attempts' callbacks start. */
   readonly isolate?: Isolate;
 }
@@ -38,7 +38,7 @@ export class Attempt {
   readonly leaseMs: number;
   readonly timeoutMs: number | null;
   readonly claimedAt: number;
-  readonly graceMs: number;
+  readonly orphanAfterMs: number;
   readonly isolate: Isolate;
 
   // Lease renewer; see `HeldLease`
@@ -91,7 +91,7 @@ export class Attempt {
     this.delivery = delivery;
     this.receiver = core.registry.receivers.get(delivery.receiverKey);
     this.claimedAt = options.claimedAt ?? 0;
-    this.graceMs = options.graceMs ?? core.settings.orphanAfterMs;
+    this.orphanAfterMs = options.orphanAfterMs ?? core.settings.orphanAfterMs;
     this.isolate = options.isolate ?? isolate;
     this.leaseMs = leaseOf(core, this.receiver);
     this.timeoutMs = timeoutOf(core, this.receiver);
@@ -213,10 +213,10 @@ export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
     lapses: delivery.lapses,
     ambiguousFailures: attempt.ambiguousFailures,
     // A receiver's base delay may exceed the default cap; it then acts as the cap.
-    curve: { baseMs, capMs: receiver?.policy.backoffCapMs ?? Math.max(settings.backoffCapMs, baseMs) },
+    backoff: { baseMs, capMs: receiver?.policy.backoffCapMs ?? Math.max(settings.backoffCapMs, baseMs) },
     owedSince,
     owedForMs: Number(delivery.claimedNow - owedSince) / 1000 - attempt.pausedMs,
-    graceMs: attempt.graceMs,
+    orphanAfterMs: attempt.orphanAfterMs,
     giveUpAfterMs: receiver?.policy.giveUpAfterMs,
     maxRetryAfterMs: settings.maxRetryAfterMs,
     keepSettled: settings.keepSettled,

@@ -29,7 +29,7 @@ const OUTCOMES = {
 } as const;
 
 function outcomeOf({ outcome, answer, settlement }: Attempt): AttemptOutcome {
-  if (outcome?.kind === "handedOver") return "handed_over";
+  if (outcome?.kind === "enqueued") return "handed_over";
   if (outcome?.kind === "lost" || answer === "lost") return "lost";
   // "gone" means that the row was deleted meanwhile.
   if (!settlement || answer === "gone") return "unrecorded";

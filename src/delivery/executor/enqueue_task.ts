@@ -22,20 +22,20 @@ export async function enqueueTask(
   uncommitted: boolean,
 ): Promise<Outcome> {
   const { fence, receiverKey } = attempt.delivery;
-  if (uncommitted) return { kind: "notHandedOver" };
+  if (uncommitted) return { kind: "notEnqueued" };
   try {
     if (!await leases.park(attempt)) return { kind: "lost" };
     // An interrupted attempt gives up its claim, so it must not be enqueued.
     if (attempt.interruption) throw attempt.interruption.reason;
     await enqueue(core, attempt);
-    return { kind: "handedOver" };
+    return { kind: "enqueued" };
   } catch (error) {
     log.warn("could not hand delivery {delivery} of receiver {receiver} to the task backend ({error}); trying again", {
       delivery: fence.id,
       receiver: receiverKey,
       error: errorType(error),
     });
-    return { kind: "notHandedOver" };
+    return { kind: "notEnqueued" };
   }
 }
 

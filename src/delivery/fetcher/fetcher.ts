@@ -6,7 +6,7 @@ import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage
 import { columnsOf } from "../../storage/shared/settle.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/storage.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { Rest } from "../../util/rest.ts";
+import { Cooldown } from "../../util/cooldown.ts";
 import { type Claim, kindOf } from "../admission/policy.ts";
 import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
@@ -36,7 +36,7 @@ export interface FetcherOptions {
   /** The name under which rows are leased. */
   readonly worker: string;
   /** How long a row may wait for a process that can run it, in milliseconds. Default: the setting `orphanAfter`. */
-  readonly graceMs?: number;
+  readonly orphanAfterMs?: number;
   /** Claims failed rows before their retry time, and ignores rate limits. */
   readonly ignoreBackoff?: boolean;
   /** Scans every ordering key and target before returning an empty claim, however long that takes. */
@@ -60,7 +60,7 @@ export class Fetcher {
   /** Undefined if claims are thorough, since the lookup sees only as far as the next poll. */
   readonly #heads: HeadLookup | undefined;
   /** The lookup of idle receivers ignores the claim cursors, so an open snapshot can make it slow. */
-  readonly #lookups: Rest;
+  readonly #lookupCooldown: Cooldown;
   /** The ordered receivers that have had no claim since the latest notification. */
   #notified = new Set<string>();
 
@@ -69,7 +69,7 @@ export class Fetcher {
     this.#options = options;
     this.#targets = new TargetClaims(core, options);
     this.#heads = options.thorough ? undefined : new HeadLookup(core);
-    this.#lookups = new Rest(core.clock, { ratio: 20, slowMs: 30 });
+    this.#lookupCooldown = new Cooldown(core.clock, { ratio: 20, slowMs: 30 });
   }
 
   /**
@@ -123,11 +123,11 @@ export class Fetcher {
   async #withoutIdle(claims: readonly Claim[]): Promise<readonly Claim[]> {
     const { admission, limiter, within, ignoreBackoff, now } = this.#options;
     // The lookup sees neither a caller's transaction nor the rows in backoff that `drainOutbox` claims.
-    if (!limiter || within || ignoreBackoff || !this.#lookups.isOver) return claims;
+    if (!limiter || within || ignoreBackoff || !this.#lookupCooldown.isOver) return claims;
     const idle = claims.map(({ receivers }) => receivers[0]!)
       .filter((key) => limiter.applies(key) && !admission.stateOf(key).turn.hadRows);
     if (idle.length < MIN_LOOKUP) return claims;
-    const due = await this.#lookups.after(() => this.#core.storage.firstDue(idle, now(), true));
+    const due = await this.#lookupCooldown.run(() => this.#core.storage.firstDue(idle, now(), true));
     return claims.filter(({ receivers: [key] }) => due.has(key!) || !idle.includes(key!));
   }
 
@@ -217,18 +217,18 @@ export class Fetcher {
    */
   async fetchOrphans(limit: number): Promise<ClaimResult> {
     const { storage, registry, settings } = this.#core;
-    const { worker, graceMs = settings.orphanAfterMs, pauses, now } = this.#options;
+    const { worker, orphanAfterMs = settings.orphanAfterMs, pauses, now } = this.#options;
     const sentAt = performance.now();
     // After an outage no process has announced. Only one that has announced throughout knows the others could have.
-    if (this.#core.announcingForMs() < graceMs) return { rows: [], sentAt };
+    if (this.#core.announcingForMs() < orphanAfterMs) return { rows: [], sentAt };
     await pauses.refreshForClaim();
-    const strangers = await storage.strangers(registry.durableKeys, graceMs, now());
+    const strangers = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
     // Events fired from SQL are never orphaned: they have no other delivery, and wait for a release that accepts them.
     if (strangers.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
     const keys = pauses.unpaused(strangers, now()).filter((key) => key !== INTAKE_KEY && !pauses.hasPausedTarget(key));
     if (keys.length === 0) return { rows: [], sentAt };
     const receivers = keys.map((key) => ({ key, leaseMs: settings.leaseMs }));
-    const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: graceMs, now: now() };
+    const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: orphanAfterMs, now: now() };
     return { rows: await storage.claim(request), sentAt };
   }
 

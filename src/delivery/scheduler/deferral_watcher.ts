@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { Rest } from "../../util/rest.ts";
+import { Cooldown } from "../../util/cooldown.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
 import { MAX_TARGETS } from "../admission/target_shares.ts";
 
@@ -28,13 +28,13 @@ export class DeferralWatcher {
   /** By delivery id, oldest first. */
   readonly #deferrals = new Map<string, Deferral>();
   /** Claims may be frequent, and each may start a check. */
-  readonly #rest: Rest;
+  readonly #cooldown: Cooldown;
 
   /** `onEnded` is called when a probe may start. */
   constructor(core: Core, onEnded: () => void) {
     this.#core = core;
     this.#onEnded = onEnded;
-    this.#rest = new Rest(core.clock, { ratio: 20, minMs: 100, maxMs: 3_000 });
+    this.#cooldown = new Cooldown(core.clock, { ratio: 20, minMs: 100, maxMs: 3_000 });
   }
 
   /** Called when a recorded deferral has suspended the circuit for `ms`. */
@@ -46,8 +46,8 @@ export class DeferralWatcher {
 
   /** Starts a check in the background if one is due. */
   checkIfDue(): void {
-    if (this.#deferrals.size === 0 || !this.#rest.isOver) return;
-    const checking = this.#rest.after(() => this.#check())
+    if (this.#deferrals.size === 0 || !this.#cooldown.isOver) return;
+    const checking = this.#cooldown.run(() => this.#check())
       // The claim loop reports outages.
       .catch((error) => log.debug("could not check deferred deliveries ({error})", { error: errorType(error) }));
     trackInBackground(this.#core.background, checking);

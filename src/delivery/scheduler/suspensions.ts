@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import {
-  blameOf,
+  blameForHandlerError,
   isDestinationUnavailable,
   resolveAmbiguity,
   suspensionMs,
@@ -61,7 +61,7 @@ export class Suspensions {
     if (outcome?.kind === "succeeded") this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
     if (outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
-    const blame = blameOf(outcome.error, retry);
+    const blame = blameForHandlerError(outcome.error, retry);
     if (blame === "outage") this.#ambiguous.onOutage(delivery, performance.now());
     if (blame !== "either") return;
     const evidence = this.#ambiguous.onFailed(delivery, performance.now());

@@ -1,38 +1,38 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { backoffMs, ceilingMs, type Curve } from "../../../src/retry/backoff.ts";
+import { backoffMs, type BackoffPolicy, ceilingMs } from "../../../src/retry/backoff.ts";
 
-const curve = fc.tuple(fc.integer({ min: 1, max: 2 ** 31 - 1 }), fc.integer({ min: 1, max: 2 ** 31 - 1 }))
-  .map(([a, b]): Curve => ({ baseMs: Math.min(a, b), capMs: Math.max(a, b) }));
+const backoff = fc.tuple(fc.integer({ min: 1, max: 2 ** 31 - 1 }), fc.integer({ min: 1, max: 2 ** 31 - 1 }))
+  .map(([a, b]): BackoffPolicy => ({ baseMs: Math.min(a, b), capMs: Math.max(a, b) }));
 const attempt = fc.integer({ min: 1, max: 10_000 });
 const random = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
 
 /** The maximum total backoff over the given attempts, in seconds. */
-function budget(curve: Curve, attempts: number): number {
+function budget(backoff: BackoffPolicy, attempts: number): number {
   let sum = 0;
-  for (let attempt = 1; attempt < attempts; attempt++) sum += ceilingMs(curve, attempt);
+  for (let attempt = 1; attempt < attempts; attempt++) sum += ceilingMs(backoff, attempt);
   return sum / 1000;
 }
 
 describe("backoff", () => {
   it("doubles its ceiling from the base up to the cap", () => {
-    const curve = { baseMs: 2000, capMs: 60_000 };
-    assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map((n) => ceilingMs(curve, n) / 1000), [2, 4, 8, 16, 32, 60, 60]);
+    const backoff = { baseMs: 2000, capMs: 60_000 };
+    assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map((n) => ceilingMs(backoff, n) / 1000), [2, 4, 8, 16, 32, 60, 60]);
   });
 
   it("picks a random delay between zero and the ceiling", () => {
-    fc.assert(fc.property(curve, attempt, random, (curve, attempt, random) => {
-      const wait = backoffMs(curve, attempt, random);
-      assert.ok(wait >= 0 && wait <= ceilingMs(curve, attempt) && wait <= curve.capMs);
-      assert.equal(backoffMs(curve, attempt, 0), 0);
+    fc.assert(fc.property(backoff, attempt, random, (backoff, attempt, random) => {
+      const wait = backoffMs(backoff, attempt, random);
+      assert.ok(wait >= 0 && wait <= ceilingMs(backoff, attempt) && wait <= backoff.capMs);
+      assert.equal(backoffMs(backoff, attempt, 0), 0);
     }));
     assert.ok(backoffMs({ baseMs: 1000, capMs: 9000 }, 3, 0.999999) > 3999);
   });
 
   it("never decreases and stays finite at attempt 10,000", () => {
-    fc.assert(fc.property(curve, attempt, (curve, attempt) => {
-      assert.ok(ceilingMs(curve, attempt + 1) >= ceilingMs(curve, attempt));
+    fc.assert(fc.property(backoff, attempt, (backoff, attempt) => {
+      assert.ok(ceilingMs(backoff, attempt + 1) >= ceilingMs(backoff, attempt));
     }));
     assert.equal(ceilingMs({ baseMs: 2 ** 31 - 1, capMs: 2 ** 31 - 1 }, 10_000), 2 ** 31 - 1);
   });
@@ -44,11 +44,11 @@ describe("backoff", () => {
   });
 
   it("averages half of the maximum total", () => {
-    const curve = { baseMs: 120_000, capMs: 1_800_000 };
+    const backoff = { baseMs: 120_000, capMs: 1_800_000 };
     const steps = 1000;
     let sum = 0;
     for (let attempt = 1; attempt < 10; attempt++) {
-      for (let i = 0; i < steps; i++) sum += backoffMs(curve, attempt, (i + 0.5) / steps) / steps;
+      for (let i = 0; i < steps; i++) sum += backoffMs(backoff, attempt, (i + 0.5) / steps) / steps;
     }
     assert.ok(Math.abs(sum / 1000 - 5400) < 1);
   });

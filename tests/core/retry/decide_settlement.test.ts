@@ -17,10 +17,10 @@ const row: RetryContext = {
   attempt: 1,
   maxAttempts: 5,
   lapses: 0,
-  curve: { baseMs: 2000, capMs: 3_600_000 },
+  backoff: { baseMs: 2000, capMs: 3_600_000 },
   owedSince: BigInt(Date.UTC(2026, 0, 1)) * 1000n,
   owedForMs: 0,
-  graceMs: 900_000,
+  orphanAfterMs: 900_000,
   giveUpAfterMs: undefined,
   maxRetryAfterMs: 86_400_000,
   keepSettled: true,
@@ -166,7 +166,7 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     delayMs: 86_400_000,
     error: "RetryAfter: busy",
   }],
-  ["a retry after more than the cap of the curve", counting({ hours: 2 }), row, 0.5, {
+  ["a retry after more than the cap of the backoff", counting({ hours: 2 }), row, 0.5, {
     kind: "retryAt",
     delayMs: 7_200_000,
     error: "RetryAfter: busy",
@@ -289,7 +289,7 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     error: 'No process that declares event "orders.placed" version 2 has taken the row lately; deploy the release ' +
       "that does and call replayEvents",
   }],
-  ["newer version, without a grace", newer(0), { ...row, graceMs: 0 }, 0.5, {
+  ["newer version, without a grace", newer(0), { ...row, orphanAfterMs: 0 }, 0.5, {
     kind: "dead",
     counted: false,
     error: 'No process that declares event "orders.placed" version 2 has taken the row lately; deploy the release ' +
@@ -311,13 +311,13 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     error: 'Claimed 6 times without an outcome: whoever runs receiver "stock.reserve" dies or outlives its lease ' +
       "each time",
   }],
-  ["not handed over", { kind: "notHandedOver" }, last, 0.5, { kind: "postponed", delayMs: 2000 }],
-  ["handed over", { kind: "handedOver" }, row, 0.5, null],
+  ["not enqueued", { kind: "notEnqueued" }, last, 0.5, { kind: "postponed", delayMs: 2000 }],
+  ["enqueued", { kind: "enqueued" }, row, 0.5, null],
   ["released", { kind: "released" }, last, 0.5, { kind: "released" }],
   [
     "a database outage counts nothing, and waits less than a minute however old the delivery is",
     { kind: "databaseOutage", error: null },
-    { ...last, owedForMs: 3_600_000, curve: { baseMs: 2000, capMs: 3_600_000 } },
+    { ...last, owedForMs: 3_600_000, backoff: { baseMs: 2000, capMs: 3_600_000 } },
     0.5,
     { kind: "postponed", delayMs: 22_500 },
   ],
@@ -341,8 +341,8 @@ describe("verdict", () => {
       newerVersion: true,
       removedEvent: true,
       lapsedTooOften: true,
-      handedOver: true,
-      notHandedOver: true,
+      enqueued: true,
+      notEnqueued: true,
       databaseOutage: true,
       released: true,
       lost: true,

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { ErrorBackoff } from "../../../src/util/error_backoff.ts";
 
 const failures = (outage: ErrorBackoff, count: number) =>
-  Array.from({ length: count }, () => outage.failed("claim", new Error("connection refused")));
+  Array.from({ length: count }, () => outage.recordFailure("claim", new Error("connection refused")));
 
 describe("outage", () => {
   it("waits longer each time, up to 15 seconds", () => {
@@ -16,12 +16,12 @@ describe("outage", () => {
 
   it("logs recovery once and resets", () => {
     const outage = new ErrorBackoff(1000);
-    assert.equal(outage.ongoing, false);
-    assert.equal(outage.over(), false);
+    assert.equal(outage.isFailing, false);
+    assert.equal(outage.recordSuccess(), false);
     failures(outage, 3);
-    assert.equal(outage.ongoing, true);
-    assert.equal(outage.over(), true);
-    assert.equal(outage.over(), false);
+    assert.equal(outage.isFailing, true);
+    assert.equal(outage.recordSuccess(), true);
+    assert.equal(outage.recordSuccess(), false);
     assert.deepEqual(failures(outage, 2), [1000, 2000]);
   });
 });

@@ -11,7 +11,7 @@ function given() {
   return { clock, liveness, stop, relay, loop: relay.begin("deliver") };
 }
 
-it("a loop is late by the time past its announced heartbeat", () => {
+it("a loop is late by the time past its announced tick", () => {
   const { clock, loop } = given();
   loop.tick();
   clock.advance({ seconds: 5 });
@@ -27,7 +27,7 @@ it("a loop waiting for receivers or stopped cleanly is never late", () => {
   clock.advance({ days: 1 });
   assert.equal(loop.lateMs, 0);
   loop.tick();
-  loop.rest();
+  loop.stop();
   clock.advance({ days: 1 });
   assert.equal(loop.lateMs, 0);
 });

@@ -1,5 +1,5 @@
 import { NoAnswer } from "../../shared/deadline.ts";
-import { Roster } from "../../../util/roster.ts";
+import { SlotList } from "../../../util/slot_list.ts";
 import { startTimer } from "../../../util/shared_timer.ts";
 
 /**
@@ -13,7 +13,7 @@ export class PoolReplaced extends NoAnswer {}
 
 /** The transactions of a pool that have not begun yet. */
 export class PendingTransactions {
-  readonly #waiting = new Roster<(reason: NoAnswer) => void>();
+  readonly #waiting = new SlotList<(reason: NoAnswer) => void>();
   readonly #timeoutMs: number;
 
   constructor(timeoutMs = BEGIN_TIMEOUT_MS) {

@@ -1,6 +1,6 @@
 import { realSleep } from "../../../util/clock.ts";
 import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
-import { Roster } from "../../../util/roster.ts";
+import { SlotList } from "../../../util/slot_list.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
@@ -51,7 +51,7 @@ export interface RelayPoolsOptions<Tx> {
 interface RelayPool<Tx> {
   readonly client: Client<Tx>;
   /** The reject functions of in-flight statements. */
-  readonly waiting: Roster<(error: unknown) => void>;
+  readonly waiting: SlotList<(error: unknown) => void>;
 }
 
 /** Small pools with pinned query plans for single statements, one per commit mode. */
@@ -168,7 +168,7 @@ export class RelayPools<Tx> {
     if (this.#isClosed) throw new TypeError("Cannot use this storage: it was closed");
     const options = commit === "synchronous" ? PINNED : `${PINNED} ${ASYNCHRONOUS}`;
     const client = this.#options.make({ max: this.#options.sizes[commit], ...this.#isPinned && { options } });
-    const pool = { client, waiting: new Roster<(error: unknown) => void>() };
+    const pool = { client, waiting: new SlotList<(error: unknown) => void>() };
     this.#pools.set(commit, pool);
     return pool;
   }

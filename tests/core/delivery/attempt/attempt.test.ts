@@ -31,11 +31,11 @@ describe("the retry policy's input", () => {
     ],
   ];
   for (const [title, options, baseMs, capMs] of curves) {
-    it(`uses the backoff of ${title}`, () => assert.deepEqual(given({}, settings, options).curve, { baseMs, capMs }));
+    it(`uses the backoff of ${title}`, () => assert.deepEqual(given({}, settings, options).backoff, { baseMs, capMs }));
   }
 
   it("uses the default backoff for an unregistered receiver", () => {
-    assert.deepEqual(given({ receiverKey: "gone" }, settings).curve, { baseMs: 2000, capMs: 60_000 });
+    assert.deepEqual(given({ receiverKey: "gone" }, settings).backoff, { baseMs: 2000, capMs: 60_000 });
   });
 
   it("measures age from the owed or scheduled time, by the claim's clock", () => {

@@ -45,7 +45,7 @@ it("names each outcome", () => {
     [attempt(done, done, "gone"), "unrecorded"],
     [attempt({ kind: "lost" }, null), "lost"],
     [attempt({ kind: "unrecorded", error: null }, null), "unrecorded"],
-    [attempt({ kind: "handedOver" }, null), "handed_over"],
+    [attempt({ kind: "enqueued" }, null), "handed_over"],
     [attempt({ kind: "released" }, { kind: "released" }, "applied"), "released"],
     [attempt(failed, { kind: "retryAt", delayMs: 1, error: "" }, "applied"), "failed"],
     [attempt(failed, { kind: "deferredUntil", delayMs: 1, error: "" }, "applied"), "deferred"],

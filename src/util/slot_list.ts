@@ -2,7 +2,7 @@
  * A collection of short-lived items that reuses array slots. A `Set` with high turnover retains deleted items for a
  * long time; see "Memory" in docs/internals/delivery.md.
  */
-export class Roster<Item extends object> implements Iterable<Item> {
+export class SlotList<Item extends object> implements Iterable<Item> {
   readonly #items: (Item | undefined)[] = [];
   readonly #free: number[] = [];
 

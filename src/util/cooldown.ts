@@ -1,22 +1,22 @@
 import type { Clock } from "./clock.ts";
 
-/** How long to rest after a query. */
-export interface RestRule {
-  /** The rest lasts this many times as long as the query took, within `minMs` and `maxMs`. */
+/** How long to cooldown after a query. */
+export interface CooldownRule {
+  /** The cooldown lasts this many times as long as the query took, within `minMs` and `maxMs`. */
   readonly ratio: number;
   readonly minMs?: number;
   readonly maxMs?: number;
-  /** A query that takes less is followed by no rest at all. */
+  /** A query that takes less is followed by no cooldown at all. */
   readonly slowMs?: number;
 }
 
 /** Spaces out a repeated query, so that it takes a bounded share of the database's time however slow it is. */
-export class Rest {
+export class Cooldown {
   readonly #clock: Pick<Clock, "monotonic">;
-  readonly #rule: RestRule;
+  readonly #rule: CooldownRule;
   #endsAt = -Infinity;
 
-  constructor(clock: Pick<Clock, "monotonic">, rule: RestRule) {
+  constructor(clock: Pick<Clock, "monotonic">, rule: CooldownRule) {
     this.#clock = clock;
     this.#rule = rule;
   }
@@ -31,8 +31,8 @@ export class Rest {
     return Math.max(0, this.#endsAt - this.#clock.monotonic());
   }
 
-  /** Runs the query, and then rests, even if it failed. */
-  async after<T>(query: () => Promise<T>): Promise<T> {
+  /** Runs the query, and then cooldowns, even if it failed. */
+  async run<T>(query: () => Promise<T>): Promise<T> {
     const { ratio, minMs = 0, maxMs = Infinity, slowMs = 0 } = this.#rule;
     const began = this.#clock.monotonic();
     this.#endsAt = Infinity;
@@ -44,7 +44,7 @@ export class Rest {
     }
   }
 
-  /** Ends the rest early. */
+  /** Ends the cooldown early. */
   end(): void {
     this.#endsAt = -Infinity;
   }
