@@ -19,7 +19,7 @@ import type { BunSqlClient } from "./drivers/bun_sql.ts";
 import { rejectNeonHttp, type Source } from "./drivers/detect.ts";
 import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg.ts";
 import type { PgliteClient } from "./drivers/pglite.ts";
-import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs.ts";
+import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs/types.ts";
 import { secureSource } from "./connection/secure_source.ts";
 import { isConnectionString } from "./connection/connection_string.ts";
 import { type Driver, UrlSource } from "./connection/url_source.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import postgres, { type TransactionSql } from "postgres";
-import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs.ts";
+import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
 import { postgresUrls } from "../../support/databases.ts";
 
 for (const ending of ["returns", "throws"]) {

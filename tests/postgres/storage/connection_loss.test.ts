@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { ConnectionState } from "../../../src/storage/postgres/drivers/connection_state.ts";
+import { ConnectionState } from "../../../src/storage/postgres/drivers/postgresjs/connection_state.ts";
 import { takeTime } from "../../support/wait_for.ts";
 
 const refused = () => Object.assign(new Error("connect ECONNREFUSED 127.0.0.1:1"), { code: "ECONNREFUSED" });

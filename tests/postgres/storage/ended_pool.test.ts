@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres";
-import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs.ts";
+import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres";
-import { joinPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs.ts";
+import { joinPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/transaction.ts";
 import { postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
 
 const echo = { name: "echo", text: "select $1::text" };

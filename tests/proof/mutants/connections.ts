@@ -37,12 +37,16 @@ export const connectionMutants: readonly Mutant[] = [
       "nothing is acknowledged",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/connection_state.ts", "tests/postgres/storage/closed_socket.test.ts", [
+  ...mutantsOf(
+    "src/storage/postgres/drivers/postgresjs/version3/closed_sockets.ts",
+    "tests/postgres/storage/closed_socket.test.ts",
     [
-      "Connections: no rollback on a closed socket",
-      "while (closing !== undefined) await closing;",
-      "",
-      "sends nothing",
+      [
+        "Connections: no rollback on a closed socket",
+        "while (closing !== undefined) await closing;",
+        "",
+        "sends nothing",
+      ],
     ],
-  ]),
+  ),
 ];

@@ -22,7 +22,7 @@ export const postgresMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf(
-    "src/storage/postgres/drivers/postgresjs3_queries.ts",
+    "src/storage/postgres/drivers/postgresjs/version3/query_patches.ts",
     "tests/postgres/storage/dropped_statements.test.ts",
     [
       [
@@ -39,14 +39,18 @@ export const postgresMutants: readonly Mutant[] = [
       ],
     ],
   ),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs3_queries.ts", "tests/postgres/storage/unawaited.test.ts", [
+  ...mutantsOf(
+    "src/storage/postgres/drivers/postgresjs/version3/query_patches.ts",
+    "tests/postgres/storage/unawaited.test.ts",
     [
-      "postgres.js 3: a COMMIT that rolled back rejects",
-      '  if (start === "commit") rejectIfRolledBack(query);',
-      "",
-      "undoes everything when it fails",
+      [
+        "postgres.js 3: a COMMIT that rolled back rejects",
+        '  if (start === "commit") rejectIfRolledBack(query);',
+        "",
+        "undoes everything when it fails",
+      ],
     ],
-  ]),
+  ),
   ...mutantsOf("src/storage/postgres/run_transaction.ts", "tests/postgres/storage/deferred.test.ts", [
     [
       "Postgres: a transaction waits for all its statements",

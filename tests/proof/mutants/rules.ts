@@ -292,7 +292,7 @@ export const ruleMutants: readonly Mutant[] = [
       "with pg acknowledge ",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/postgresjs.ts", "tests/postgres/storage/conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/postgresjs/run.ts", "tests/postgres/storage/conformance.test.ts", [
     [
       "postgres.js 4: the lock on a delivery is outside of its receiver's savepoint",
       "return await query.values().then((rows) => rows as Row[]);",

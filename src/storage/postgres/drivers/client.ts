@@ -1,4 +1,5 @@
 /** The interfaces that each driver adapter in this folder implements. */
+import type { TrimmablePool } from "../../shared/pool_trimmer.ts";
 
 /** SQL text, and the name to prepare it under. */
 export interface Statement {
@@ -127,6 +128,12 @@ export interface Client<Tx> extends Session {
   evict(test: Statement): Promise<boolean>;
   /** Closes each connection when its transaction ends, or forcibly after `cutAfterSeconds`. */
   end(cutAfterSeconds?: number): Promise<void>;
+}
+
+/** Lets `idle_connections.ts` shrink the pool of a driver that does not tell how many connections are open or busy. */
+export interface DriverPool extends Omit<TrimmablePool, "inUse"> {
+  /** Starts a request, which brings the number of busy connections to `inUse`. */
+  start<R>(request: () => Promise<R>, inUse: number): Promise<R>;
 }
 
 /**

@@ -9,9 +9,9 @@ import {
   configurePostgresJs,
   isPostgresJsClient,
   isPostgresJsTransaction,
-  joinPostgresJs,
-  type PostgresJsClient,
-} from "./postgresjs.ts";
+} from "./postgresjs/adapter.ts";
+import { joinPostgresJs } from "./postgresjs/transaction.ts";
+import type { PostgresJsClient } from "./postgresjs/types.ts";
 
 /** A client of a supported driver. */
 export type KnownClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClient<Tx>;

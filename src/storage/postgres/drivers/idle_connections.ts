@@ -1,15 +1,10 @@
 /** Makes the pools that a storage owns close the connections that they no longer need. */
-import { canTrim, PoolTrimmer, TRIM_INTERVAL_MS, type TrimmablePool } from "../../shared/pool_trimmer.ts";
+import { canTrim, PoolTrimmer, TRIM_INTERVAL_MS } from "../../shared/pool_trimmer.ts";
 import { type BunSqlClient, isBunSql } from "./bun_sql.ts";
-import type { Client } from "./client.ts";
+import type { Client, DriverPool } from "./client.ts";
 import { causeOf } from "./errors.ts";
-import { isPostgresJsClient, type PostgresJsClient } from "./postgresjs.ts";
-
-/** A driver's pool, which does not tell how many of its connections are open or busy. */
-interface DriverPool extends Omit<TrimmablePool, "inUse"> {
-  /** Starts a request, which brings the number of busy connections to `inUse`. */
-  start<R>(request: () => Promise<R>, inUse: number): Promise<R>;
-}
+import { isPostgresJsClient } from "./postgresjs/adapter.ts";
+import { postgresJs3Pool } from "./postgresjs/version3/pool.ts";
 
 /** Bun reads these each time that it needs them. */
 interface BunOptions {
@@ -64,25 +59,6 @@ function trimmed<Tx>(client: Client<Tx>, pool: DriverPool): Client<Tx> {
     end(cutAfterSeconds) {
       trimmer.stop();
       return client.end(cutAfterSeconds);
-    },
-  };
-}
-
-function postgresJs3Pool(sql: Pick<PostgresJsClient<unknown>, "unsafe">): DriverPool {
-  let size = 0;
-  return {
-    size: () => size,
-    start(request, inUse) {
-      // It opens a connection whenever none is idle.
-      size = Math.max(size, inUse);
-      return request();
-    },
-    async closeOne() {
-      size--;
-      // Only a statement reveals a connection. Told to end while that runs, it closes without returning to the pool.
-      // The callback's empty result stops the driver from pipelining other work on it.
-      const options = { prepare: false, onexecute: (connection: { end(): unknown }): void => void connection.end() };
-      await sql.unsafe("select 1", [], options);
     },
   };
 }

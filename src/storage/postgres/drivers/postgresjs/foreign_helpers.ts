@@ -2,7 +2,7 @@
  * Refuses helpers that come from another copy of postgres.js. The driver recognises its helpers by their class, so it
  * would send another copy's as ordinary values, and store text such as "[object Promise]".
  */
-import { isPromise } from "../../../util/realm.ts";
+import { isPromise } from "../../../../util/realm.ts";
 
 /** The calls with which a postgres.js transaction makes each kind of helper. None of them sends anything. */
 interface HelperFactory {

@@ -7,7 +7,7 @@
  * - It sends a statement again if the session has lost it. The copy can run after COMMIT, outside the transaction.
  * - Nothing handles the rejection of the queries that set up a new connection, so it ends the process.
  */
-import { Uncommitted } from "./errors.ts";
+import { Uncommitted } from "../../errors.ts";
 
 /** The internals of a postgres.js 3 query that matter here. */
 interface Query {

@@ -1,36 +1,14 @@
-import { realSleep } from "../../../util/clock.ts";
-import { isConnectionLoss } from "./errors.ts";
-import { settlesWithin } from "../connection/timers.ts";
+import { isConnectionLoss } from "../errors.ts";
+import { settlesWithin } from "../../connection/timers.ts";
 
 /** How long to wait for a connection to close after one of its statements reports the loss. */
 const CLOSE_WAIT_MS = 250;
 
-/** Set from the moment a watched client closes a connection until the event loop's next turn. */
-let closing: Promise<void> | undefined;
-/** Callbacks in progress. Without any, a close starts no timer. */
-let running = 0;
-const watched = new WeakSet<object>();
-
 /**
- * Watches a postgres.js 3 client for closed connections. The driver rejects the running statement several microtasks
- * before its transaction, so a callback can end before `ConnectionState.end` is called. Only `onclose` is synchronous.
- */
-export function watchCloses(options: { onclose?: (id: number) => void }): void {
-  if (watched.has(options)) return;
-  watched.add(options);
-  const { onclose } = options;
-  options.onclose = (id) => {
-    if (running > 0) closing ??= realSleep(0).then(() => closing = undefined);
-    onclose?.call(options, id);
-  };
-}
-
-/**
- * Tracks whether a transaction's connection is alive. When the callback ends, postgres.js 3 sends COMMIT or ROLLBACK
- * even on a closed socket, which crashes the process or leaks the pool slot. So after a loss the callback never
- * settles, and the transaction's promise reports the error. The driver also never settles queued statements.
+ * Records that a postgres.js transaction has lost or given up its connection. From then on nothing more is sent on it,
+ * and callers that race against `lost` stop waiting for statements that the driver may never settle.
  *
- * Promises are allocated lazily.
+ * Every transaction has this state, so its promises are created only when they are needed.
  */
 export class ConnectionState {
   #end: { readonly error: unknown } | undefined;
@@ -64,22 +42,21 @@ export class ConnectionState {
   }
 
   /**
-   * Runs a transaction or savepoint callback, and never settles once the connection is lost. The result is boxed
+   * Runs a transaction or savepoint callback, and never settles once the connection is lost. The driver therefore sends
+   * no COMMIT or ROLLBACK for it, and the transaction's promise reports the error. The result is wrapped in an object
    * because postgres.js would await the elements of an array.
    */
   async runUnlessLost<R>(work: () => Promise<R>): Promise<{ readonly value: R }> {
     let value: R;
-    running++;
     try {
       value = await work();
     } catch (error) {
-      if (this.#end === undefined && isOfQuery(error) && isConnectionLoss(error)) {
+      // A statement can report the loss before the socket has closed, and so before `end` is called.
+      if (this.#end === undefined && isQueryError(error) && isConnectionLoss(error)) {
         await settlesWithin((this.#ended ??= Promise.withResolvers()).promise, CLOSE_WAIT_MS);
       }
       throw error;
     } finally {
-      while (closing !== undefined) await closing;
-      running--;
       if (this.#end !== undefined) await never();
     }
     return { value };
@@ -90,7 +67,7 @@ export class ConnectionState {
  * Whether the error came from a postgres.js query. An application's own ECONNREFUSED says nothing about this
  * connection.
  */
-function isOfQuery(error: unknown): boolean {
+function isQueryError(error: unknown): boolean {
   return typeof error === "object" && error !== null && "query" in error;
 }
 

@@ -1,0 +1,64 @@
+/**
+ * The workarounds for postgres.js 3. Most rely on its private members, and version 4 needs none of them.
+ *
+ * - `query_patches.ts`: a rollback can pass for a commit, and a statement can be resent outside its transaction.
+ * - `closed_sockets.ts`: COMMIT or ROLLBACK on a closed socket crashes the process.
+ * - `unsent_queries.ts`: statements hang after the application has ended its transaction with plain SQL.
+ * - `pool.ts`: there is no public way to close one connection, and `end()` misses connections that open later.
+ */
+import { type QueryOptions, run } from "../run.ts";
+import type { DriverVersion, PostgresJsClient } from "../types.ts";
+import { settleAfterCloses, watchCloses } from "./closed_sockets.ts";
+import { endLateConnections, evict } from "./pool.ts";
+import { patchQueries, preventResend, protectTransaction } from "./query_patches.ts";
+import { UnsentQueries } from "./unsent_queries.ts";
+
+/**
+ * The driver pipelines behind a statement without parameters, even an unprepared one, unless the private `onexecute`
+ * callback returns a falsy value.
+ */
+const UNPIPELINED: QueryOptions & { onexecute(): boolean } = { prepare: false, onexecute: () => false };
+
+/** The operations of postgres.js 3. */
+export const VERSION_3: DriverVersion = {
+  patchClient(sql) {
+    patchQueries(sql);
+    watchCloses(sql.options);
+  },
+  configure(options, { runsUserStatements }) {
+    // The driver fetches the array types on each new connection. This library's statements do not need them.
+    if (!runsUserStatements) options.fetch_types = false;
+  },
+  runUnpipelined: (sql, statement, parameters) => run(sql, statement, parameters, UNPIPELINED),
+  begin: beginWithoutLeak,
+  runCallback: settleAfterCloses,
+  protectTransaction,
+  beforeSend: preventResend,
+  beforeSendInJoined(handle) {
+    const unsent = new UnsentQueries(() => handle.unsafe(""));
+    return (query) => {
+      preventResend(query);
+      unsent.watch(query);
+    };
+  },
+  subscribe: (_options, listen) => listen(),
+  evict,
+  beforeEnd: endLateConnections,
+};
+
+/**
+ * The driver keeps a finished transaction's callback in memory, with everything that the callback captures. So it gets
+ * a wrapper, which lets go of the real callback when the transaction ends.
+ */
+async function beginWithoutLeak<Tx, R>(
+  sql: PostgresJsClient<Tx>,
+  mode: string,
+  callback: (handle: Tx) => Promise<R>,
+): Promise<R> {
+  let retained: typeof callback | undefined = callback;
+  try {
+    return await sql.begin(mode, (handle: Tx) => retained!(handle));
+  } finally {
+    retained = undefined;
+  }
+}
