@@ -1,4 +1,4 @@
-import type { Queries } from "../sql/queries.ts";
+import type { Queries } from "../sql/queries/all.ts";
 import type { Columns, Runner } from "../sql/runner.ts";
 import type { Connections } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
@@ -38,11 +38,18 @@ export function mysqlRunner(connections: Connections): Runner {
     dialect: mysqlDialect(connections.tables),
     on(what, within) {
       const rows = async (name: keyof Queries, ...args: unknown[]): Promise<readonly Columns[]> => {
-        const query = queries[name] as (session: MysqlSession, ...args: unknown[]) => Promise<readonly Columns[]>;
+        const query = queries[name] as unknown as (
+          session: MysqlSession,
+          ...args: unknown[]
+        ) => Promise<readonly Columns[]>;
         const kind = ON_RELAY_POOL.has(name) ? "relay" : BRIEF_QUERIES.has(name) ? "brief" : "work";
         return await query(connections.sessionOf(what, within, kind), ...args);
       };
-      return { rows, values: async (name, ...args) => (await rows(name, ...args)).map(([value]) => value) };
+      return {
+        run: (name, args) => rows(name, args) as Promise<never>,
+        rows,
+        values: async (name, ...args) => (await rows(name, ...args)).map(([value]) => value),
+      };
     },
     session(what, route, within) {
       const kind = route === "relay" ? route : route === "lookup" || route === "poll" ? "brief" : "work";

@@ -23,6 +23,8 @@ export interface MysqlSession {
 export type MysqlQueries<Group> = {
   readonly [Name in keyof Group]: Group[Name] extends readonly unknown[]
     ? (session: MysqlSession, ...args: Group[Name]) => Promise<readonly (readonly unknown[])[]>
+    : Group[Name] extends { arguments: infer Arguments; row: infer Row }
+      ? (session: MysqlSession, args: Arguments) => Promise<Row[]>
     : never;
 };
 

@@ -3,7 +3,7 @@
  * driver's escaping does not.
  */
 import { Buffer } from "node:buffer";
-import type { Now } from "../sql/queries.ts";
+import type { Now } from "../sql/queries/query.ts";
 import { Sql } from "../sql/template.ts";
 
 /** SQL text whose values are already escaped. */

@@ -2,7 +2,7 @@
 import type { Column } from "../sql/columns.ts";
 import type { Dialect, Named, Newest, SearchPath } from "../sql/dialect.ts";
 import { consumersOf, isOfReceiver } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/queries.ts";
+import type { List, Now } from "../sql/queries/query.ts";
 import { raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Parameter } from "./drivers/client.ts";
 import { encodeInstant, stamp } from "./rows.ts";

@@ -1,5 +1,5 @@
 /** Where each shared query runs. */
-import type { Queries } from "../sql/queries.ts";
+import type { Queries } from "../sql/queries/all.ts";
 import type { ReadRoute } from "../sql/runner.ts";
 
 // deno-fmt-ignore

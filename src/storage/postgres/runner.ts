@@ -1,6 +1,6 @@
 import type { EventRecord } from "../records.ts";
 import type { Dialect } from "../sql/dialect.ts";
-import type { Queries } from "../sql/queries.ts";
+import type { PositionalName, QueryName } from "../sql/queries/all.ts";
 import { eventAt } from "../sql/rows.ts";
 import {
   type Columns,
@@ -8,6 +8,8 @@ import {
   type ReadRoute,
   type ReadSession,
   type Runner,
+  statementsToRun,
+  type Steps,
   stepsOf,
 } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
@@ -21,6 +23,7 @@ import { type Route, routeOf, routeOfRead } from "./routes.ts";
 import { instant, stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";
 import { type Schema, schemaOf } from "./statements/fragments.ts";
+import { type PostgresStatement, query } from "./statements/statement.ts";
 import { type Statements, statementsOf } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
 
@@ -53,6 +56,7 @@ export class PostgresRunner implements Runner {
 
   on(what: string, within?: StorageTransaction): QueryRunner {
     return {
+      run: (name, args) => this.#run(what, name, args, within),
       rows: (name, ...args) => this.#query(what, name, args, within),
       values: async (name, ...args) => (await this.#query(what, name, args, within)).map(([value]) => value),
     };
@@ -135,9 +139,24 @@ export class PostgresRunner implements Runner {
     };
   }
 
+  async #run<Arguments, Result>(
+    what: string,
+    name: QueryName,
+    args: Arguments,
+    within: StorageTransaction | undefined,
+  ): Promise<Result[]> {
+    // `PostgresQueries` has checked the statements' types against the query's.
+    const steps = this.statements[name] as unknown as Steps<Arguments, PostgresStatement<Arguments, Result>>;
+    return await this.#via(routeOf(name), what, within, async (run) => {
+      const results: Result[][] = [];
+      for (const statement of statementsToRun(steps, args)) results.push(await query(run, statement, args));
+      return results.flat();
+    });
+  }
+
   async #query(
     what: string,
-    name: keyof Queries,
+    name: PositionalName,
     args: readonly unknown[],
     within: StorageTransaction | undefined,
   ): Promise<readonly Row[]> {

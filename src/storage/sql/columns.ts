@@ -1,12 +1,15 @@
-/** The columns of a read: what to select, and how to decode it. An expression given as a string is trusted SQL. */
+/** Result columns: what to select, and how to decode it. An expression given as a string is trusted SQL. */
 import type { Instant } from "../../util/instant.ts";
+import type { EventRecord } from "../records.ts";
 import { raw, type Sql, sql } from "./template.ts";
 
 /** A selected expression. Backends send it as text. */
 export interface Column<T> {
   readonly expression: Sql;
-  /** Whether it is sent in the form that `Runner.instant` decodes. */
+  /** Whether it is a time, which each backend sends in its own form. `decode` then gets an `Instant`. */
   readonly isTime: boolean;
+  /** Whether it may be too large to copy cheaply, as a payload is. */
+  readonly isLarge?: boolean;
   decode(value: unknown): T;
 }
 
@@ -20,6 +23,11 @@ function column<T>(expression: string | Sql, decode: Column<T>["decode"], isTime
 /** Text or an id. */
 export function text<T extends string = string>(expression: string | Sql): Column<T> {
   return column(expression, (value) => value as T);
+}
+
+/** Text that may be megabytes long. */
+export function largeText(expression: string | Sql): Column<string> {
+  return { ...text(expression), isLarge: true };
 }
 
 /** An integer below 2^53. */
@@ -60,4 +68,46 @@ export function mapped<From, To>(from: Column<From>, convert: (value: From) => T
 /** The column, where it can be null. */
 export function nullable<T>(of: Column<T>): Column<T | null> {
   return { ...of, decode: (value) => value === null ? null : of.decode(value) };
+}
+
+/** The columns of an `EventRecord`. `event` is the alias of a row of the events table. */
+export function eventColumns(event: string): ColumnsOf<EventRecord> {
+  return {
+    id: text(`${event}.id`),
+    name: text(`${event}.name`),
+    version: integer(`${event}.version`),
+    key: nullable(text(`${event}.key`)),
+    topic: nullable(text(`${event}.topic`)),
+    payload: largeText(`${event}.payload`),
+    occurredAt: instant(`${event}.occurred_at`),
+    actor: nullable(text(`${event}.actor`)),
+    actorLabel: nullable(text(`${event}.actor_label`)),
+    scope: nullable(text(`${event}.scope`)),
+    correlationId: nullable(text(`${event}.correlation_id`)),
+    causationId: nullable(text(`${event}.causation_id`)),
+    trace: nullable(text(`${event}.trace`)),
+  };
+}
+
+/** Returns a function that turns a row's values, in the order of `columns`, into an object with their names. */
+export function rowDecoder<Row>(
+  columns: ColumnsOf<Row>,
+  decodeTime: (value: unknown) => Instant,
+): (values: readonly unknown[]) => Row {
+  const fields = Object.entries<Column<unknown>>(columns).map(([name, { isTime, decode }]) => ({
+    name,
+    isTime,
+    decode,
+  }));
+  // Copying an object that has every field is faster than adding the fields one by one.
+  const emptyRow: Record<string, unknown> = Object.fromEntries(fields.map(({ name }) => [name, null]));
+  return (values) => {
+    const row = { ...emptyRow };
+    for (let position = 0; position < fields.length; position++) {
+      const { name, isTime, decode } = fields[position]!;
+      const value = values[position];
+      row[name] = decode(isTime && value !== null ? decodeTime(value) : value);
+    }
+    return row as Row;
+  };
 }

@@ -1,6 +1,6 @@
 import type { EventRange } from "../event_log.ts";
 import type { EndedStatus, FailedRecord } from "../operations.ts";
-import type { List, Now, Optional } from "./queries.ts";
+import type { List, Now, Optional } from "./queries/query.ts";
 import type { Scalar, Sql } from "./template.ts";
 
 /** The states in which deliveries that have not succeeded are indexed. */

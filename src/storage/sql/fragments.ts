@@ -2,7 +2,7 @@
 import type { DeliveryMatch } from "../event_log.ts";
 import { validIds } from "../shared/keys.ts";
 import type { Dialect } from "./dialect.ts";
-import type { Now, Optional } from "./queries.ts";
+import type { Now, Optional } from "./queries/query.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
 /** When it became due. */

@@ -11,10 +11,10 @@ type HeartbeatGuard = <R>(read: () => Promise<R>) => Promise<R | null>;
 export function heartbeatsOn(runner: Runner, ifReadable: HeartbeatGuard): StorageHeartbeats {
   return {
     async write(worker, report, keepMs, now) {
-      await runner.on("write a heartbeat").values("writeHeartbeat", worker, report, keepMs, now);
+      await runner.on("write a heartbeat").run("writeHeartbeat", { worker, report, keepMs, now });
     },
     async remove(worker) {
-      await runner.on("remove a heartbeat").values("removeHeartbeat", worker);
+      await runner.on("remove a heartbeat").run("removeHeartbeat", { worker });
     },
     read: (now) =>
       ifReadable(async () => {

@@ -24,7 +24,7 @@ import { type ColumnsOf, instant, integer, json, mapped, nullable, text } from "
 import type { Dialect } from "./dialect.ts";
 import { isFree } from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
-import type { MessageArguments, WaitArguments, WholeMessage } from "./queries.ts";
+import type { MessageArguments, WaitArguments, WholeMessage } from "./queries/inbox.ts";
 import { Reader } from "./reader.ts";
 import { textOrNull, waitOf } from "./rows.ts";
 import type { Columns, Runner } from "./runner.ts";

@@ -12,7 +12,7 @@ export function pausesOn(runner: Runner): StoragePauses {
   return {
     async read(now, within) {
       // Reading a missing table would abort the caller's transaction.
-      hasTable ||= (await runner.on("read the pauses", within).values("hasPauses")).length > 0;
+      hasTable ||= (await runner.on("read the pauses", within).run("hasPauses", {})).length > 0;
       if (!hasTable) return { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
       // The join returns the time even if there is no pause.
       const rows = await new Reader(runner, "read the pauses", "relay", within).rows({
@@ -28,8 +28,8 @@ export function pausesOn(runner: Runner): StoragePauses {
       return { nowMs: rows[0]!.nowMs, records };
     },
     async compareAndSet({ scope, name, version, ...state }) {
-      const on = runner.on("change a pause");
-      return (await on.values("writePause", scope, name, String(version), JSON.stringify(state))).length > 0;
+      const pause = { scope, name, expectedVersion: version, state: JSON.stringify(state) };
+      return (await runner.on("change a pause").run("writePause", pause)).length > 0;
     },
   };
 }

@@ -1,6 +1,6 @@
 import type { StorageTransaction } from "../transaction.ts";
 import type { Column, ColumnsOf } from "./columns.ts";
-import type { Now } from "./queries.ts";
+import type { Now } from "./queries/query.ts";
 import type { ReadRoute, ReadSession, Runner } from "./runner.ts";
 import type { Sql } from "./template.ts";
 

@@ -4,7 +4,8 @@ import type { EventRecord } from "../records.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Column } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import type { Now, Queries } from "./queries.ts";
+import type { PositionalName, Queries, QueryName } from "./queries/all.ts";
+import type { Now } from "./queries/query.ts";
 import type { Sql } from "./template.ts";
 
 /** The columns of a result row. A number may arrive as text. */
@@ -12,10 +13,11 @@ export type Columns = readonly unknown[];
 
 /** Runs queries for one operation. */
 export interface QueryRunner {
+  run<Name extends QueryName>(name: Name, args: Queries[Name]["arguments"]): Promise<Queries[Name]["row"][]>;
   /** Runs a query that has several columns. */
-  rows<Name extends keyof Queries>(name: Name, ...args: Queries[Name]): Promise<readonly Columns[]>;
+  rows<Name extends PositionalName>(name: Name, ...args: Queries[Name]): Promise<readonly Columns[]>;
   /** Runs a query that has at most one column, and returns its values. */
-  values<Name extends keyof Queries>(name: Name, ...args: Queries[Name]): Promise<readonly unknown[]>;
+  values<Name extends PositionalName>(name: Name, ...args: Queries[Name]): Promise<readonly unknown[]>;
 }
 
 /** Who waits for a read. Each backend chooses the pool, deadline and planner settings from this. */
@@ -60,10 +62,12 @@ export interface Runner {
 }
 
 /** One statement, or a list that runs in one transaction and whose rows are concatenated. */
-type Steps<Statement> = Statement | readonly Statement[];
+type PositionalSteps<Statement> = Statement | readonly Statement[];
 
 type StepsOfQueries<Statement> = {
-  readonly [Name in keyof Queries]: Steps<Statement> | ((...args: Queries[Name]) => Steps<Statement>);
+  readonly [Name in PositionalName]:
+    | PositionalSteps<Statement>
+    | ((...args: Queries[Name]) => PositionalSteps<Statement>);
 };
 
 /** Checks that a backend's statements include all `Queries`. A function chooses the steps for its arguments. */
@@ -74,9 +78,27 @@ export type SomeQuerySql<Statement> = Partial<StepsOfQueries<Statement>> & Recor
 
 /** The statements that an entry of `QuerySql` runs for these arguments. */
 export function stepsOf<Statement>(
-  entry: Steps<Statement> | ((...args: never) => Steps<Statement>),
+  entry: PositionalSteps<Statement> | ((...args: never) => PositionalSteps<Statement>),
   args: readonly unknown[],
 ): readonly Statement[] {
   const chosen = typeof entry === "function" ? Reflect.apply(entry, undefined, args) : entry;
   return Array.isArray(chosen) ? chosen : [chosen];
+}
+
+/**
+ * How a backend implements a query: one statement, or a list that runs in one transaction, or a function that chooses
+ * either for the arguments. The rows of a list are concatenated, so its `Write`s must return none.
+ */
+export type Steps<Arguments, Statement, Write = never> =
+  | Statement
+  | readonly (Statement | Write)[]
+  | ((args: Arguments) => Statement | readonly (Statement | Write)[]);
+
+/** The statements that a query runs for these arguments. */
+export function statementsToRun<Arguments, Statement extends { readonly text: string }>(
+  steps: Steps<Arguments, Statement>,
+  args: Arguments,
+): readonly Statement[] {
+  const chosen = typeof steps === "function" ? steps(args) : steps;
+  return "text" in chosen ? [chosen] : chosen;
 }

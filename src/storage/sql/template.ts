@@ -22,6 +22,13 @@ export class Sql {
       part instanceof Sql ? part.render(bind) : part === null || part === undefined ? "null" : bind(part);
     return this.#texts.reduce((all, text, index) => all + textOf(this.#parts[index - 1]) + text);
   }
+
+  /** The text of SQL that contains no values. */
+  constantText(): string {
+    return this.render(() => {
+      throw new TypeError("Cannot put a value in a statement's text: declare a parameter for it");
+    });
+  }
 }
 
 /** Builds SQL from values and other SQL. */

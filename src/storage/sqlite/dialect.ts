@@ -2,7 +2,7 @@
 import type { Column } from "../sql/columns.ts";
 import type { Dialect, Named, Page, Phase, SearchPath } from "../sql/dialect.ts";
 import { consumersOf } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/queries.ts";
+import type { List, Now } from "../sql/queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
 import { receiversIn } from "./statements/samples.ts";

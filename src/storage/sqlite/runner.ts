@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { EventRecord, NewDelivery } from "../records.ts";
 import type { Dialect } from "../sql/dialect.ts";
-import type { Queries } from "../sql/queries.ts";
+import type { PositionalName, QueryName } from "../sql/queries/all.ts";
 import { eventAt } from "../sql/rows.ts";
 import {
   type Columns,
@@ -9,6 +9,8 @@ import {
   type ReadRoute,
   type ReadSession,
   type Runner,
+  statementsToRun,
+  type Steps,
   stepsOf,
 } from "../sql/runner.ts";
 import { raw, sql } from "../sql/template.ts";
@@ -18,6 +20,7 @@ import { selectOf, sqliteDialect } from "./dialect.ts";
 import type { Row, Statement, Value } from "./drivers/client.ts";
 import { arrayOf, columnsOf, instant } from "./rows.ts";
 import { IS_FILE_HELD } from "./statements/fragments.ts";
+import type { SqliteStatement } from "./statements/statement.ts";
 import { SqliteTransaction } from "./transaction.ts";
 import { deliveriesText } from "./values.ts";
 
@@ -42,6 +45,7 @@ export class SqliteRunner implements Runner {
 
   on(_what: string, within?: StorageTransaction): QueryRunner {
     return {
+      run: (name, args) => this.#run(name, args, within),
       rows: async (name, ...args) => (await this.#query(name, args, within)).map(columnsOf),
       values: async (name, ...args) => (await this.#query(name, args, within)).map(({ row }) => row),
     };
@@ -76,7 +80,23 @@ export class SqliteRunner implements Runner {
     }
   }
 
-  async #query(name: keyof Queries, args: readonly unknown[], within: StorageTransaction | undefined): Promise<Row[]> {
+  async #run<Arguments, Result>(
+    name: QueryName,
+    args: Arguments,
+    within: StorageTransaction | undefined,
+  ): Promise<Result[]> {
+    // `SqliteQueries` has checked the statements' types against the query's.
+    const steps = this.#database.sql[name] as unknown as Steps<Arguments, SqliteStatement<Arguments, Result>>;
+    const statements = statementsToRun(steps, args);
+    const bound = statements.map((statement) => statement.bind(args));
+    let results: Row[][];
+    if (within !== undefined) results = await this.inside(within, (tx) => tx.run(bound));
+    else if (statements.some(({ isWrite }) => isWrite)) results = await this.#database.write(bound);
+    else results = [await this.#read(bound[0]!)];
+    return statements.flatMap((statement, index) => statement.decode(results[index]!));
+  }
+
+  async #query(name: PositionalName, args: readonly unknown[], within: StorageTransaction | undefined): Promise<Row[]> {
     const statements = stepsOf<string>(this.#database.sql[name], args).map((sql): Statement => (
       { sql, args: this.#signatureOf(sql).isUsed.map((isUsed, index) => isUsed ? valueOf(args[index]) : null) }
     ));

@@ -292,7 +292,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   // A missing table has no error code of its own.
   protected async ifHeartbeatsReadable<R>(read: () => Promise<R>): Promise<R | null> {
-    const tables = await this.#database.read({ sql: this.#database.sql.hasHeartbeats, args: [] });
+    const tables = await this.#database.read(this.#database.sql.hasHeartbeats.bind({}));
     return tables.length === 0 ? null : await read();
   }
 }

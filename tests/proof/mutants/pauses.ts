@@ -8,10 +8,10 @@ const CLAIMED = "rows claimed before a pause";
 /** The checks that enforce pauses. */
 export const pauseMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/statements/relay.ts", "tests/postgres/outbox/pg.slow.test.ts", [
-    ["Postgres: a pause's write checks the version", "where p.version = $3::text::bigint", "", RACE],
+    ["Postgres: a pause's write checks the version", "where pause.version = ${expectedVersion}", "", RACE],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/relay.ts", SQLITE, [
-    ["SQLite: a pause's write checks the version", " where version = ?3", "", RACE],
+    ["SQLite: a pause's write checks the version", "where version = ${expectedVersion}", "", RACE],
   ]),
   ...mutantsOf("src/delivery/admission/admission.ts", SQLITE, [
     ["claims omit paused receivers", "this.inputs.isPaused(key) || ", "", ENTRY_POINTS],

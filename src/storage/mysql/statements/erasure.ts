@@ -9,7 +9,8 @@ import {
   ERASURE_MARKS,
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { ErasureQueries, List, Now } from "../../sql/queries.ts";
+import type { ErasureQueries } from "../../sql/queries/erasure.ts";
+import type { List, Now } from "../../sql/queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, columns, micros, raw, sql, type SqlText } from "../sql.ts";

@@ -1,6 +1,7 @@
 /** The queries of consumers. In the index `queue`, an owed row is at its due time, and any other at its end. */
 import type { Instant } from "../../../util/instant.ts";
-import type { InboxQueries, MessageArguments, Now, Optional, WaitArguments, WholeMessage } from "../../sql/queries.ts";
+import type { InboxQueries, MessageArguments, WaitArguments, WholeMessage } from "../../sql/queries/inbox.ts";
+import type { Now, Optional } from "../../sql/queries/query.ts";
 import { DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, columns, integers, micros, raw, sql, type SqlText, type SqlValue, when } from "../sql.ts";

@@ -3,7 +3,8 @@
  * locked loses instead of waiting.
  */
 import { createHash, randomBytes } from "node:crypto";
-import type { List, Now, RelayQueries } from "../../sql/queries.ts";
+import type { List, Now } from "../../sql/queries/query.ts";
+import type { RelayQueries } from "../../sql/queries/relay.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, columns, DATABASE_CLOCK, raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";

@@ -3,7 +3,7 @@
  * the optimizer's memory and scan the table.
  */
 import { isDeliveryId } from "../../shared/keys.ts";
-import type { List } from "../../sql/queries.ts";
+import type { List } from "../../sql/queries/query.ts";
 import type { MysqlSession } from "../session.ts";
 import { raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";

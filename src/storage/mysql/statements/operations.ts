@@ -1,4 +1,4 @@
-import type { OperationQueries } from "../../sql/queries.ts";
+import type { OperationQueries } from "../../sql/queries/operations.ts";
 import { countPrunable } from "./prune.ts";
 import { countReopen } from "../reopen.ts";
 import type { MysqlQueries } from "../session.ts";

@@ -1,4 +1,4 @@
-import type { OutboxQueries } from "../../sql/queries.ts";
+import type { OutboxQueries } from "../../sql/queries/outbox.ts";
 import type { MysqlQueries, TextRow } from "../session.ts";
 import { clock, columns, micros, raw, sql, when } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";

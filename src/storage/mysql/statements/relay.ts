@@ -1,5 +1,7 @@
-import type { RelayQueries } from "../../sql/queries.ts";
+import type { RelayQueries } from "../../sql/queries/relay.ts";
 import { DUPLICATE_KEY, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
+import { text } from "../../sql/columns.ts";
+import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
 import { clock, columns, joinSql, micros, raw, sql } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
@@ -50,8 +52,8 @@ export function relayQueries(tables: MysqlTables): MysqlQueries<Omit<RelayQuerie
     },
 
     // The version always changes, so matched and changed rows are the same.
-    async writePause(session, scope, name, version, state) {
-      const expected = BigInt(version);
+    async writePause(session, { scope, name, expectedVersion, state }) {
+      const expected = BigInt(expectedVersion);
       try {
         await session.atomically(async (tx) => {
           const changed = await tx.execute(sql`update ${pauses} set version = version + 1, state = ${state}
@@ -67,19 +69,22 @@ export function relayQueries(tables: MysqlTables): MysqlQueries<Omit<RelayQuerie
       }
     },
 
-    async writeHeartbeat(session, worker, report, keepMs, now) {
+    async writeHeartbeat(session, { worker, report, keepMs, now }) {
       await session.execute(sql`insert into ${heartbeats} (worker, seen_at, report)
         values (${worker}, ${clock(now)}, ${report}) as n
         on duplicate key update seen_at = n.seen_at, report = n.report`);
       const isExpired = sql`seen_at < ${clock(now)} - ${micros(keepMs)}`;
-      const rows = await session.query(sql`select ${columns("worker")} from ${heartbeats} where ${isExpired}`);
-      for (const [expired] of rows) {
-        await session.execute(sql`delete from ${heartbeats} where worker = ${expired} and ${isExpired}`);
+      const rows = await select(session, {
+        sql: (columns) => sql`select ${columns} from ${heartbeats} where ${isExpired}`,
+        columns: { worker: text("worker") },
+      });
+      for (const expired of rows) {
+        await session.execute(sql`delete from ${heartbeats} where worker = ${expired.worker} and ${isExpired}`);
       }
       return [];
     },
 
-    async removeHeartbeat(session, worker) {
+    async removeHeartbeat(session, { worker }) {
       await session.execute(sql`delete from ${heartbeats} where worker = ${worker}`);
       return [];
     },

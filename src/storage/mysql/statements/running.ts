@@ -2,7 +2,7 @@
  * Tells running deliveries from lapsed ones. A receiver's transaction locks its row, which prevents renewals and claims
  * alike, so an expired lease has lapsed only if the row is not locked.
  */
-import type { Now } from "../../sql/queries.ts";
+import type { Now } from "../../sql/queries/query.ts";
 import type { Sql } from "../../sql/template.ts";
 import type { MysqlSession } from "../session.ts";
 import { clock, columns, integers, sql, type SqlText } from "../sql.ts";

@@ -1,5 +1,6 @@
 import type { QueueSample } from "../../samples.ts";
-import type { Optional, SampleQueries } from "../../sql/queries.ts";
+import type { Optional } from "../../sql/queries/query.ts";
+import type { SampleQueries } from "../../sql/queries/samples.ts";
 import type { MysqlQueries, MysqlSession, TextRow } from "../session.ts";
 import { clock, columns, micros, raw, sql, type SqlText, when } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";

@@ -1,5 +1,5 @@
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
-import type { RelayQueries } from "../../sql/queries.ts";
+import type { RelayQueries } from "../../sql/queries/relay.ts";
 import { owedToTarget } from "../claim.ts";
 import { headsOf, isNextForKey, isUnblocked, scanKeys } from "../ordering.ts";
 import type { MysqlQueries } from "../session.ts";

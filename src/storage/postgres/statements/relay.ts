@@ -1,35 +1,63 @@
 import { literal } from "../identifiers.ts";
-import { clock, type Schema } from "./fragments.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds a schema's statements for heartbeats and pauses. */
-export function relayStatements({ owed, named }: Schema) {
+/** Builds the statements for heartbeats and pauses. `owed` is the schema's quoted name. */
+export function relayStatements(owed: string) {
   return {
-    // $1 worker, $2 report, $3 retention in ms, $4 now.
-    writeHeartbeat: named(
-      "write_heartbeat",
-      `
-with expired as (
-  delete from ${owed}.heartbeats where worker in (
-    select h.worker from ${owed}.heartbeats h
-    where h.worker <> $1::text and h.seen_at < ${clock(4)} - $3::text::float8 * interval '1 millisecond'
-    for update skip locked))
-insert into ${owed}.heartbeats (worker, seen_at, report) values ($1::text, ${clock(4)}, $2::text)
-on conflict (worker) do update set seen_at = excluded.seen_at, report = excluded.report`,
-    ),
+    /**
+     * Stores a relay's heartbeat, and deletes the expired ones of other relays. Skips those that are locked, so that two
+     * relays that delete each other's heartbeat cannot deadlock.
+     */
+    writeHeartbeat: statement({
+      name: "write_heartbeat",
+      parameters: { worker: parameter.text, report: parameter.text, keepMs: parameter.duration, now: parameter.clock },
+      sql: ({ worker, report, keepMs, now }) => `
+        with expired as (
+          delete from ${owed}.heartbeats
+          where worker in (
+            select other.worker
+            from ${owed}.heartbeats other
+            where other.worker <> ${worker}
+              and other.seen_at < ${now} - ${keepMs}
+            for update skip locked
+          )
+        )
+        insert into ${owed}.heartbeats (worker, seen_at, report)
+        values (${worker}, ${now}, ${report})
+        on conflict (worker) do update
+        set seen_at = excluded.seen_at, report = excluded.report`,
+    }),
 
-    removeHeartbeat: named("remove_heartbeat", `delete from ${owed}.heartbeats where worker = $1::text`),
+    /** Deletes the heartbeat of a relay that is stopping. */
+    removeHeartbeat: statement({
+      name: "remove_heartbeat",
+      parameters: { worker: parameter.text },
+      sql: ({ worker }) => `delete from ${owed}.heartbeats where worker = ${worker}`,
+    }),
 
-    hasPauses: named("has_pauses", `select 1 where to_regclass(${literal(`${owed}.pauses`)}) is not null`),
+    /** Returns a row if the migration that adds pauses has run. */
+    hasPauses: statement({
+      name: "has_pauses",
+      sql: () => `select 1 where to_regclass(${literal(`${owed}.pauses`)}) is not null`,
+    }),
 
-    // $1 scope, $2 name, $3 expected version, $4 state.
-    writePause: named(
-      "write_pause",
-      `
-insert into ${owed}.pauses as p (scope, name, version, state)
-values ($1::text, $2::text, $3::text::bigint + 1, $4::text::json)
-on conflict (scope, name) do update set version = excluded.version, state = excluded.state
-where p.version = $3::text::bigint
-returning 1`,
-    ),
-  };
+    /** Writes a pause, unless another writer has changed its version. Waits for such a writer's row lock. */
+    writePause: statement({
+      name: "write_pause",
+      parameters: {
+        scope: parameter.text,
+        name: parameter.text,
+        expectedVersion: parameter.bigint,
+        state: parameter.jsonText,
+      },
+      sql: ({ scope, name, expectedVersion, state }) => `
+        insert into ${owed}.pauses as pause (scope, name, version, state)
+        values (${scope}, ${name}, ${expectedVersion} + 1, ${state})
+        on conflict (scope, name) do update
+        set version = excluded.version, state = excluded.state
+        where pause.version = ${expectedVersion}
+        returning 1`,
+    }),
+  } satisfies SomeStatements;
 }

@@ -21,6 +21,7 @@ import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
 import { operationStatements } from "./operations.ts";
 import { settleStatements } from "./settle.ts";
+import type { PostgresQueries } from "./statement.ts";
 import { successStatements } from "./successes.ts";
 import { channelOf, literal } from "../identifiers.ts";
 
@@ -45,7 +46,7 @@ export function statementsOf(name: string) {
     ...claimStatements(schema),
     ...orderedStatements(schema),
     ...limitStatements(schema),
-    ...relayStatements(schema),
+    ...relayStatements(owed),
     ...targetStatements(schema),
     ...backlogStatements(schema),
     ...settleStatements(schema),
@@ -101,5 +102,5 @@ grant select on ${owed}.migrations_additive to public`,
         `insert into ${owed}.${table} (version, name, checksum) values ($1::int, $2::text, $3::text)`,
       )
     ),
-  } satisfies QuerySql<Statement>;
+  } satisfies QuerySql<Statement> & PostgresQueries;
 }

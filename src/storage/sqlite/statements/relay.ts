@@ -1,26 +1,56 @@
-import { nowOr, type Tables } from "./fragments.ts";
+import type { Tables } from "./fragments.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
 /** Builds the statements for heartbeats and pauses. */
 export function relayStatements({ heartbeats, pauses }: Tables) {
   return {
-    hasHeartbeats: `select name as row from sqlite_master where name = '${
-      heartbeats.replaceAll('"', "")
-    }' collate nocase`,
+    /** Returns a row if the migration that adds heartbeats has run. */
+    hasHeartbeats: statement({ sql: () => findTable(heartbeats) }),
 
-    // ?1 worker, ?2 report, ?3 retention in ms, ?4 now.
+    /** Deletes the expired heartbeats, and stores a relay's new one. */
     writeHeartbeat: [
-      `delete from ${heartbeats} where seen_at + ?3 * 1000 < ${nowOr(4)}`,
-      `insert or replace into ${heartbeats} (worker, report, seen_at) values (?1, ?2, ${nowOr(4)})`,
+      statement({
+        parameters: { keepMs: parameter.duration, now: parameter.clock },
+        sql: ({ keepMs, now }) => `delete from ${heartbeats} where seen_at + ${keepMs} < ${now}`,
+      }),
+      statement({
+        parameters: { worker: parameter.text, report: parameter.text, now: parameter.clock },
+        sql: ({ worker, report, now }) => `
+          insert or replace into ${heartbeats} (worker, report, seen_at)
+          values (${worker}, ${report}, ${now})`,
+      }),
     ],
 
-    removeHeartbeat: `delete from ${heartbeats} where worker = ?1`,
+    /** Deletes the heartbeat of a relay that is stopping. */
+    removeHeartbeat: statement({
+      parameters: { worker: parameter.text },
+      sql: ({ worker }) => `delete from ${heartbeats} where worker = ${worker}`,
+    }),
 
-    hasPauses: `select name as row from sqlite_master where name = '${pauses.replaceAll('"', "")}' collate nocase`,
+    /** Returns a row if the migration that adds pauses has run. */
+    hasPauses: statement({ sql: () => findTable(pauses) }),
 
-    // ?1 scope, ?2 name, ?3 expected version, ?4 state.
-    writePause: `
-    insert into ${pauses} (scope, name, version, state) values (?1, ?2, ?3 + 1, ?4)
-    on conflict (scope, name) do update set version = ?3 + 1, state = ?4 where version = ?3
-    returning scope as row`,
-  };
+    /** Writes a pause, unless another writer has changed its version. */
+    writePause: statement({
+      parameters: {
+        scope: parameter.text,
+        name: parameter.text,
+        expectedVersion: parameter.integer,
+        state: parameter.text,
+      },
+      sql: ({ scope, name, expectedVersion, state }) => `
+        insert into ${pauses} (scope, name, version, state)
+        values (${scope}, ${name}, ${expectedVersion} + 1, ${state})
+        on conflict (scope, name) do update
+        set version = excluded.version, state = excluded.state
+        where version = ${expectedVersion}
+        returning 1`,
+    }),
+  } satisfies SomeStatements;
+}
+
+/** Selects a row if the table exists. SQLite ignores the case of table names. */
+function findTable(quotedName: string): string {
+  return `select 1 from sqlite_master where name = '${quotedName.replaceAll('"', "")}' collate nocase`;
 }

@@ -27,6 +27,7 @@ import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
 import { operationStatements } from "./operations.ts";
 import { settleStatements } from "./settle.ts";
+import type { SqliteQueries } from "./statement.ts";
 import { successStatements } from "./successes.ts";
 
 /** The statements for one table prefix. SQLite has no equivalent of NOTIFY. */
@@ -65,5 +66,5 @@ export function statementsFor(names: Names) {
     from ${names(table)} order by version`),
     recordMigration: perMigrationTable((table) => `
     insert into ${names(table)} (version, name, checksum, applied_at) values (?1, ?2, ?3, ${CLOCK})`),
-  } satisfies QuerySql<string>;
+  } satisfies QuerySql<string> & SqliteQueries;
 }

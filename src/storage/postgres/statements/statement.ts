@@ -1,0 +1,84 @@
+/** Builds and runs Postgres statements with named parameters and result columns; see `sql/statement.ts`. */
+import { rowDecoder } from "../../sql/columns.ts";
+import type { Queries, QueryName } from "../../sql/queries/all.ts";
+import type { Steps } from "../../sql/runner.ts";
+import {
+  type NoArguments,
+  type NoColumns,
+  resolveStatement,
+  type StatementDefinition,
+  type StatementSyntax,
+} from "../../sql/statement.ts";
+import type { Parameter, Prepare, Row as DriverRow, Run, Session, Statement } from "../drivers/client.ts";
+import { digest } from "../identifiers.ts";
+import { replanned } from "../replanned.ts";
+import { encodeInstant, instant } from "../rows.ts";
+
+/** A statement that knows the names and types of its parameters and columns. */
+export interface PostgresStatement<Arguments, Row = unknown> extends Statement {
+  readonly bind: (args: Arguments) => Parameter[];
+  readonly decode: (rows: readonly DriverRow[]) => Row[];
+}
+
+/** A Postgres statement as it is written. */
+export interface PostgresDefinition<Arguments, Row> extends StatementDefinition<Arguments, Row, Parameter> {
+  /** Part of the prepared statement's name. */
+  readonly name: string;
+  /**
+   * Whether the server may cache the plan, which is the default. A statement that looks up rows in the application's
+   * session needs "each execution", because we cannot change the planner's settings there; see `replanned`.
+   */
+  readonly plan?: "cached" | "each execution";
+}
+
+/** Postgres's statements for the shared `Queries`. */
+export type PostgresQueries = {
+  readonly [Name in QueryName]: Steps<
+    Queries[Name]["arguments"],
+    PostgresStatement<Queries[Name]["arguments"], Queries[Name]["row"]>,
+    PostgresStatement<Queries[Name]["arguments"], NoColumns>
+  >;
+};
+
+/** Statements of any name. Those that are named after a shared query must match it. */
+export type SomeStatements = Partial<PostgresQueries> & Record<string, unknown>;
+
+const SYNTAX: StatementSyntax = {
+  placeholder: (position) => `$${position}`,
+  // ORMs return rows as objects, so each column needs its own name. Without the prefix, `order by id` would sort by the
+  // text of the result column instead of the table's column.
+  selectList: (columns) =>
+    Object.entries(columns).map(([field, { expression, isTime }]) => {
+      const sql = expression.constantText();
+      return `${isTime ? encodeInstant(sql) : `(${sql})::text`} as result_${field}`;
+    }).join(", "),
+};
+
+/** Builds a statement. */
+export function statement<Arguments = NoArguments, Row = NoColumns>(
+  definition: PostgresDefinition<Arguments, Row>,
+): PostgresStatement<NoInfer<Arguments>, NoInfer<Row>> {
+  const resolved = resolveStatement(definition, SYNTAX);
+  const text = definition.plan === "each execution" ? replanned(resolved.text) : resolved.text;
+  const decodeRow = rowDecoder(resolved.columns, instant);
+  return { ...prepared(definition.name, text), bind: resolved.values, decode: (rows) => Array.from(rows, decodeRow) };
+}
+
+/** Names SQL text for the driver. The name includes the text's digest, because `pg` rejects one name for two texts. */
+export function prepared(name: string, text: string): Statement {
+  return { name: `owed_${name}_${digest(text).slice(0, 16)}`, text };
+}
+
+/** Runs a statement and decodes its rows. Calls `run` synchronously, so the caller can pipeline another behind it. */
+export async function query<Arguments, Row>(
+  run: Run,
+  statement: PostgresStatement<Arguments, Row>,
+  args: NoInfer<Arguments>,
+): Promise<Row[]> {
+  return statement.decode(await run(statement, statement.bind(args)));
+}
+
+/** Runs statements on a pool or in a transaction. */
+export function runOn(session: Session, prepare: Prepare): Run {
+  return (statement, parameters) => session.run(statement, parameters, prepare);
+}

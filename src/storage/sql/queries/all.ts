@@ -1,0 +1,16 @@
+import type { ErasureQueries } from "./erasure.ts";
+import type { InboxQueries } from "./inbox.ts";
+import type { OperationQueries, PruneQueries } from "./operations.ts";
+import type { OutboxQueries } from "./outbox.ts";
+import type { RelayQueries } from "./relay.ts";
+import type { SampleQueries } from "./samples.ts";
+
+/** All queries that a backend must implement. */
+export interface Queries
+  extends OutboxQueries, OperationQueries, SampleQueries, ErasureQueries, RelayQueries, InboxQueries, PruneQueries {}
+
+/** The queries that take their arguments by position. */
+export type PositionalName = { [Name in keyof Queries]: Queries[Name] extends unknown[] ? Name : never }[keyof Queries];
+
+/** The name of a query. */
+export type QueryName = Exclude<keyof Queries, PositionalName>;

@@ -1,0 +1,71 @@
+/**
+ * Builds SQLite statements with named parameters and result columns; see `sql/statement.ts`.
+ *
+ * A result row is sent as one JSON array of texts, called `row`. So the driver's integer mode is irrelevant, and nothing
+ * above 2^53 is rounded. Large columns are sent beside it, which saves escaping them.
+ */
+import { type Column, rowDecoder } from "../../sql/columns.ts";
+import type { Queries, QueryName } from "../../sql/queries/all.ts";
+import type { Steps } from "../../sql/runner.ts";
+import {
+  type NoArguments,
+  type NoColumns,
+  resolveStatement,
+  type StatementDefinition,
+  type StatementSyntax,
+} from "../../sql/statement.ts";
+import type { Row as DriverRow, Statement, Value } from "../drivers/client.ts";
+import { instant } from "../rows.ts";
+
+/** A statement that knows the names and types of its parameters and columns. */
+export interface SqliteStatement<Arguments, Row = unknown> {
+  readonly text: string;
+  /** Whether it needs the write lock. */
+  readonly isWrite: boolean;
+  readonly bind: (args: Arguments) => Statement;
+  readonly decode: (rows: readonly DriverRow[]) => Row[];
+}
+
+/** SQLite's statements for the shared `Queries`. */
+export type SqliteQueries = {
+  readonly [Name in QueryName]: Steps<
+    Queries[Name]["arguments"],
+    SqliteStatement<Queries[Name]["arguments"], Queries[Name]["row"]>,
+    SqliteStatement<Queries[Name]["arguments"], NoColumns>
+  >;
+};
+
+/** Statements of any name. Those that are named after a shared query must match it. */
+export type SomeStatements = Partial<SqliteQueries> & Record<string, unknown>;
+
+const SYNTAX: StatementSyntax = {
+  placeholder: (position) => `?${position}`,
+  selectList(columns) {
+    // Unlike a cast, concatenation also turns the result of a JSON function into plain text.
+    const small = Object.values(columns).map(({ expression, isLarge }) =>
+      isLarge ? "null" : `(${expression.constantText()}) || ''`
+    );
+    const large = Object.entries(columns).filter(([, { isLarge }]) => isLarge)
+      .map(([field, { expression }]) => `${expression.constantText()} as ${field}`);
+    return [`json_array(${small.join(", ")}) as row`, ...large].join(", ");
+  },
+};
+
+/** Builds a statement. */
+export function statement<Arguments = NoArguments, Row = NoColumns>(
+  definition: StatementDefinition<Arguments, Row, Value>,
+): SqliteStatement<NoInfer<Arguments>, NoInfer<Row>> {
+  const { text, values, columns } = resolveStatement(definition, SYNTAX);
+  const decodeRow = rowDecoder(columns, instant);
+  const fields = Object.entries<Column<unknown>>(columns);
+  const valuesOf = (row: DriverRow): unknown[] => {
+    const small: unknown[] = fields.length === 0 ? [] : JSON.parse(String(row.row));
+    return fields.map(([field, { isLarge }], position) => isLarge ? row[field] : small[position]);
+  };
+  return {
+    text,
+    isWrite: /(^|\s)(insert|update|delete)\s/.test(text),
+    bind: (args) => ({ sql: text, args: values(args) }),
+    decode: (rows) => rows.map((row) => decodeRow(valuesOf(row))),
+  };
+}
