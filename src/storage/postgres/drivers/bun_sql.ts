@@ -135,7 +135,10 @@ function requireSupported(sql: BunSqlClient<unknown>): void {
   }
 }
 
-/** Bun has no per-statement prepare option, so a statement that must not cache its plan says so in SQL. */
+/**
+ * Bun cannot leave a single statement unprepared. A statement that must not reuse a cached plan is therefore rewritten
+ * so that the server plans it each time.
+ */
 function planned(sql: object, statement: Statement, prepare: boolean | null): Statement {
   if (prepare !== false || (sql as { options?: Options }).options?.prepare === false) return statement;
   return { ...statement, text: replanned(statement.text) };

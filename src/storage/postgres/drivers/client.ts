@@ -27,20 +27,24 @@ export interface Session {
 /** Runs a statement on a connection that the caller chose. */
 export type Run = (statement: Statement, parameters: readonly Parameter[]) => Promise<readonly Row[]>;
 
-/** An open transaction. */
+/** An open transaction or savepoint, whether the application or this library opened it. */
 export interface Joined<Tx> extends Session {
   /** The driver's own object, for the user's statements. */
   readonly handle: Tx;
-  /** Whether an ORM runs the statements. Only those that fire or acknowledge can be decoded then. */
+  /**
+   * Whether an ORM runs the statements. It returns rows as objects, with its own type conversions, and only the
+   * statements that fire or acknowledge are written to cope with that.
+   */
   readonly throughOrm?: boolean;
   /**
-   * Whether to set the joined mark before each use, because a savepoint could overtake and undo one sent at the join.
-   * Safe only if statements cannot reach the connection's next transaction.
+   * Whether to set the transaction's `JoinedMark` before each use instead of once. An ORM's savepoint could overtake
+   * the statement that sets it at the join, and rolling back would then remove it. Safe only if the ORM rejects
+   * statements after the transaction has ended, since a late one would mark the connection's next transaction.
    */
   readonly marksEachUse?: boolean;
   /** Whether an ORM still has the transaction open, if it can tell. */
   readonly isOpen?: (() => boolean | undefined) | undefined;
-  /** Whether the connection has yet to return to a storage's pool, which has no other to spare. */
+  /** Whether the application still holds this connection of a storage's pool, and that pool has no other to spare. */
   holdsFullPool?(): boolean;
   /** Runs work in a savepoint, and rolls back if it throws or one of its statements failed. */
   savepoint<R>(work: (inner: Joined<Tx>) => Promise<R>): Promise<R>;
@@ -66,8 +70,9 @@ export interface Begun<Tx> extends Joined<Tx> {
    */
   readonly sendsAtOnce: boolean;
   /**
-   * Releases the first savepoint after its callback has ended; null if the driver does. postgres.js stays inside it,
-   * where changing a row that was locked outside creates a MultiXact for the server to clean up.
+   * Releases the transaction's first savepoint after its callback has ended; null if the driver does that itself.
+   * postgres.js never releases one, so later statements run in its subtransaction. If they change a row that the outer
+   * transaction locked, the server has to create a MultiXact and clean it up later.
    */
   readonly release: (() => Promise<unknown>) | null;
   /** Gives up the connection, which fails the transaction. Null for a database without connections. */

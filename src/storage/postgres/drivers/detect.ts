@@ -1,3 +1,4 @@
+/** Chooses the adapter for a client or transaction. Drivers are recognised by their methods, so none is imported. */
 import { QueryHandle } from "../../shared/query_handle.ts";
 import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql } from "./bun_sql.ts";
 import type { Client, Joined, Setup } from "./client.ts";

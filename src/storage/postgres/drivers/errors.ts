@@ -34,7 +34,7 @@ const CAUSES: readonly (readonly [FailureCause, RegExp])[] = [
 
 const TLS_CODES = /CERT|^UNABLE_TO_|^ERR_(POSTGRES_)?(SSL|TLS)_|^EPROTO$/;
 
-/** `pg` gives these no code. */
+/** Errors to which `pg` gives no code, by their message. */
 const CAUSES_BY_TEXT: readonly (readonly [FailureCause, RegExp])[] = [
   ["unreachable", /^(timeout exceeded when trying|Connection terminated due to connection timeout|Cannot use a pool)/],
   // The request for TLS was answered with an error.

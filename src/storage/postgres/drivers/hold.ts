@@ -1,16 +1,23 @@
+/**
+ * Turns a driver's `begin(callback)` or `savepoint(callback)` into separate enter and leave calls. A receiver's
+ * transaction needs that, because it opens in one call and ends in a later one, when the outcome is known.
+ */
+
 /** A driver's callback-style transaction or savepoint, held open until `leave` is called. */
 export interface Held<Handle> {
   readonly handle: Handle;
   /** Resolves when the scope ends, with the error if it failed or lost its connection. Never rejects. */
   readonly ended: Promise<unknown>;
   /**
-   * Commits or rolls back. Pass the causing error, if any, so that ROLLBACK is not sent on a lost connection.
+   * Commits if `keep` is true, and otherwise rolls back. Pass the causing error, if any, so that ROLLBACK is not sent on
+   * a lost connection. That error is then thrown again.
    *
    * @throws the driver's error if the commit failed or the connection was lost.
    */
   leave(keep: boolean, because?: unknown): Promise<void>;
 }
 
+/** Thrown into the driver to make it roll back when there is no real error. `leave` swallows it. */
 const UNDO = Symbol("undo");
 
 /** Enters a scope; `run` calls the body with the scope's handle and rolls back when the body throws. */

@@ -39,6 +39,7 @@ export function closingIdleConnections<Tx>(client: Client<Tx>, pool: object): Cl
   return client;
 }
 
+/** Wraps a client to count its concurrent requests, from which a `PoolTrimmer` learns how many connections it needs. */
 function trimmed<Tx>(client: Client<Tx>, pool: DriverPool): Client<Tx> {
   let requests = 0;
   const inUse = (): number => Math.min(requests, client.max);
@@ -63,6 +64,7 @@ function trimmed<Tx>(client: Client<Tx>, pool: DriverPool): Client<Tx> {
   };
 }
 
+/** Counts Bun.sql's connections through its callbacks, and makes it open only as many as the requests need. */
 function bunSqlPool(sql: BunSqlClient<unknown>): DriverPool {
   const options = sql.options as BunOptions;
   const { max, onconnect, onclose } = options;
@@ -91,8 +93,9 @@ function bunSqlPool(sql: BunSqlClient<unknown>): DriverPool {
     async closeOne() {
       const counted = size;
       const connection = await withMax(1, () => sql.reserve()) as { end(): Promise<void>; release(): void };
-      // If Bun had to connect, the idle connections in the count were gone: a proxy can end an open connection with an
-      // error that looks like a refusal. Left in the count, they would make every interval open and close connections.
+      // If Bun had to connect for this, the connections that were counted as idle no longer exist. That happens when a
+      // proxy ends them with an error that `onclose` takes for a refusal. Without this correction, every trim would
+      // open connections just to close them.
       if (size > counted) size -= counted;
       try {
         await connection.end();

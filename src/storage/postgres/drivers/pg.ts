@@ -1,3 +1,7 @@
+/**
+ * The adapter for `pg` (node-postgres), and for Neon's pool, which has the same interface. The driver has no
+ * transaction API, so this file checks connections out of the pool and sends BEGIN, COMMIT and savepoints itself.
+ */
 import { withDeadline } from "../../shared/deadline.ts";
 import { mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted, withLiterals } from "../identifiers.ts";
@@ -114,19 +118,19 @@ export function configurePg(pool: PgPool<never>, startup: string | undefined): v
 }
 
 /** The last queued query of each of the driver's connections; `pg` deprecates queueing inside the client. */
-const waiting: WeakMap<PgConnection, Promise<unknown>> = new WeakMap();
+const lastQueries: WeakMap<PgConnection, Promise<unknown>> = new WeakMap();
 
 async function enqueueQuery(on: PgConnection, query: object): Promise<PgResult> {
   if (isPgPool(on)) return await on.query(query);
-  const before = waiting.get(on);
+  const before = lastQueries.get(on);
   const request: Promise<PgResult> = before === undefined
     ? Promise.resolve(on.query(query))
     : before.then(() => on.query(query), () => on.query(query));
-  waiting.set(on, request);
+  lastQueries.set(on, request);
   try {
     return await request;
   } finally {
-    if (waiting.get(on) === request) waiting.delete(on);
+    if (lastQueries.get(on) === request) lastQueries.delete(on);
   }
 }
 
@@ -219,9 +223,10 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
   };
 }
 
+/** Runs `test` on one of the pool's connections, and closes that connection if the test returns a row or fails. */
 async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement, timeoutMs?: number): Promise<boolean> {
   const connection = await pool.connect() as PgPoolConnection;
-  const use = useOf(connection);
+  const use = guardCheckout(connection);
   let evicts = true;
   try {
     evicts = (await run(connection, test, [], false, timeoutMs)).length > 0;
@@ -232,13 +237,13 @@ async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement, timeoutMs?: numbe
 }
 
 /** The socket below a connection. */
-interface Wire {
+interface WithSocket {
   readonly connection?: { readonly stream?: { destroy?(): unknown } };
 }
 
 /** Destroys the socket. An unresponsive connection never closes, and would keep the process alive. */
 function cut(connection: unknown): void {
-  (connection as Wire).connection?.stream?.destroy?.();
+  (connection as WithSocket).connection?.stream?.destroy?.();
 }
 
 async function end<Tx>(pool: PgPool<Tx>, cutAfterSeconds: number | undefined): Promise<void> {
@@ -254,8 +259,10 @@ async function end<Tx>(pool: PgPool<Tx>, cutAfterSeconds: number | undefined): P
  * message after an error, so the statement cannot autocommit if BEGIN fails or is cancelled.
  */
 async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<readonly Row[] | undefined> {
-  if (first === undefined || first[2] === true) return void await execute(on, BEGIN);
-  const text = `${BEGIN}; ${withLiterals(first[0].text, first[1])}`;
+  if (first === undefined) return void await execute(on, BEGIN);
+  const [statement, parameters, prepare] = first;
+  if (prepare === true) return void await execute(on, BEGIN);
+  const text = `${BEGIN}; ${withLiterals(statement.text, parameters)}`;
   const results: PgResult & { readonly 1?: PgResult } = await enqueueQuery(on, { text, rowMode: "array", types: TEXT });
   // A wrapper may return only the last result, or replace the whole message because it starts with BEGIN.
   const { command, rows } = results[1] ?? results;
@@ -270,7 +277,7 @@ async function begin<Tx, R>(
 ): Promise<R> {
   const handle = await pool.connect();
   const connection = handle as PgPoolConnection;
-  const use = useOf(connection);
+  const use = guardCheckout(connection);
   const beginning = sendBegin(connection, first);
   const firstRows = await (timeoutMs === undefined ? beginning : withDeadline(beginning, timeoutMs)).catch((error) => {
     use.end(true);
@@ -285,19 +292,20 @@ async function begin<Tx, R>(
       firstRows,
     });
     const { command } = await execute(connection, "commit");
+    // Postgres answers the COMMIT of an aborted transaction with ROLLBACK, and no error.
     if (command !== "COMMIT") throw new Uncommitted();
     use.end(false);
     return result;
   } catch (error) {
-    // Discard the connection if it cannot roll back, or is read-only: the pool reuses its latest connection first, so
-    // under load this one could be busy during every sweep.
+    // Discard the connection if it cannot roll back, or is read-only. `Failover` closes only idle connections, and
+    // under load this one might never be idle, because the pool reuses its latest connection first.
     await execute(connection, "rollback").then(() => use.end(mentionsReadOnly(error)), () => use.end(true));
     throw error;
   }
 }
 
 /** Handles a checked-out connection's errors, which would crash the process, and releases it once. */
-function useOf(connection: PgPoolConnection): { end(destroy: boolean): void } {
+function guardCheckout(connection: PgPoolConnection): { end(destroy: boolean): void } {
   let ended = false;
   let broken = false;
   const onError = (): void => {

@@ -22,7 +22,10 @@ interface Queryable {
   readonly closed: boolean;
 }
 
-/** The current task's latest transaction on a database. */
+/**
+ * The transaction that the current async context has open on a database. A statement that the same context sends
+ * outside that transaction would queue behind it forever, so `beforeUse` looks here and throws instead.
+ */
 interface Holder {
   readonly database: unknown;
   readonly outer: Holder | undefined;

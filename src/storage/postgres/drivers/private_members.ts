@@ -1,4 +1,8 @@
-/** Checks the private members of Postgres drivers that the guards need. Nothing here sends a statement. */
+/**
+ * Checks that a Postgres driver still has the private members on which this library's safeguards rely. A new release
+ * may rename one, which would silently disable a safeguard. `checkMembers` logs each missing member with its
+ * consequence. Nothing here sends a statement.
+ */
 import type { EventEmitter } from "node:events";
 import { checkMembers } from "../../../util/lost_guards.ts";
 import { isPromise } from "../../../util/realm.ts";
