@@ -1,3 +1,4 @@
+/** Runs callbacks in new transactions on the work pool: the caller's work, and this library's own writes. */
 import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../shared/deadline.ts";
 import type { GuardState } from "../shared/guard.ts";
 import type { StorageTransaction } from "../storage.ts";
@@ -14,6 +15,9 @@ import { idleLimit, statementLimit } from "./statements/fragments.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
+/** Equals no error, since the work may throw any value, even undefined. */
+const NOTHING_THROWN = Symbol("nothing thrown");
+
 /** Translates an error. `own` is false if it came from the caller's code. */
 type TranslateError = (what: string, error: unknown, own: boolean) => Promise<unknown>;
 
@@ -26,15 +30,17 @@ export async function runTransaction<Tx, R>(
 ): Promise<R> {
   const scopes = new OpenSavepoints();
   const tracker = new StatementTracker();
+  // Setting `refusal` makes the handle that the work received throw on any further use.
   const state: GuardState = { refusal: null, foreignSavepoints: { wereSet: false }, observer: tracker, scopes };
   let confirmed: Promise<void> | undefined;
-  let thrown: unknown = ENDED;
+  let thrown: unknown = NOTHING_THROWN;
   let hasBegun = false;
   const isCallerError = (error: unknown): boolean => error === thrown && !tracker.isOwnError(error);
   try {
     const result = await connections.transaction(async (begun, pool) => {
       hasBegun = true;
-      // Only a consumer starts to watch it. The application's own transactions cause no statements on other connections.
+      // Fails the work if a silent failover takes its session. Only a consumer turns that check on, so the
+      // application's own transactions cause no statements on other connections.
       tracker.session = new TransactionSession(connections, (error) => {
         state.refusal = ENDED;
         scopes.lost(error);
@@ -46,9 +52,11 @@ export async function runTransaction<Tx, R>(
         const result = await work(new PostgresTransaction(tracker.track(begun), statements, state));
         state.refusal = ENDED;
         tracker.timeouts.stop();
+        // Returning commits. Throw instead if a write was never awaited, or a savepoint or deferred statement failed.
         tracker.requireRun();
         if (scopes.areOpen) await scopes.end();
         tracker.check();
+        // Not awaited here, so that no statement can come between this check and COMMIT.
         if (tracker.isInDoubt) confirmed = begun.confirm?.();
         return result;
       } catch (error) {
@@ -70,7 +78,8 @@ export async function runTransaction<Tx, R>(
     // The caller must learn that the commit's outcome is unknown.
     if (error instanceof CommitUnanswered) throw connections.translateError("commit the transaction", error);
     if (error instanceof NoAnswer) throw connections.translateError("use the transaction", error);
-    // Callers handle the errors of their own statements, and may have made the transaction read-only themselves.
+    // The error of a statement in the transaction reaches the caller unchanged, unless the connection was lost. Even
+    // "read-only" need not be an outage, because the caller may have made the transaction read-only.
     const isOwn = tracker.isOwnError(error) ? isConnectionLoss(error) : !isCallerError(error);
     throw await translateError(hasBegun ? "use the transaction" : "open a transaction", error, isOwn);
   } finally {
@@ -92,6 +101,7 @@ export async function runWrite<R>(
 ): Promise<R> {
   try {
     return await connections.transaction(async (begun) => {
+      // Shorter than the client's timeout, so that the server cancels the statement (57014) first.
       const statementMs = Math.max(1, Math.floor(connections.longTimeoutMs * 3 / 4));
       const limits: Statement = {
         name: "owed_write_limits",

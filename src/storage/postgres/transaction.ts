@@ -8,7 +8,12 @@ import type { EndWatch } from "./connection/transaction_watch.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
 import type { Statements } from "./statements/statements.ts";
 
-/** An open Postgres transaction, owned by this library or joined. */
+/**
+ * An open Postgres transaction or savepoint. There are two kinds, and each stops late statements in its own way:
+ *
+ * - One that this library opened has a `GuardState`, which makes its `client` throw after the end.
+ * - One that the application opened, and this library joined, has a `JoinedMark`, which statements check on the server.
+ */
 export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   readonly client: Tx;
   /** The claims that this transaction and its enclosing ones acknowledge. */
@@ -98,7 +103,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     const watch = this.#mark?.watch;
     if (watch?.hasEnded) return false;
     const rows = await this.joined.run(this.#statements.isJoined, [this.mark(false)], false);
-    // The mark is also lost with the savepoint in which it was set.
+    // Prefer the watch: rolling back the savepoint that set the mark removes it from a transaction that is still open.
     return watch?.seesEveryEnd ? !watch.hasEnded : rows.length > 0;
   }
 
@@ -125,9 +130,10 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     };
     const scopes = state?.scopes;
     if (scopes === undefined) return await this.joined.savepoint(run);
-    return await scopes.opened(this.joined.savepoint((inner) => scopes.keep(() => run(inner))));
+    return await scopes.opened(this.joined.savepoint((inner) => scopes.runCallback(() => run(inner))));
   }
 
+  /** Aborts the transaction on the server with a statement that fails, so that its owner cannot commit it. */
   async doom(): Promise<void> {
     try {
       await this.#joined.run(this.#statements.doom, [this.mark(false)], false);
@@ -137,12 +143,17 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   }
 }
 
-/** Identifies a transaction that the caller commits or rolls back. */
+/**
+ * Identifies a transaction that the application commits or rolls back. The token is stored in a transaction-local
+ * setting on the server. A fire that arrives after the transaction has ended does not find it and writes nothing, where
+ * it would otherwise autocommit or land in the connection's next transaction.
+ */
 export interface JoinedMark {
   readonly token: string;
   readonly watch: EndWatch | undefined;
   /** Filled in by the statement that sets the mark, and shared with savepoints. */
   readonly transaction: { id?: string | undefined };
+  /** Whether the statement that stores the token has been sent, and need not be repeated. */
   isSet: boolean;
 }
 

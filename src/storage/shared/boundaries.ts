@@ -3,7 +3,7 @@
  * strings and several statements, so a pattern applied to it directly would miss commands or invent them.
  */
 
-/** The dialects differ in how they quote names and whether comments nest. */
+/** Whose SQL a text is. The databases differ in how they quote names and whether comments nest. */
 export type DatabaseKind = "postgres" | "sqlite" | "mysql";
 
 /** A statement that begins or ends a transaction. `COMMIT AND CHAIN` does both. */
@@ -176,6 +176,7 @@ function asWord(quoted: string): string {
   return quoted.slice(1, -1).replace(/[^\w$\x80-\uffff]/g, (character) => `%${character.charCodeAt(0)}%`);
 }
 
+/** Splits a text into statements, after removing comments and masking quoted text, where a semicolon means nothing. */
 function statementsIn(text: string, dialect: DatabaseKind, mask: Mask = () => "?"): string[] {
   const bare = withoutQuoted(text, dialect, mask);
   const statements = (dialect === "mysql" ? bare.replaceAll(/\/\*!\d*|\*\//g, " ") : bare).split(";");
@@ -196,7 +197,10 @@ function withoutQuoted(text: string, dialect: DatabaseKind, mask: Mask): string 
   }
 }
 
-/** Loops over delimiters, because one pattern for a whole literal overflows the stack on megabytes of text. */
+/**
+ * The position at which the comment, string or quoted name that `opener` began is over. Loops over delimiters, because
+ * one pattern for a whole literal overflows the stack on megabytes of text.
+ */
 function endOfQuoted(text: string, opener: string, start: number, dialect: DatabaseKind): number {
   if (opener === "--" || opener === "#") {
     return search(dialect === "postgres" ? /[\r\n]/g : /\n/g, text, start)?.index ?? text.length;

@@ -99,10 +99,12 @@ export function byId(a: string, b: string): number {
 const OWN_LEASE_MS = 60_000;
 
 /**
- * Returns the renewals to apply before searching for free rows inside a receiver's transaction. That transaction's row
- * locks prevent normal renewal and exclude other sessions, but not its own statements. Once the lease lapsed, a
- * receiver that cancels or delivers pending rows would select its own row on every attempt. The renewals are invisible
- * to other sessions and are overwritten by the acknowledgement.
+ * Returns the lease renewals to apply before searching for unclaimed rows inside a receiver's transaction.
+ *
+ * That transaction locks the rows that it is delivering, so the relay cannot renew their leases, and they may lapse.
+ * The locks keep other sessions away, but not the transaction's own statements. Without these renewals, a slow receiver
+ * that cancels or delivers pending rows would select its own row on every attempt. Other sessions never see the
+ * renewals, because the acknowledgement overwrites them.
  */
 export function ownClaims(acknowledged: readonly Fence[]): Renewal[] {
   return acknowledged.map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }));
@@ -136,7 +138,9 @@ export function isFilled(size: ClaimSize, rows: readonly ClaimedDelivery[]): boo
   return rows.length >= size.limit || remainingAfter(size, rows).maxBytes <= 0;
 }
 
-/** One of `parts` equal shares. It admits at least one row unless the row limit is used up. */
+/**
+ * Divides a claim's size into `parts` equal shares, rounded up. A share admits at least one row unless `limit` is 0.
+ */
 export function shareOf({ limit, maxBytes }: ClaimSize, parts: number): ClaimSize {
   return { limit: Math.ceil(limit / parts), maxBytes: Math.max(1, Math.ceil(maxBytes / parts)) };
 }

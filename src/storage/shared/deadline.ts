@@ -1,3 +1,4 @@
+/** The timeouts that the backends share, and the errors for a database that does not answer. */
 import { sharedTimers } from "../../util/shared_timer.ts";
 import { withTimeout } from "../../util/timeout.ts";
 

@@ -1,18 +1,23 @@
 /**
- * How an erased event is marked. Both marks work without a migration, and on earlier releases too: no process declares
- * the new name, so none runs a handler for it, and replay, requeue and backfill skip a negative retention.
+ * How an event is marked once its data has been erased. Its row stays, with a suffix on its name and a negative
+ * retention. Neither mark needs a migration, and earlier releases respect both: no process declares the new name, so
+ * none runs a handler for it, and replay, requeue and backfill skip a negative retention.
  */
 import type { EventRecord } from "../records.ts";
 
 /** Appended to an erased event's name. */
 export const ERASED_SUFFIX = " (erased)";
 
-/** An erased event's payload. `fire` never writes the space, so an application's own name may end in the suffix. */
+/**
+ * An erased event's payload: JSON null with a trailing space, which `fire` never writes. It tells an erased event from
+ * one whose own name happens to end in the suffix.
+ */
 export const ERASED_PAYLOAD = "null ";
 
 /**
- * An erased event's retention holds the state of its erasure, and only ever increases. The values are decades apart, so
- * each state is a range of the index on the expiry. The event itself expires by the default retention.
+ * The values of `retention_seconds` that record how far an event's erasure has got. An event only ever moves to a
+ * greater one. They are decades apart, so the existing index on an event's expiry finds each state as one range. The
+ * erased event itself is pruned after the default retention.
  */
 export const ERASURE_MARKS = {
   /** Some of its rows remain to be erased, or no erasure has yet returned the events that it caused. */

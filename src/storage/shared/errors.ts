@@ -93,13 +93,16 @@ const NO_CONNECTION: ReadonlySet<FailureCause> = new Set<FailureCause>(
   ],
 );
 
-/** Who a storage's error counts against. Undefined unless it is a `DatabaseUnreachable`. */
+/**
+ * Whether a storage's error counts against the delivery, or as an outage. Undefined unless it is a
+ * `DatabaseUnreachable`.
+ */
 export function blameOf(error: unknown): Blame | undefined {
   // A custom storage attaches no cause.
   return error instanceof DatabaseUnreachable ? blameFor(failureCauseOf(error) ?? "unknown") : undefined;
 }
 
-/** Whether a storage's error may pass if the same request is sent again later. */
+/** Whether a storage's error may be temporary, so that the same request could succeed later. */
 export function mayBeOutage(error: unknown): boolean {
   return (blameOf(error) ?? "delivery") !== "delivery";
 }
@@ -112,7 +115,7 @@ export type RejectionScope = "row" | "statement";
 
 /** SQLSTATE classes for data, constraints, triggers and functions. */
 const ROW_CODES = /^(09|22|23|27|2F|38|39|44|45|54|P0)\w{3}$|^SQLITE_(CONSTRAINT|TOOBIG|MISMATCH)/;
-/** SQLSTATEs for names, privileges and a missing replica identity. 42P05 comes from poolers and passes. */
+/** SQLSTATEs for names, privileges and a missing replica identity. 42P05 is a temporary error of poolers. */
 const STATEMENT_CODES = /^(?!42P05)(3F|42)\w{3}$|^55000$|^SQLITE_AUTH/;
 /** SQLite gives these its generic code. */
 const STATEMENT_TEXTS = /no such (table|column|index|function)|has no column named/;

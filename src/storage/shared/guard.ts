@@ -1,6 +1,10 @@
 /**
  * Wraps a driver's transaction handle so that it throws once the transaction has ended. Otherwise a receiver could keep
- * writing on a connection that already serves another transaction.
+ * writing on a connection that already serves another transaction. The lazy queries, cursors and savepoint handles that
+ * come from it are wrapped too.
+ *
+ * The wrapper also refuses SQL that begins or ends a transaction, and reports each statement to the transaction's
+ * owner.
  */
 import { isDirectInstance, isPromise } from "../../util/realm.ts";
 import { boundaryIn, type DatabaseKind, mayChangePrivileges, maySetSavepoint } from "./boundaries.ts";
@@ -30,7 +34,7 @@ export interface StatementObserver {
   /** A statement was passed to the driver, at any savepoint depth. */
   sent(query: Promise<unknown>): void;
   /** The query became a fragment of another query and never runs by itself. */
-  isPart(query: Promise<unknown>): void;
+  usedAsFragment(query: Promise<unknown>): void;
   /** A savepoint callback started. */
   entered(scope: Promise<unknown>): void;
   /** A savepoint callback threw, not necessarily because a statement failed. */
@@ -50,7 +54,7 @@ export interface SavepointTracker {
   /** Registers a cursor's close function. Call the returned function when the cursor finishes. */
   cursor(close: () => unknown): () => void;
   /** Runs a savepoint's callback; it may never settle once the transaction has ended. */
-  keep<R>(work: () => R | Promise<R>): Promise<R>;
+  runCallback<R>(work: () => R | Promise<R>): Promise<R>;
 }
 
 /**
@@ -78,7 +82,7 @@ const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute",
 const unguarded = new WeakMap<object, object>();
 
 /** A lazy query starts when one of these methods is first called. */
-const OBSERVERS: ReadonlySet<PropertyKey> = new Set(["then", "catch", "finally"]);
+const PROMISE_METHODS: ReadonlySet<PropertyKey> = new Set(["then", "catch", "finally"]);
 
 // deno-lint-ignore ban-types
 type Callable = Function;
@@ -144,7 +148,7 @@ function reportFragments(args: readonly unknown[], { observer }: GuardState): vo
   for (const argument of args) {
     for (const each of Array.isArray(argument) ? argument : [argument]) {
       const query = unguarded.get(each);
-      if (query !== undefined) observer?.isPart(query as Promise<unknown>);
+      if (query !== undefined) observer?.usedAsFragment(query as Promise<unknown>);
     }
   }
 }
@@ -185,7 +189,7 @@ function guardCallback(argument: unknown, state: GuardState, checkArguments: Arg
         throw error;
       }
     };
-    return state.scopes ? state.scopes.keep(work) : work();
+    return state.scopes ? state.scopes.runCallback(work) : work();
   };
 }
 
@@ -205,7 +209,7 @@ class Scope implements ScopeState {
   readonly observer: StatementObserver | undefined;
   readonly scopes: SavepointTracker | undefined;
   readonly #parent: GuardState;
-  #own: string | null = null;
+  #ownRefusal: string | null = null;
 
   constructor(parent: GuardState) {
     this.#parent = parent;
@@ -215,29 +219,34 @@ class Scope implements ScopeState {
   }
 
   get refusal(): string | null {
-    return this.#own ?? this.#parent.refusal;
+    return this.#ownRefusal ?? this.#parent.refusal;
   }
 
   end(): void {
-    this.#own = "Cannot use this transaction: its savepoint has ended";
+    this.#ownRefusal = "Cannot use this transaction: its savepoint has ended";
   }
 }
 
 /** Reports a query's rejection, and keeps a lazy query guarded until it starts. */
-function watchQuery(result: unknown, state: GuardState, isLate: boolean, checkItems: ItemCheck | undefined): unknown {
+function watchQuery(
+  result: unknown,
+  state: GuardState,
+  readsFile: boolean,
+  checkItems: ItemCheck | undefined,
+): unknown {
   if (!isPromise(result)) return result;
   state.observer?.sent(result);
   // The native `then` does not start a lazy query. Without a `failed` hook, the observer's handler is enough.
   if (state.observer === undefined || state.failed) {
     Promise.prototype.then.call(result, undefined, (error) => state.failed?.(error));
   }
-  return isDirectInstance(result, Promise) ? result : guardLazyQuery(result, state, isLate, checkItems);
+  return isDirectInstance(result, Promise) ? result : guardLazyQuery(result, state, readsFile, checkItems);
 }
 
 function guardLazyQuery<Query extends Promise<unknown>>(
   query: Query,
   state: GuardState,
-  isLate: boolean,
+  readsFile: boolean,
   checkItems: ItemCheck | undefined,
 ): Query {
   const proxy: Query = new Proxy(query, {
@@ -245,7 +254,7 @@ function guardLazyQuery<Query extends Promise<unknown>>(
       const value: unknown = Reflect.get(target, property, target);
       if (typeof value !== "function" || property === "constructor") return value;
       return (...args: unknown[]): unknown => {
-        if (state.refusal !== null && OBSERVERS.has(property)) {
+        if (state.refusal !== null && PROMISE_METHODS.has(property)) {
           // Use the native method: the query's own would start it and leave the rejection unhandled.
           const plain: Callable = Reflect.get(Promise.prototype, property);
           return Reflect.apply(plain, Promise.reject(new TypeError(state.refusal)), args);
@@ -254,7 +263,7 @@ function guardLazyQuery<Query extends Promise<unknown>>(
         if (property === "join") checkItems?.(args[0]);
         if (STREAMS.has(property)) state.observer?.markUncertain();
         const result: unknown = Reflect.apply(value, target, args);
-        if (isLate && isRunning(target)) state.scopes?.opened(target);
+        if (readsFile && isRunning(target)) state.scopes?.opened(target);
         if (isIterable(result)) return guardCursor(result, state);
         return result === target ? proxy : result;
       };

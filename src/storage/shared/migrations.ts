@@ -119,8 +119,10 @@ export interface ExistingSchema {
 
 /**
  * Whether a pending migration has already run and only lost its record, as after a schema-only dump or a test helper
- * that empties every table. A migration that creates no new object cannot be recognised, so it must be safe to repeat.
- * So must one that says `if not exists`, whose objects may have been created beforehand.
+ * that empties every table. The evidence is that its tables, columns or indexes exist.
+ *
+ * Two kinds of migration always run again, and must be safe to repeat: one that creates no new object, and one that says
+ * `create index if not exists`, whose index may have been built beforehand.
  *
  * @param required the objects that must exist, if the backend knows of more than the SQL names
  * @throws {MigrationsDiffer} if only some of its objects exist

@@ -1,7 +1,7 @@
 import { checkMembers } from "../../util/lost_guards.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_timer.ts";
 
-/** A burst's connections close after one whole interval without it, so within two intervals of its end. */
+/** How often a pool is trimmed. The connections that a burst of work opened close within two intervals of its end. */
 export const TRIM_INTERVAL_MS = 10_000;
 
 /** Whether a driver has all the private members needed to close its idle connections. Reports any that it lacks. */

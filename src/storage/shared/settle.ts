@@ -1,4 +1,8 @@
-/** Prepares fences and settlements for the backends' statements. */
+/**
+ * Prepares settlements for the backends' statements. A settlement is the outcome to record for a claimed row, such as a
+ * success or a retry. Its fence (row id, claimer and claim time) identifies the claim, and a statement changes the row
+ * only if it still has that claim.
+ */
 import type { Instant } from "../../util/instant.ts";
 import type { NewFailure } from "../failures.ts";
 import type { Burial, DeadReason, InboxSettlement, Parking } from "../inbox.ts";
@@ -62,7 +66,10 @@ export function isForgotten({ settlement }: Pick<FencedSettlement, "settlement">
   return settlement.kind === "succeeded" && settlement.isForgotten === true;
 }
 
-/** A success written before the handler ran gets a new timestamp if the handler takes longer than this. */
+/**
+ * A receiver's transaction can write its success first, before the handler's work. If that work takes longer than this,
+ * the success gets a new timestamp before the commit.
+ */
 const TIMESTAMP_TOLERANCE_MS = 100;
 
 /** Whether a success written in advance needs its timestamp updated. `openedAt` is from `performance.now()`. */
@@ -175,8 +182,9 @@ export const MAX_FAILURES = 10;
 export const FIRST_FAILURES_KEPT = 2;
 
 /**
- * An assignment that changes nothing. Settlements need this column, so claims name it too: on a schema that lacks it,
- * they fail before a handler has run. Unlike a version check, this costs no query and needs no migration records.
+ * An assignment that changes nothing, but makes a claim fail if the migration that adds `failures` has not run.
+ * Otherwise the handler would run, and only then would its settlement fail on the missing column. Unlike a version
+ * check, this costs no query and needs no migration records.
  */
 export const REQUIRE_FAILURES_COLUMN = "failures = failures";
 

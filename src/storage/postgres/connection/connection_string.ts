@@ -1,3 +1,7 @@
+/**
+ * Turns a connection string into options for postgres.js. The driver's own parser sends parameters that it does not
+ * know to the server, so it would ignore or fail on many that libpq, Prisma and hosting providers use.
+ */
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
 import { isLoopback, type Security, securityOf } from "./security.ts";
 
@@ -78,6 +82,7 @@ export function parseConnectionString(text: string, env: Environment, source: st
   return { options, extra: extraOf(parameters), warnings: parameters.warnings };
 }
 
+/** The parameters that nothing has read so far. Call it last. */
 function extraOf(parameters: ConnectionParameters): Record<string, string> {
   // Prisma's schema holds the application's tables, which receivers query. It does not move the outbox.
   const schema = parameters.get("schema") ?? "public";

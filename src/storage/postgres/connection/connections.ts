@@ -1,3 +1,12 @@
+/**
+ * The connection pools of one Postgres storage.
+ *
+ * - The work pool runs transactions, users' statements, and this library's rare or slow statements.
+ * - The relay pools run claims, lease renewals and settlements, so that busy receivers cannot hold those up.
+ *
+ * Given a URL or a factory, the storage creates and owns all of them. Given the application's own client, it uses that
+ * as a shared work pool for everything, and never replaces or closes it.
+ */
 import { logger } from "../../../util/log.ts";
 import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
@@ -24,8 +33,8 @@ const DRAIN_TIMEOUT_SECONDS = 10;
 const MIN_POOL_AGE_MS = 1_000;
 
 /**
- * With this many pools draining, the minimum always applies. Their connections stay open until the last transaction
- * ends, and a server allows 100 by default.
+ * Once this many replaced pools are still draining, even a lost session does not shorten `MIN_POOL_AGE_MS`. Each of
+ * them keeps its connections until its last transaction ends, and a server allows only 100 by default.
  */
 const MAX_DRAINING_POOLS = 2;
 
@@ -34,7 +43,10 @@ const LIMIT_WARNING_INTERVAL_MS = 60_000;
 
 const log = logger(["storage", "postgres"]);
 
-/** Routes statements to pools, applies timeouts and replaces broken pools. */
+/**
+ * Runs statements on the right pool, applies timeouts and replaces broken pools. In all methods, `what` completes
+ * "Cannot ..." in an error message.
+ */
 export class Connections<Tx> {
   /** The response timeout. */
   readonly deadlineMs: number;
@@ -42,6 +54,7 @@ export class Connections<Tx> {
   /** Whether the database has one connection, so that a transaction blocks every other statement. */
   readonly isSingle: boolean;
   readonly #source: Source<Tx> | UrlSource<Tx>;
+  /** Null if the work pool is the application's shared client. */
   readonly #factory: Factory<Tx> | UrlSource<Tx> | null;
   readonly #prepare: boolean | null;
   readonly #address: string | null;
@@ -57,10 +70,10 @@ export class Connections<Tx> {
   #isClosed = false;
   #evicting: Promise<unknown> | undefined;
   /** Terminations that failed while the server was unreachable. Their sessions still hold row locks. */
-  readonly #hung: [Statement, readonly Parameter[]][] = [];
+  readonly #pendingTerminations: [Statement, readonly Parameter[]][] = [];
   /** Pools that were replaced, until their transactions have ended. */
   readonly #draining = new Set<Client<Tx>>();
-  readonly #uses = new WeakMap<Client<Tx>, PoolUsage>();
+  readonly #usage = new WeakMap<Client<Tx>, PoolUsage>();
 
   constructor(
     source: Source<Tx> | UrlSource<Tx>,
@@ -91,18 +104,18 @@ export class Connections<Tx> {
       }
       this.#factory = null;
       this.#relayPools = null;
-      this.#work = this.#limited(client, true);
+      this.#work = this.#withinServerLimit(client, true);
       return;
     }
     this.#factory = source as Factory<Tx> | UrlSource<Tx>;
     this.#relayPools = new RelayPools({
-      make: (options) => this.#make(options, false),
+      make: (options) => this.#createPool(options, false),
       sizes: this.#sizes,
       mayPrepare: prepare !== false,
       deadlineMs,
-      onUnpinned: (behaviour) => this.#unpinned(behaviour),
+      onUnpinned: (behaviour) => this.#onPoolerDetected(behaviour),
     });
-    this.#work = this.#make({ max: this.#sizes.work }, true);
+    this.#work = this.#createPool({ max: this.#sizes.work }, true);
   }
 
   /** The response timeout of statements that may wait for locks or process many rows. */
@@ -146,7 +159,10 @@ export class Connections<Tx> {
     return [this.#work, ...this.#relayPools?.clients ?? []];
   }
 
-  /** Runs a hot-path statement (claim, settle, renew) on the relay pools, if there are any. */
+  /**
+   * Runs a short statement that a relay waits for, such as a claim, renewal or settlement. Uses the work pool if there
+   * are no relay pools, or if the server has no connection left for them.
+   */
   async onRelayPool(
     what: string,
     statement: Statement,
@@ -161,6 +177,7 @@ export class Connections<Tx> {
       return rows;
     } catch (error) {
       if (causeOf(error) === "connectionLimit") return await this.onWorkPool(what, statement, parameters);
+      // Whatever silenced the relay's connection has probably cut off the work pool too.
       if (causeOf(error) === "noReply") this.lost(work);
       throw this.translateError(what, error);
     }
@@ -180,7 +197,7 @@ export class Connections<Tx> {
     const run = () =>
       withDeadline(pool.run(statement, parameters, false, deadlineMs), deadlineMs, () => this.#isFull(pool));
     try {
-      return await this.#on(pool, () => retryStaleSession(() => retrySerializationFailure(run)));
+      return await this.#whileUsing(pool, () => retryStaleSession(() => retrySerializationFailure(run)));
     } catch (error) {
       if (isConnectionBroken(error)) this.lost(pool);
       throw this.translateError(what, error);
@@ -204,7 +221,7 @@ export class Connections<Tx> {
     options: TransactionOptions,
   ): Promise<R> {
     const { statementMs = this.longTimeoutMs, isCallerError = never, isCommitWaiting = never } = options;
-    const use = this.#useOf(pool);
+    const use = this.#usageOf(pool);
     let isOpen = false;
     const opened = (tx: Begun<Tx>): Promise<R> => {
       isOpen = true;
@@ -231,7 +248,10 @@ export class Connections<Tx> {
     }
   }
 
-  /** Runs work in which user code opens its own transaction. */
+  /**
+   * Runs work in which user code opens its own transaction. On PGlite, a call that would wait for that transaction's
+   * connection then throws instead of deadlocking.
+   */
   yielding<R>(work: () => Promise<R>): Promise<R> {
     return this.isSingle ? detectingDeadlocks(this.#source, work) : work();
   }
@@ -244,7 +264,7 @@ export class Connections<Tx> {
     signal: AbortSignal,
   ): Promise<void> {
     if (this.#factory === null) return await this.#work.listen(channel, onNotification, listening, signal);
-    const own = this.#make({ max: 1 }, false);
+    const own = this.#createPool({ max: 1 }, false);
     try {
       await own.listen(channel, onNotification, listening, signal);
     } finally {
@@ -270,26 +290,27 @@ export class Connections<Tx> {
     await settlesWithin(Promise.allSettled(clients.map((client) => client.end(2))), POOL_CLOSE_TIMEOUT_MS);
   }
 
-  /** Terminates a session once the server is reachable again. */
+  /** Queues a statement that terminates a hung session. It is sent after the next success on a relay pool. */
   endLater(statement: Statement, parameters: readonly Parameter[]): void {
-    this.#hung.push([statement, parameters]);
+    this.#pendingTerminations.push([statement, parameters]);
   }
 
   /** Runs the queued terminations, and requeues those that fail. */
   #endHungSessions(): void {
-    for (const ending of this.#hung.splice(0)) {
-      this.onRelayPool("end a hung session", ...ending).catch(() => this.#hung.push(ending));
+    for (const ending of this.#pendingTerminations.splice(0)) {
+      this.onRelayPool("end a hung session", ...ending).catch(() => this.#pendingTerminations.push(ending));
     }
   }
 
   /** Whether our transactions occupy all of the pool's connections. */
   #isFull(pool: Client<Tx>): boolean {
-    const { open } = this.#useOf(pool);
+    const { open } = this.#usageOf(pool);
     return open >= pool.max || open > 0 && pool instanceof LimitedClient && pool.isLimited;
   }
 
-  async #on<R>(pool: Client<Tx>, work: () => Promise<R>): Promise<R> {
-    const use = this.#useOf(pool);
+  /** Counts the work as a use of the pool, so that the pool is not closed under it after being replaced. */
+  async #whileUsing<R>(pool: Client<Tx>, work: () => Promise<R>): Promise<R> {
+    const use = this.#usageOf(pool);
     use.all++;
     try {
       return await work();
@@ -301,26 +322,30 @@ export class Connections<Tx> {
 
   /** Closes a draining pool only when unused: `pg` never settles requests that are queued on a closed pool. */
   #closeIfDrained(pool: Client<Tx>): void {
-    if (this.#draining.size === 0 || this.#useOf(pool).all > 0 || !this.#draining.delete(pool)) return;
+    if (this.#draining.size === 0 || this.#usageOf(pool).all > 0 || !this.#draining.delete(pool)) return;
     pool.end(DRAIN_TIMEOUT_SECONDS).catch(() => {});
   }
 
-  #useOf(pool: Client<Tx>): PoolUsage {
-    let use = this.#uses.get(pool);
-    if (use === undefined) this.#uses.set(pool, use = { pending: new PendingTransactions(), open: 0, all: 0 });
+  #usageOf(pool: Client<Tx>): PoolUsage {
+    let use = this.#usage.get(pool);
+    if (use === undefined) this.#usage.set(pool, use = { pending: new PendingTransactions(), open: 0, all: 0 });
     return use;
   }
 
-  #make(options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
+  #createPool(options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
     const factory = this.#factory!;
-    const open = (loaded: Factory<Tx>): Client<Tx> => this.#open(loaded, options, runsUserStatements);
+    const open = (loaded: Factory<Tx>): Client<Tx> => this.#callFactory(loaded, options, runsUserStatements);
     const client = factory instanceof UrlSource
       ? deferredClient(options.max, factory.address, () => factory.load().then(open))
       : open(factory);
-    return this.#limited(client, runsUserStatements);
+    return this.#withinServerLimit(client, runsUserStatements);
   }
 
-  #open(factory: Factory<Tx>, options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
+  #callFactory(
+    factory: Factory<Tx>,
+    options: { max: number; options?: string },
+    runsUserStatements: boolean,
+  ): Client<Tx> {
     const made = factory({ ...options, onnotice: logNotice });
     rejectNeonHttp(made);
     if (isPglite(made)) {
@@ -343,7 +368,8 @@ export class Connections<Tx> {
     if (!runsUserStatements) return client;
     this.#workDriver = made;
     if (!client.reusesStatementNames) return client;
-    // Finding a pooler turns off prepared statements, but only for connections that have yet to open.
+    // Behind a pooler, this driver could run the wrong prepared statement. Detecting a pooler turns preparing off, but
+    // only for connections that have yet to open, so the pool's first use waits for the check.
     const afterPoolerCheck = async (): Promise<Client<Tx>> => {
       if (await makesNewClients(factory, made)) await this.#relayPools!.detectPooler();
       return client;
@@ -351,8 +377,11 @@ export class Connections<Tx> {
     return { ...deferredClient(client.max, client.address, afterPoolerCheck), end: client.end };
   }
 
-  /** Only the work pool waits for its first connection; the relay pools fall back to it. */
-  #limited(client: Client<Tx>, isWorkPool: boolean): Client<Tx> {
+  /**
+   * If the server refuses a pool's only connection, the work pool retries for a while. A relay pool fails at once, so
+   * that its statement can fall back to the work pool.
+   */
+  #withinServerLimit(client: Client<Tx>, isWorkPool: boolean): Client<Tx> {
     return new LimitedClient(client, isWorkPool ? this.deadlineMs / 4 : 0, (refusal) => this.#warnOfLimit(refusal));
   }
 
@@ -369,7 +398,7 @@ export class Connections<Tx> {
     );
   }
 
-  #unpinned(behaviour: string): void {
+  #onPoolerDetected(behaviour: string): void {
     log.warn("{address} {behaviour} start-up options (probably a pooler); claims run unprepared, without fixed plans", {
       address: this.address,
       behaviour,
@@ -378,12 +407,15 @@ export class Connections<Tx> {
   }
 
   /**
-   * Replaces a pool that lost a connection, and probably others too. postgres.js 3 never settles a query sent between a
-   * socket's error and its close, and that slot's next connection hangs. Without `hadSession` the server or pooler may
-   * just be at its connection limit, so queued transactions get time to use the existing connections.
+   * Call when a pool has lost a connection, and so probably others too. A pool that the storage owns is replaced:
+   * postgres.js 3 never settles a query sent between a socket's error and its close, and that slot's next connection
+   * hangs. The old pool closes once its running work has ended.
+   *
+   * @param hadSession whether the lost connection had begun a transaction. If not, the server or pooler may just be at
+   *   its connection limit, so queued transactions get time to use the old pool's connections before they move.
    */
   lost(pool: Client<Tx>, hadSession = false): void {
-    const { pending } = this.#useOf(pool);
+    const { pending } = this.#usageOf(pool);
     // A shared pool cannot be replaced, and each of its silent connections would cost another deadline.
     if (this.#factory === null) {
       this.#evicting ??= pool.evictSilent?.(Math.min(this.deadlineMs, PING_TIMEOUT_MS)).finally(() =>
@@ -394,7 +426,7 @@ export class Connections<Tx> {
     const isDue = now - this.#replacedAt >= MIN_POOL_AGE_MS || hadSession && this.#draining.size < MAX_DRAINING_POOLS;
     if (this.#factory === null || this.#isClosed || this.#work !== pool || !isDue) return pending.connectionLost();
     this.#replacedAt = now;
-    this.#work = this.#make({ max: this.#sizes.work }, true);
+    this.#work = this.#createPool({ max: this.#sizes.work }, true);
     this.#draining.add(pool);
     pending.move(hadSession ? 0 : MIN_POOL_AGE_MS);
     this.#closeIfDrained(pool);
@@ -404,8 +436,9 @@ export class Connections<Tx> {
 interface TransactionOptions {
   /** The caller enforces the timeouts of BEGIN and COMMIT, because it can also terminate the session. */
   readonly isBoundedByCaller?: boolean;
-  /** Offered to the driver if `isBoundedByCaller`. */
+  /** A statement that the driver may send together with BEGIN. Used only with `isBoundedByCaller`. */
   readonly first?: FirstStatement | undefined;
+  /** The timeout of each of this library's statements in the transaction. Default: `longTimeoutMs`. */
   readonly statementMs?: number;
   /** Recognises errors from the work itself, such as another server's, which say nothing about this connection. */
   readonly isCallerError?: (error: unknown) => boolean;

@@ -1,6 +1,9 @@
 import type { Client } from "../drivers/client.ts";
 
-/** A pool that needs an asynchronous step before its first use. If `open` fails, the next use calls it again. */
+/**
+ * A pool that needs an asynchronous step before its first use, such as importing the driver. Concurrent first uses
+ * share one call of `open`. If it fails, the next use calls it again.
+ */
 export function deferredClient<Tx>(max: number, address: string, open: () => Promise<Client<Tx>>): Client<Tx> {
   let client: Client<Tx> | undefined;
   let opening: Promise<Client<Tx>> | undefined;

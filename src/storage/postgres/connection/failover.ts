@@ -47,6 +47,7 @@ export class Failover implements StorageFailover {
     this.#connections = connections;
   }
 
+  /** Whether the server is read-only. If so, also starts to move the connections off it. */
   async isReadOnly(): Promise<boolean> {
     const isReadOnly = this.#foundReadOnly && this.#isSweeping ||
       (await this.#connections.onWorkPool("check for a read-only server", READ_ONLY_SESSION, [])).length > 0;
@@ -54,6 +55,7 @@ export class Failover implements StorageFailover {
     return isReadOnly;
   }
 
+  /** Starts a sweep if the error says that the server is read-only. */
   onError(error: unknown): void {
     if (mentionsReadOnly(error)) this.#requestSweep();
   }
@@ -74,6 +76,7 @@ export class Failover implements StorageFailover {
     if (!this.#isSweeping && !this.#isClosed) void this.#sweep();
   }
 
+  /** Closes each pool's idle read-only connections, so that the driver connects to the address afresh. */
   async #sweep(): Promise<void> {
     this.#isSweeping = true;
     const startedAt = performance.now();
@@ -87,11 +90,13 @@ export class Failover implements StorageFailover {
     if (evicted.some((result) => result !== undefined)) this.#record(evicted.includes(true));
     this.#timer = startTimer(SWEEP_INTERVAL_MS, () => {
       this.#isSweeping = false;
+      // While the server is read-only, any recent request keeps the sweeps going. Otherwise it takes a new request.
       const since = this.#foundReadOnly ? startedAt - SWEEP_PERIOD_MS : startedAt;
       if (this.#requestedAt > since) void this.#sweep();
     });
   }
 
+  /** Logs a change between read-only and writable, and tells the listeners of a recovery. */
   #record(foundReadOnly: boolean): void {
     if (foundReadOnly === this.#foundReadOnly) return;
     this.#foundReadOnly = foundReadOnly;

@@ -13,6 +13,9 @@ const RETRY_DELAY_MS = 200;
 /**
  * Keeps a pool within what the server allows. Drivers fail a request when the connection opened for it is refused
  * by the server or a proxy, even though others in the pool work. Here the request waits for one of those.
+ *
+ * A refusal limits the number of concurrent requests to those that are still running, and the rest queue. The limit
+ * then grows by one each second, and is lifted once it exceeds the pool's size.
  */
 export class LimitedClient<Tx> implements Client<Tx> {
   readonly address: string;
@@ -22,8 +25,8 @@ export class LimitedClient<Tx> implements Client<Tx> {
   readonly #client: Client<Tx>;
   readonly #timeoutMs: number;
   readonly #onRefused: (refusal: unknown) => void;
-  readonly #statements: (() => void)[] = [];
-  readonly #transactions: (() => void)[] = [];
+  readonly #waitingStatements: (() => void)[] = [];
+  readonly #waitingTransactions: (() => void)[] = [];
   /** How many requests the driver may have at once. Finite only after a refusal. */
   #limit = Infinity;
   #active = 0;
@@ -57,14 +60,14 @@ export class LimitedClient<Tx> implements Client<Tx> {
     timeoutMs?: number,
   ): Promise<readonly Row[]> {
     const send = () => this.#client.run(statement, parameters, prepare, timeoutMs);
-    return this.#request(this.#statements, send, isConnectionLimit);
+    return this.#request(this.#waitingStatements, send, isConnectionLimit);
   }
 
   transaction<R>(work: (tx: Begun<Tx>) => Promise<R>, timeoutMs?: number, first?: FirstStatement): Promise<R> {
     let hasBegun = false;
     const send = () => this.#client.transaction((tx) => (hasBegun = true, work(tx)), timeoutMs, first);
-    // After BEGIN the error is the work's own, from another connection.
-    return this.#request(this.#transactions, send, (error) => !hasBegun && isConnectionLimit(error));
+    // After BEGIN, a refusal comes from a connection that the work opened itself. The work must not run twice.
+    return this.#request(this.#waitingTransactions, send, (error) => !hasBegun && isConnectionLimit(error));
   }
 
   end(cutAfterSeconds?: number): Promise<void> {
@@ -77,6 +80,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
     const deadline = performance.now() + this.#timeoutMs;
     for (let isRetry = false;; isRetry = true) {
       const waits = this.#active >= this.#limit && !this.#isClosed;
+      // A retry keeps its place at the front. `#admit` counts a queued request as active when it lets it through.
       if (waits) await new Promise<void>((admit) => isRetry ? queue.unshift(admit) : queue.push(admit));
       else this.#active++;
       const completed = this.#completed;
@@ -89,6 +93,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
         if (!isRefusal(error)) throw error;
         this.#shrink();
         this.#onRefused(error);
+        // Another request is running or has just succeeded, so the pool may have a connection to wait for.
         if (this.#active > 1 || this.#completed > completed) continue;
         if (performance.now() >= deadline) throw error;
         await realSleep(RETRY_DELAY_MS);
@@ -102,7 +107,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
   /** Statements go first, so that claims, renewals and settlements never wait behind a backlog of transactions. */
   #admit(): void {
     while (this.#active < this.#limit || this.#isClosed) {
-      const admit = this.#statements.shift() ?? this.#transactions.shift();
+      const admit = this.#waitingStatements.shift() ?? this.#waitingTransactions.shift();
       if (admit === undefined) return;
       this.#active++;
       admit();

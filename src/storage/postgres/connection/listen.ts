@@ -1,3 +1,7 @@
+/**
+ * Wakes a relay through LISTEN when new work is committed. This only lowers latency: the relay also polls, so failures
+ * here are logged and never thrown.
+ */
 import { realSleep } from "../../../util/clock.ts";
 import { errorType, logger } from "../../../util/log.ts";
 import type { Connections } from "./connections.ts";
@@ -45,7 +49,7 @@ class Listener {
   readonly #onWake: () => void;
   readonly #signal: AbortSignal;
   readonly #times: ListenTimes;
-  #pauseMs: number;
+  #reconnectDelayMs: number;
   #everListened = false;
   #everReceived = false;
   #receivedAt = -Infinity;
@@ -67,45 +71,46 @@ class Listener {
     this.#onWake = onWake;
     this.#signal = signal;
     this.#times = times;
-    this.#pauseMs = times.retry[0];
+    this.#reconnectDelayMs = times.retry[0];
   }
 
-  /** The reconnect loop. Calls `tried` when an attempt has succeeded or failed. */
-  async run(tried: () => void): Promise<void> {
+  /** The reconnect loop. Calls `onAttempted` when an attempt has succeeded or failed. */
+  async run(onAttempted: () => void): Promise<void> {
     while (!this.#signal.aborted) {
-      const round = new AbortController();
-      const stop = () => round.abort();
+      const attempt = new AbortController();
+      const stop = () => attempt.abort();
       this.#signal.addEventListener("abort", stop);
-      // The connection may still be on the old server. Subscribing again also ends the relay's backoff.
+      // After a switchover this connection may still be on the old server, so reconnect. The new subscription wakes the
+      // relay, which ends its backoff.
       const ignoreRecovery = this.#connections.failover.onRecovery(stop);
       let watching: Promise<void> | undefined;
       const listening = (): void => {
-        tried();
+        onAttempted();
         this.#onSubscribed();
-        watching ??= this.#watch(round);
+        watching ??= this.#watch(attempt);
       };
       // Treat a connection that never responds as lost.
-      void realSleep(this.#times.subscribing, round.signal).then(() => {
-        if (watching === undefined) round.abort();
+      void realSleep(this.#times.subscribing, attempt.signal).then(() => {
+        if (watching === undefined) attempt.abort();
       });
       try {
         await this.#connections.listen(
           this.#channel,
           (payload) => this.#onNotification(payload),
           listening,
-          round.signal,
+          attempt.signal,
         );
       } catch (error) {
         this.#connections.failover.onError(error);
         this.#logFailure(error);
       }
       ignoreRecovery();
-      round.abort();
+      attempt.abort();
       this.#signal.removeEventListener("abort", stop);
-      tried();
+      onAttempted();
       if (this.#signal.aborted) return;
-      await realSleep(this.#pauseMs * (0.5 + Math.random() / 2), this.#signal);
-      this.#pauseMs = Math.min(this.#pauseMs * 2, this.#times.retry[1]);
+      await realSleep(this.#reconnectDelayMs * (0.5 + Math.random() / 2), this.#signal);
+      this.#reconnectDelayMs = Math.min(this.#reconnectDelayMs * 2, this.#times.retry[1]);
     }
   }
 
@@ -118,7 +123,7 @@ class Listener {
   }
 
   #onSubscribed(): void {
-    this.#pauseMs = this.#times.retry[0];
+    this.#reconnectDelayMs = this.#times.retry[0];
     this.#loggedFailure = false;
     // Notifications sent while disconnected were lost.
     if (this.#everListened && !this.#signal.aborted) this.#onWake();
@@ -129,25 +134,25 @@ class Listener {
    * Sends a test notification at the start and after each idle period. If it does not arrive, the connection is
    * half-open or the driver has stopped listening.
    */
-  async #watch(round: AbortController): Promise<void> {
-    while (!round.signal.aborted) {
+  async #watch(attempt: AbortController): Promise<void> {
+    while (!attempt.signal.aborted) {
       const sentAt = performance.now();
       const sent = await this.#connections.onRelayPool("notify", this.#statements.wakeTest, []).then(
         () => true,
         () => false,
       );
-      await realSleep(this.#times.selfTest, round.signal);
-      if (round.signal.aborted) return;
+      await realSleep(this.#times.selfTest, attempt.signal);
+      if (attempt.signal.aborted) return;
       if (sent && this.#receivedAt < sentAt) {
         this.#logSilence();
         // If nothing ever arrived, the cause is probably a pooler and reconnecting would not help.
-        if (this.#everReceived) return round.abort();
+        if (this.#everReceived) return attempt.abort();
       }
       let silentMs = 0;
-      while (!round.signal.aborted && (silentMs = performance.now() - this.#receivedAt) < this.#times.heartbeat) {
-        await realSleep(this.#times.heartbeat - silentMs, round.signal);
+      while (!attempt.signal.aborted && (silentMs = performance.now() - this.#receivedAt) < this.#times.heartbeat) {
+        await realSleep(this.#times.heartbeat - silentMs, attempt.signal);
       }
-      if (!this.#everReceived) await realSleep(this.#times.heartbeat, round.signal);
+      if (!this.#everReceived) await realSleep(this.#times.heartbeat, attempt.signal);
     }
   }
 

@@ -16,6 +16,7 @@ export class OpenSavepoints implements SavepointTracker {
   #cursors: Set<() => unknown> | undefined;
   #isOver = false;
 
+  /** Tracks the driver's promise for a savepoint. Returns a copy for the caller, which `lost` can reject. */
   opened<Scope>(scope: Scope): Scope {
     if (!isPromise(scope) || this.#isOver) return scope;
     const open = this.#open ??= new Map();
@@ -29,7 +30,10 @@ export class OpenSavepoints implements SavepointTracker {
     return promise as Scope;
   }
 
-  async keep<R>(work: () => R | Promise<R>): Promise<R> {
+  /**
+   * Runs a savepoint's callback. If the transaction has ended meanwhile, never settles, so the driver sends nothing.
+   */
+  async runCallback<R>(work: () => R | Promise<R>): Promise<R> {
     try {
       const result = work();
       // Like postgres.js, await a returned array of queries.
@@ -39,6 +43,7 @@ export class OpenSavepoints implements SavepointTracker {
     }
   }
 
+  /** Registers an open cursor, to be closed when the transaction ends. Returns a function that unregisters it. */
   cursor(close: () => unknown): () => void {
     const cursors = this.#cursors ??= new Set();
     cursors.add(close);
@@ -58,7 +63,7 @@ export class OpenSavepoints implements SavepointTracker {
     this.cut();
     if (!inTime) {
       throw new TypeError(
-        "Cannot keep the transaction's work: a savepoint or a file in it was neither awaited nor ended",
+        "Cannot runCallback the transaction's work: a savepoint or a file in it was neither awaited nor ended",
       );
     }
     const failed = (await all).find((each) => each.status === "rejected");

@@ -3,6 +3,7 @@ import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 
+/** The Postgres protocol's SSLRequest message. The server answers "S" to start TLS, or "N" to go on without it. */
 const SSL_REQUEST = Uint8Array.of(0, 0, 0, 8, 4, 210, 22, 47);
 
 /** The `socket` option of postgres.js, which calls it with its parsed options. */

@@ -11,7 +11,10 @@ const BEGIN_TIMEOUT_MS = 10_000;
 /** The transaction has not begun and can be retried on the replacement pool. */
 export class PoolReplaced extends NoAnswer {}
 
-/** The transactions of a pool that have not begun yet. */
+/**
+ * The transactions of a pool that still wait for a connection or for the reply to BEGIN. After a lost connection the
+ * driver may never answer them. Their work has not run, so they can safely fail or move to another pool.
+ */
 export class PendingTransactions {
   readonly #waiting = new SlotList<(reason: NoAnswer) => void>();
   readonly #timeoutMs: number;
@@ -21,7 +24,7 @@ export class PendingTransactions {
   }
 
   /**
-   * Runs a transaction, which calls `begin` first.
+   * Tracks the transaction that `start` opens. It must call `begin` once BEGIN has succeeded, before it runs any work.
    *
    * @throws {NoAnswer} on timeout; `begin` then throws too, so the work never runs
    * @throws {PoolReplaced} if it should be retried on the new pool
@@ -54,9 +57,9 @@ export class PendingTransactions {
 
   #giveUpAfter(ms: number, Reason: typeof NoAnswer): void {
     if (this.#waiting.size === 0) return;
-    const then = new Set(this.#waiting);
+    const waitingAtStart = new Set(this.#waiting);
     startTimer(ms, () => {
-      for (const giveUp of this.#waiting) if (then.has(giveUp)) giveUp(new Reason());
+      for (const giveUp of this.#waiting) if (waitingAtStart.has(giveUp)) giveUp(new Reason());
     });
   }
 }

@@ -1,4 +1,6 @@
-/** The default limit of a storage with a factory. */
+/** Divides `maxConnections` among the pools that a storage creates from a URL or a factory. */
+
+/** The default of `maxConnections`. */
 export const DEFAULT_CONNECTIONS = 21;
 
 /** One each for LISTEN, the relay's statements, a receiver's transaction and everything else. */
@@ -8,9 +10,9 @@ export const MIN_CONNECTIONS = 4;
 export interface PoolSizes {
   /** Transactions and rare statements. */
   readonly work: number;
-  /** Renewals, settlements and ordered claims. */
+  /** The relay pool whose commits wait for the WAL flush: lease renewals, settlements and ordered claims. */
   readonly synchronous: number;
-  /** Other claims. At 0 they use the synchronous pool. */
+  /** The relay pool with `synchronous_commit=off`, for other claims. At 0 they use the synchronous pool. */
   readonly asynchronous: number;
 }
 

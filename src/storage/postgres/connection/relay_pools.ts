@@ -1,3 +1,10 @@
+/**
+ * The pools that run a relay's claims, lease renewals and settlements, apart from the pool that receivers can fill.
+ *
+ * Their sessions start with planner settings that "pin" the statements to index scans. A pooler such as PgBouncer
+ * rejects or drops such start-up options. The pools are then reopened "unpinned": without the options, and without
+ * prepared statements.
+ */
 import { realSleep } from "../../../util/clock.ts";
 import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
 import { SlotList } from "../../../util/slot_list.ts";
@@ -58,12 +65,14 @@ interface RelayPool<Tx> {
 export class RelayPools<Tx> {
   readonly #options: RelayPoolsOptions<Tx>;
   readonly #pools = new Map<CommitMode, RelayPool<Tx>>();
+  /** For each pool that met the server's connection limit: the error to repeat, and until when. */
   readonly #refusals = new Map<CommitMode, { readonly error: unknown; readonly until: number }>();
   #checking: Promise<void> | undefined;
+  /** Whether a session has shown if the start-up options took effect. No statement is prepared before that. */
   #isChecked = false;
   #isPinned = true;
   #isClosed = false;
-  /** Suffix of prepared statement names. */
+  /** The suffix of prepared statement names. Raising it makes the statements be prepared again. */
   #generation = 0;
 
   constructor(options: RelayPoolsOptions<Tx>) {
@@ -86,7 +95,11 @@ export class RelayPools<Tx> {
     return this.clients;
   }
 
-  /** @throws the refusal of the server or its proxy if no suitable pool has a connection */
+  /**
+   * Runs a statement on the pool of its commit mode. An asynchronous one falls back to the synchronous pool.
+   *
+   * @throws the refusal of the server or its proxy if no suitable pool can get a connection
+   */
   async run(statement: Statement, parameters: readonly Parameter[], commit: CommitMode): Promise<readonly Row[]> {
     if (!this.#isChecked) await (this.#checking ??= this.#checkPinned().finally(() => this.#checking = undefined));
     if (commit === "asynchronous" && this.#options.sizes.asynchronous > 0) {
@@ -114,7 +127,10 @@ export class RelayPools<Tx> {
     }
   }
 
-  /** Also secures a connection for renewals and settlements before the first receiver can take the server's last. */
+  /**
+   * Checks that the start-up options took effect. This also opens a connection for renewals and settlements, before
+   * receivers can take the last one that the server allows.
+   */
   async #checkPinned(): Promise<void> {
     const [row] = await this.#run(CHECK_PINNED, [], "synchronous");
     if (row?.[0] !== "off") this.#unpin(undefined);
@@ -154,7 +170,7 @@ export class RelayPools<Tx> {
       if (causeOf(error) === "connectionLimit") {
         this.#refusals.set(commit, { error, until: performance.now() + REFUSED_MS });
       }
-      // A silent drop hits every pool, and each would need a deadline of its own to find out.
+      // If one connection went silent, the other pool's probably did too. Dropping both saves a second timeout.
       const isSilent = causeOf(error) === "noReply" && this.#pools.get(commit) === pool;
       if (isSilent) { for (const one of this.#pools.values()) this.#drop(one); }
       else if (isConnectionBroken(error)) this.#drop(pool);
@@ -173,6 +189,7 @@ export class RelayPools<Tx> {
     return pool;
   }
 
+  /** Stops using start-up options. `rejection` is the error that revealed the pooler, if there was one. */
   #unpin(rejection: unknown): void {
     // Several statements fail together; the later ones must not drop the new pools.
     if (!this.#isPinned) return;
@@ -185,6 +202,7 @@ export class RelayPools<Tx> {
     }
   }
 
+  /** Closes a pool. The next statement opens a new one. */
   #drop(pool: RelayPool<Tx>): void {
     const commit = [...this.#pools].find(([, one]) => one === pool)?.[0];
     if (commit === undefined) return;

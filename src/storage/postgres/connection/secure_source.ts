@@ -1,6 +1,9 @@
 /**
- * Protects clients that the application configures. postgres.js 3 ignores `PGSSLMODE`, certificate files and channel
- * binding; version 4 ignores the certificate variables; `pg` ignores those and channel binding.
+ * Applies the TLS settings that a driver would silently ignore to clients that the application configures, or warns
+ * that they have no effect. postgres.js 3 ignores `PGSSLMODE`, certificate files and channel binding; version 4 ignores
+ * the certificate variables; `pg` ignores those and channel binding.
+ *
+ * Only the options of postgres.js have an array as `host`, which is how this file tells the drivers apart.
  */
 import process from "node:process";
 import { readVariable } from "../../../util/environment.ts";
@@ -73,6 +76,7 @@ function parametersOf(options: DriverOptions, env: Environment): ConnectionParam
   return new ConnectionParameters(new Map(new URLSearchParams(options.connectionString.split(/[?#]/)[1])), env, SOURCE);
 }
 
+/** Returns a factory's postgres.js client, or a replacement for it that has the requested TLS settings. */
 function secureClient(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
   const options = optionsOf(client)!;
   if (!canBind(options) && parameters.get("require_auth")) parameters.skip("require_auth", UNENFORCEABLE);
@@ -86,9 +90,14 @@ function secureClient(client: unknown, remake: Remake, parameters: ConnectionPar
   return secured;
 }
 
+/**
+ * Calls the factory again with the TLS options that its client lacks. If the factory does not pass them on, tries to
+ * set at least the TLS mode through `PGSSL`. A factory that turns TLS off on purpose is obeyed, with a warning.
+ */
 function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
   const options = optionsOf(client)!;
-  // The parsed options do not show whether TLS is off by choice or by default.
+  // The parsed options do not show whether TLS is off by choice or by default. It is by choice if it stays off under
+  // another default.
   const isDisabled = () => options.ssl === false && optionsOf(withDefaultMode("require", remake))?.ssl === false;
   let missing: MissingTls | undefined;
   try {
@@ -119,7 +128,7 @@ function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionP
   return client;
 }
 
-/** The server would reject them as unknown settings. */
+/** Removes the TLS parameters that postgres.js would send to the server, which rejects them as unknown settings. */
 function withoutTlsParameters(client: unknown): unknown {
   for (const name of [...TLS_PARAMETERS, "sslpassword"]) delete optionsOf(client)!.connection?.[name];
   return client;
@@ -172,6 +181,7 @@ function canBind(options: DriverOptions): boolean {
   return options.channel_binding !== undefined;
 }
 
+/** Whether channel binding is required, and this driver lacks it. */
 function needsBinding(options: DriverOptions, parameters: ConnectionParameters): boolean {
   return !canBind(options) && parameters.get("channel_binding")?.trim().toLowerCase() === "require";
 }
@@ -182,6 +192,7 @@ function isVerified(ssl: DriverOptions["ssl"]): boolean {
   return !["allow", "prefer", "require"].includes(String(ssl));
 }
 
+/** For a client that cannot be reconfigured: adds a warning for the first setting that it ignores. */
 function warnIfUnprotected(options: DriverOptions, parameters: ConnectionParameters): void {
   try {
     if (needsBinding(options, parameters)) throw parameters.error("channel_binding", UNENFORCEABLE);

@@ -1,3 +1,8 @@
+/**
+ * Translates libpq's TLS and authentication settings, such as `sslmode` and `sslrootcert`, into options for
+ * postgres.js. An unusable setting in the connection string is an error. Some unusable environment variables only cause
+ * a warning, because they may be meant for another program.
+ */
 import { createPrivateKey } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
@@ -91,6 +96,12 @@ export function modeOf(parameters: ConnectionParameters): Mode | undefined {
   return parameters.oneOf(name, MODES);
 }
 
+/**
+ * Builds the `ssl` option. With `isOptional`, the connection may go without TLS if the server does not offer it.
+ *
+ * @param isNeeded whether another setting requires TLS, whatever `sslmode` prefers
+ * @param mustVerify whether to verify the server's certificate and name, even if `sslmode` does not ask for that
+ */
 function tlsOf(
   parameters: ConnectionParameters,
   hosts: readonly string[],
@@ -140,7 +151,8 @@ function tlsOf(
 function rootCertificate(parameters: ConnectionParameters, mode: Mode | undefined): string | undefined {
   const path = parameters.get("sslrootcert");
   if (path === undefined || path === "system") return undefined;
-  // libpq needs the file only in the verifying modes. One that the application sets falls back to the system's CAs.
+  // libpq needs the file only in the verifying modes. If that mode comes from the connection string and only a variable
+  // names the missing file, the system's CAs are used instead.
   const isNeeded = mode?.startsWith("verify") && !parameters.isGiven("sslmode") && !parameters.isGiven("ssl");
   if (!isNeeded && isMissing(path)) {
     return parameters.skip("sslrootcert", "its file does not exist; give the path of a PEM file");

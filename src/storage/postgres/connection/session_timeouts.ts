@@ -8,7 +8,8 @@ const MAX_REPLY_DELAY_MS = 1000;
 
 /**
  * Recognises a transaction that the server ended for being idle or open too long. Drivers discard the server's error,
- * or pass it to the connection's next user, and report only a closed connection. So this compares the times.
+ * or pass it to the connection's next user, and report only a closed connection, which looks like an outage. So this
+ * class measures how long the transaction was idle and open, and compares that with the session's limits.
  */
 export class SessionTimeouts {
   #idleLimit: unknown;
@@ -16,11 +17,14 @@ export class SessionTimeouts {
   #begunAt = performance.now();
   /** The earliest time at which the server's idle timer can have started. */
   #activeAt = this.#begunAt;
-  /** When the session stopped being idle for good. */
+  /** When the last idle period ended: the work finished, or it sent the statement that found the connection closed. */
   #stoppedAt = Infinity;
   #loss: { readonly error: unknown; readonly at: number } | undefined;
 
-  /** Takes the session's settings, as the server shows them. Without them, no loss is taken for a timeout. */
+  /**
+   * Records `idle_in_transaction_session_timeout` and `transaction_timeout` as the server shows them, such as "30s".
+   * Until this is called, only the server's own error counts as a timeout.
+   */
   set(idleLimit: unknown, totalLimit: unknown, begunAt: number = this.#begunAt): void {
     this.#idleLimit = idleLimit;
     this.#totalLimit = totalLimit;
@@ -28,6 +32,7 @@ export class SessionTimeouts {
     this.onAnswered(begunAt);
   }
 
+  /** Call when the server has replied to a statement, which restarts its idle timer. */
   onAnswered(sentAt: number): void {
     this.#activeAt = Math.max(sentAt, performance.now() - MAX_REPLY_DELAY_MS);
   }

@@ -15,18 +15,25 @@ type Query = Promise<unknown> & {
 /**
  * Detects failed or unawaited statements in one transaction. The drivers miss statements that fail after their scope
  * has ended, and postgres.js 3 also misses failures of its own savepoint statements.
+ *
+ * The guard on the user's handle reports the user's statements here, and `track` adds this library's. The transaction's
+ * owner then asks whether it may commit, and whether an error came from this connection or from the user's code.
  */
 export class StatementTracker implements StatementObserver {
   readonly timeouts: SessionTimeouts = new SessionTimeouts();
   /** Undefined until the transaction has begun, and inside a caller's transaction. */
   session: TransactionSession | undefined;
-  #queries: Set<Query> | undefined;
+  /** The statements and savepoints that have not settled, including lazy queries that were never started. */
+  #unsettled: Set<Query> | undefined;
+  /** The errors that came from this transaction's connection. */
   #errors: Set<unknown> | undefined;
-  #thrown: Set<unknown> | undefined;
+  /** The errors that savepoint callbacks threw. */
+  #callbackErrors: Set<unknown> | undefined;
   #inDoubt = false;
   #hasOtherRights = false;
+  /** Resolves when all statements passed to `deferred` have settled. */
   #deferred: Promise<unknown> | undefined;
-  #waiting = 0;
+  #deferredInFlight = 0;
   #deferredFailure: { readonly error: unknown } | undefined;
 
   sent(query: Promise<unknown>): void {
@@ -34,8 +41,8 @@ export class StatementTracker implements StatementObserver {
     this.#follow(query, sentAt, (error) => void (this.#errors ??= new Set()).add(error));
   }
 
-  isPart(query: Promise<unknown>): void {
-    this.#queries?.delete(query);
+  usedAsFragment(query: Promise<unknown>): void {
+    this.#unsettled?.delete(query);
   }
 
   /**
@@ -45,7 +52,7 @@ export class StatementTracker implements StatementObserver {
    * @throws {TypeError} naming the first write that never ran
    */
   requireRun(): void {
-    for (const { executed, strings } of this.#queries ?? []) {
+    for (const { executed, strings } of this.#unsettled ?? []) {
       const change = executed === false && writeIn(strings?.join("?") ?? "");
       if (change) throw new TypeError(`Cannot commit: "${change}" has not run, since nobody awaited it`);
     }
@@ -55,17 +62,20 @@ export class StatementTracker implements StatementObserver {
     // An error thrown by the callback may come from another server, and its statements are tracked separately. Any
     // other error belongs to this connection.
     this.#follow(scope, undefined, (error) => {
-      if (!this.#thrown?.has(error)) (this.#errors ??= new Set()).add(error);
+      if (!this.#callbackErrors?.has(error)) (this.#errors ??= new Set()).add(error);
     });
   }
 
   threw(error: unknown): void {
-    (this.#thrown ??= new Set()).add(error);
+    (this.#callbackErrors ??= new Set()).add(error);
   }
 
-  /** `sentAt` is undefined for a savepoint's scope, in which the session may also be idle. */
+  /**
+   * Tracks a statement or savepoint until it settles. `sentAt` is undefined for a savepoint: its callback may leave the
+   * session idle, so its duration says nothing about the server's idle timer.
+   */
   #follow(query: Query, sentAt: number | undefined, failed: (error: unknown) => void): void {
-    const queries = this.#queries ??= new Set();
+    const queries = this.#unsettled ??= new Set();
     queries.add(query);
     // The plain `then` does not start a lazy query.
     Promise.prototype.then.call(query, () => {
@@ -81,9 +91,9 @@ export class StatementTracker implements StatementObserver {
 
   /** Tracks a statement that is not awaited before COMMIT. */
   deferred(query: Promise<unknown>): void {
-    this.#waiting++;
-    const settled = query.then(() => void this.#waiting--, (error) => {
-      this.#waiting--;
+    this.#deferredInFlight++;
+    const settled = query.then(() => void this.#deferredInFlight--, (error) => {
+      this.#deferredInFlight--;
       this.#deferredFailure ??= { error };
       (this.#errors ??= new Set()).add(error);
     });
@@ -102,7 +112,7 @@ export class StatementTracker implements StatementObserver {
 
   /** Whether a deferred statement is in flight. */
   get isWaiting(): boolean {
-    return this.#waiting > 0;
+    return this.#deferredInFlight > 0;
   }
 
   /** @throws the error of a deferred statement that has already failed */
@@ -133,7 +143,7 @@ export class StatementTracker implements StatementObserver {
   /** Rejects queued queries after a connection loss; postgres.js 3 would never settle them. */
   lost(reason: unknown): void {
     this.timeouts.onError(reason);
-    for (const query of this.#queries ?? []) if (query.executed) query.reject?.(reason);
+    for (const query of this.#unsettled ?? []) if (query.executed) query.reject?.(reason);
   }
 
   markUncertain(): void {
@@ -152,8 +162,8 @@ export class StatementTracker implements StatementObserver {
   /** Whether the transaction may be aborted, so that the server must confirm it. */
   get isInDoubt(): boolean {
     if (this.#inDoubt) return true;
-    if (this.#queries === undefined) return false;
-    for (const query of this.#queries) if (query.executed !== false) return true;
+    if (this.#unsettled === undefined) return false;
+    for (const query of this.#unsettled) if (query.executed !== false) return true;
     return false;
   }
 
@@ -163,6 +173,7 @@ export class StatementTracker implements StatementObserver {
   }
 }
 
+/** A transaction or savepoint that reports this library's statements to the tracker. */
 class TrackedScope<Tx> implements Joined<Tx> {
   readonly handle: Tx;
   protected readonly on: Joined<Tx>;

@@ -1,3 +1,7 @@
+/**
+ * Client-side timeouts for a transaction, because drivers wait forever on a connection that has gone silent. `transact`
+ * covers BEGIN, COMMIT and ROLLBACK, and `TimedTransaction` covers this library's statements in between.
+ */
 import { CommitUnanswered, NoAnswer, withDeadline } from "../../shared/deadline.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 import type { Begun, Client, Joined, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
@@ -7,40 +11,40 @@ import { isConnectionLoss } from "../drivers/errors.ts";
 export class TimedTransaction<Tx> implements Begun<Tx> {
   readonly handle: Tx;
   readonly sendsAtOnce: boolean;
-  readonly #on: Joined<Tx> | Begun<Tx>;
-  readonly #ms: number;
+  readonly #inner: Joined<Tx> | Begun<Tx>;
+  readonly #timeoutMs: number;
 
-  constructor(on: Joined<Tx> | Begun<Tx>, ms: number) {
+  constructor(on: Joined<Tx> | Begun<Tx>, timeoutMs: number) {
     this.handle = on.handle;
     this.sendsAtOnce = (on as Partial<Begun<Tx>>).sendsAtOnce ?? false;
-    this.#on = on;
-    this.#ms = ms;
+    this.#inner = on;
+    this.#timeoutMs = timeoutMs;
   }
 
   run(statement: Statement, parameters: readonly Parameter[], prepare: Prepare): Promise<readonly Row[]> {
-    return withDeadline(this.#on.run(statement, parameters, prepare), this.#ms);
+    return withDeadline(this.#inner.run(statement, parameters, prepare), this.#timeoutMs);
   }
 
   savepoint<R>(work: (inner: Joined<Tx>) => Promise<R>): Promise<R> {
-    return this.#on.savepoint((inner) => work(new TimedTransaction(inner, this.#ms)));
+    return this.#inner.savepoint((inner) => work(new TimedTransaction(inner, this.#timeoutMs)));
   }
 
   get confirm(): (() => Promise<void>) | null {
-    const on = this.#on as Partial<Begun<Tx>>;
+    const on = this.#inner as Partial<Begun<Tx>>;
     return on.confirm ? () => on.confirm!() : null;
   }
 
   get release(): (() => Promise<unknown>) | null {
-    const on = this.#on as Partial<Begun<Tx>>;
-    return on.release ? () => withDeadline(on.release!(), this.#ms) : null;
+    const on = this.#inner as Partial<Begun<Tx>>;
+    return on.release ? () => withDeadline(on.release!(), this.#timeoutMs) : null;
   }
 
   get firstRows(): readonly Row[] | undefined {
-    return (this.#on as Partial<Begun<Tx>>).firstRows;
+    return (this.#inner as Partial<Begun<Tx>>).firstRows;
   }
 
   get cut(): (() => void) | null {
-    return (this.#on as Partial<Begun<Tx>>).cut ?? null;
+    return (this.#inner as Partial<Begun<Tx>>).cut ?? null;
   }
 }
 
@@ -49,82 +53,86 @@ export class TimedTransaction<Tx> implements Begun<Tx> {
  * running the work. The timeout restarts while waiting for a free connection or for a statement before COMMIT, which
  * have their own limits.
  *
+ * @param isQueued whether the pool is full, so that BEGIN may not have been sent yet
+ * @param isCommitWaiting whether a statement ahead of COMMIT is still running
  * @throws {NoAnswer} on timeout
  * @throws {CommitUnanswered} if the commit's outcome is unknown
  */
 export function transact<Tx, R>(
   client: Client<Tx>,
   work: (tx: Begun<Tx>) => Promise<R>,
-  ms: number,
+  timeoutMs: number,
   isQueued: () => boolean,
   isCommitWaiting: () => boolean,
 ): Promise<R> {
   return new Promise((resolve, reject) =>
-    new TransactionRun(work, ms, isQueued, isCommitWaiting, resolve, reject).run(client)
+    new TransactionRun(work, timeoutMs, isQueued, isCommitWaiting, resolve, reject).run(client)
   );
 }
 
+/** The state of one call of `transact`. Its timer runs until the work starts, and again after the work has ended. */
 class TransactionRun<Tx, R> {
   readonly #work: (tx: Begun<Tx>) => Promise<R>;
-  readonly #ms: number;
+  readonly #timeoutMs: number;
   readonly #isQueued: () => boolean;
   readonly #isCommitWaiting: () => boolean;
   readonly #resolve: (result: R) => void;
   readonly #reject: (error: unknown) => void;
-  readonly #giveUp = (): void => this.#giveUpNow();
-  #wait: SharedTimer;
-  #tx: Begun<Tx> | undefined;
-  #isLate = false;
+  readonly #onTimer = (): void => this.#giveUpUnlessWaiting();
+  #timer: SharedTimer;
+  /** Set when the work has ended. Until then, a timeout concerns BEGIN. */
+  #endingTx: Begun<Tx> | undefined;
+  #hasTimedOut = false;
   #isCommitting = false;
 
   constructor(
     work: (tx: Begun<Tx>) => Promise<R>,
-    ms: number,
+    timeoutMs: number,
     isQueued: () => boolean,
     isCommitWaiting: () => boolean,
     resolve: (result: R) => void,
     reject: (error: unknown) => void,
   ) {
     this.#work = work;
-    this.#ms = ms;
+    this.#timeoutMs = timeoutMs;
     this.#isQueued = isQueued;
     this.#isCommitWaiting = isCommitWaiting;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#wait = startTimer(ms, this.#giveUp);
+    this.#timer = startTimer(timeoutMs, this.#onTimer);
   }
 
   async run(client: Client<Tx>): Promise<void> {
     try {
-      const result = await client.transaction((tx) => this.#begin(tx), this.#ms);
-      cancelTimer(this.#wait);
+      const result = await client.transaction((tx) => this.#runWork(tx), this.#timeoutMs);
+      cancelTimer(this.#timer);
       this.#resolve(result);
     } catch (error) {
-      cancelTimer(this.#wait);
+      cancelTimer(this.#timer);
       this.#reject(this.#isCommitting && isConnectionLoss(error) ? new CommitUnanswered(error) : error);
     }
   }
 
-  async #begin(tx: Begun<Tx>): Promise<R> {
-    cancelTimer(this.#wait);
-    if (this.#isLate) throw new NoAnswer();
+  async #runWork(tx: Begun<Tx>): Promise<R> {
+    cancelTimer(this.#timer);
+    if (this.#hasTimedOut) throw new NoAnswer();
     try {
       const result = await this.#work(tx);
       this.#isCommitting = true;
       return result;
     } finally {
-      this.#tx = tx;
-      this.#wait = startTimer(this.#ms, this.#giveUp);
+      this.#endingTx = tx;
+      this.#timer = startTimer(this.#timeoutMs, this.#onTimer);
     }
   }
 
-  #giveUpNow(): void {
-    if (this.#tx === undefined ? this.#isQueued() : this.#isCommitWaiting()) {
-      this.#wait = startTimer(this.#ms, this.#giveUp);
+  #giveUpUnlessWaiting(): void {
+    if (this.#endingTx === undefined ? this.#isQueued() : this.#isCommitWaiting()) {
+      this.#timer = startTimer(this.#timeoutMs, this.#onTimer);
       return;
     }
-    this.#isLate = true;
+    this.#hasTimedOut = true;
     this.#reject(this.#isCommitting ? new CommitUnanswered() : new NoAnswer());
-    this.#tx?.cut?.();
+    this.#endingTx?.cut?.();
   }
 }

@@ -30,7 +30,10 @@ interface Pools {
   onRelayPool(what: string, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]>;
 }
 
-/** The server's session of a transaction that this library has begun. */
+/**
+ * Checks, from another connection, that the server still has the session of a transaction that this library began.
+ * After a silent failover the transaction's own connection never replies, and its handler would wait until its timeout.
+ */
 export class TransactionSession {
   /** The backend's process id, once a statement has returned it. */
   pid: string | undefined;

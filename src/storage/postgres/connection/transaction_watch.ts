@@ -1,7 +1,12 @@
 /**
- * Detects that a joined transaction was ended by code other than its owner. Postgres only warns about a nested BEGIN or a
- * second COMMIT, and the stored rows look the same as after a deliberate rollback, so the evidence has to come from the
- * driver. Nothing here sends a statement.
+ * Detects that a joined transaction, one that the application opened and fires events in, was ended by code other than
+ * its owner. The usual cause is an ORM that runs its own BEGIN and COMMIT on the same connection. An event and its
+ * change could then commit separately.
+ *
+ * Postgres only warns about a nested BEGIN or a second COMMIT, and the stored rows look the same as after a deliberate
+ * rollback, so the evidence has to come from the driver. With `pg` it is the server's replies (`PgWatch`). With
+ * postgres.js, Bun.sql and PGlite it is the SQL sent through the transaction's handle (`SqlTextWatch`). Nothing here
+ * sends a statement.
  */
 import type { EventEmitter } from "node:events";
 import { isPromise } from "../../../util/realm.ts";
@@ -11,11 +16,16 @@ import { checkPgClient, checkQuery, fieldKey } from "../drivers/private_members.
 
 /** The live result of watching one transaction. */
 export interface EndWatch {
+  /** Whether a COMMIT or ROLLBACK ended the transaction before its owner did. */
   readonly endedEarly: boolean;
+  /** Whether a nested COMMIT ended the transaction, and its owner has yet to send its own COMMIT or ROLLBACK. */
   readonly hasNestedCommit?: boolean;
   /** Whether an end was seen. */
   readonly hasEnded: boolean;
-  /** postgres.js 4 and Bun.sql hide their own ends. */
+  /**
+   * Whether a false `hasEnded` proves that the transaction is open. It does not with drivers such as postgres.js 4 and
+   * Bun.sql, whose own COMMIT cannot be observed.
+   */
   readonly seesEveryEnd?: boolean;
 }
 
@@ -25,7 +35,7 @@ export function watchEnd(handle: unknown): EndWatch | undefined {
   if (typeof handle !== "function") return watchPg(handle as PgClient);
   // postgres.js 3 sends its own COMMIT or ROLLBACK as a tagged template on the same handle.
   const expectedEnds = "batch" in handle || "beginDistributed" in handle ? 0 : 1;
-  return watchTemplateHandle(handle, new TemplateWatch(expectedEnds));
+  return watchTemplateHandle(handle, new SqlTextWatch(expectedEnds));
 }
 
 interface PgClient {
@@ -50,7 +60,7 @@ function watchPg(client: PgClient): EndWatch | undefined {
   if (typeof connection?.prependListener !== "function") return undefined;
   const latest = pgWatches.get(connection);
   if (latest?.hasEnded === false) return latest;
-  // To the previous transaction, the coming fire is a write after its end.
+  // A fire is about to follow. If the previous transaction's owner is still at work, it is a write after the end.
   latest?.completed("INSERT");
   if (latest === undefined) {
     // Ahead of pg's listeners, whose callbacks may release the client.
@@ -100,7 +110,7 @@ class PgWatch implements EndWatch {
     this.endedEarly ||= this.hasNestedCommit && this.#client.release === this.#checkout;
   }
 
-  /** Takes the server's command tag of each statement. */
+  /** Called with the server's command tag for each statement, such as "INSERT 0 1". */
   completed(tag: string): void {
     if (this.#isRetired) return;
     const begins = tag === "BEGIN" || tag === "START TRANSACTION";
@@ -113,7 +123,7 @@ class PgWatch implements EndWatch {
     this.#isFirstResult = false;
   }
 
-  /** Takes the transaction status after each script. */
+  /** Called after each query, which may hold several statements. The status "I" means that no transaction is open. */
   ready(status: string): void {
     this.#mayHaveRolledBack = false;
     if (status === "I") this.#end("ROLLBACK");
@@ -127,6 +137,9 @@ class PgWatch implements EndWatch {
     this.#depth--;
   }
 
+  /**
+   * Looks for a sign that someone still relies on the ended transaction. `#depth` is above 0 until its owner ends it.
+   */
   #afterEnd(tag: string, begins: boolean): void {
     const isOwnerInside = this.#depth > 0;
     if (this.#client.release !== this.#checkout || begins && !isOwnerInside) this.#isRetired = true;
@@ -143,12 +156,16 @@ class PgWatch implements EndWatch {
   }
 }
 
-/** The driver ends these transactions itself, so any other end is early, unless a new transaction begins at once. */
-class TemplateWatch implements EndWatch {
+/**
+ * Counts the COMMITs and ROLLBACKs in the SQL that a handle runs. The driver ends these transactions itself, so any
+ * other end is early. One that is directly followed by BEGIN is a deliberate restart, and does not count.
+ */
+class SqlTextWatch implements EndWatch {
+  /** How many ends the driver itself sends through the handle. */
   readonly #expectedEnds: number;
   #ends = 0;
   /** Whether the last statement ended the transaction. */
-  #isBetween = false;
+  #isBetweenTransactions = false;
 
   constructor(expectedEnds: number) {
     this.#expectedEnds = expectedEnds;
@@ -164,32 +181,32 @@ class TemplateWatch implements EndWatch {
 
   ran(text: string): void {
     const last = boundariesIn(text).at(-1);
-    if (last?.begins && this.#isBetween) this.#ends--;
-    this.#isBetween = last?.begins === false;
-    if (this.#isBetween) this.#ends++;
+    if (last?.begins && this.#isBetweenTransactions) this.#ends--;
+    this.#isBetweenTransactions = last?.begins === false;
+    if (this.#isBetweenTransactions) this.#ends++;
   }
 
   /** The command by which a text would nest a transaction, or leave the connection without one. */
   unsafeCommandIn(text: string): string | undefined {
     const boundaries = boundariesIn(text);
-    const restarts = (this.#isBetween || boundaries[0]?.ends) && boundaries.at(-1)?.begins;
+    const restarts = (this.#isBetweenTransactions || boundaries[0]?.ends) && boundaries.at(-1)?.begins;
     return restarts ? undefined : boundaries[0]?.command;
   }
 }
 
 /** Keyed by our `unsafe` wrapper, and by the driver's function that sends one handle's queries. */
-const templateWatches = new WeakMap<object, TemplateWatch>();
+const sqlTextWatches = new WeakMap<object, SqlTextWatch>();
 
 /**
  * postgres.js and Bun.sql create a handle per transaction and never end it through `unsafe`, which is what ORMs call. A
  * nested transaction sent that way can therefore be refused before it does damage.
  */
-function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | undefined {
+function watchTemplateHandle(handle: object, watch: SqlTextWatch): EndWatch | undefined {
   // Read by descriptor to get the driver's functions even if the handle is a guard's proxy.
   const own = (name: string) => Object.getOwnPropertyDescriptor(handle, name)?.value;
   const [unsafe, savepoint] = [own("unsafe"), own("savepoint")];
   if (typeof unsafe !== "function" || typeof savepoint !== "function") return undefined;
-  if (templateWatches.has(unsafe)) return templateWatches.get(unsafe);
+  if (sqlTextWatches.has(unsafe)) return sqlTextWatches.get(unsafe);
   // Queries are lazy: this one is never sent.
   observeTemplates(handle, unsafe.call(handle, "select 1"), watch);
   const extend = (work: unknown): unknown =>
@@ -207,19 +224,19 @@ function watchTemplateHandle(handle: object, watch: TemplateWatch): EndWatch | u
       return savepoint.apply(this, args.map(extend));
     },
   };
-  templateWatches.set(methods.unsafe, watch);
+  sqlTextWatches.set(methods.unsafe, watch);
   Object.assign(handle, methods);
   return watch;
 }
 
 type PgliteHandle = Record<"query" | "exec" | "sql", (text: string | string[], ...rest: unknown[]) => unknown>;
 
-/** PGlite also creates a handle per transaction, and sends its own COMMIT past it. */
+/** Wraps the methods of a PGlite transaction's handle. PGlite's own COMMIT does not go through them. */
 function watchPglite(handle: PgliteHandle): EndWatch | undefined {
   // A handle without methods of its own is the outbox's, which is guarded.
-  if (templateWatches.has(handle) || !Object.hasOwn(handle, "exec")) return templateWatches.get(handle);
-  const watch = new TemplateWatch(0);
-  templateWatches.set(handle, watch);
+  if (sqlTextWatches.has(handle) || !Object.hasOwn(handle, "exec")) return sqlTextWatches.get(handle);
+  const watch = new SqlTextWatch(0);
+  sqlTextWatches.set(handle, watch);
   for (const name of ["query", "exec", "sql"] as const) {
     const send = handle[name];
     handle[name] = (text, ...rest) => {
@@ -261,19 +278,23 @@ const handlerKeys = new WeakMap<object, PropertyKey | undefined>();
  * A tagged template calls the handle itself, which cannot be wrapped in place. So this observes a method that every
  * query passes through; it changes no query, and reads only those of joined transactions.
  */
-function observeTemplates(handle: object, sample: Query, watch: TemplateWatch): void {
+function observeTemplates(handle: object, sample: Query, watch: SqlTextWatch): void {
   const prototype = Object.getPrototypeOf(sample);
   if (!handlerKeys.has(prototype)) {
     checkQuery(handle, sample);
     handlerKeys.set(prototype, instrument(prototype, sample));
   }
   const key = handlerKeys.get(prototype);
-  if (key !== undefined && typeof sample[key] === "function") templateWatches.set(sample[key], watch);
+  if (key !== undefined && typeof sample[key] === "function") sqlTextWatches.set(sample[key], watch);
 }
 
-/** Returns the key of the `handler` field. Leaves a driver with unknown internals untouched. */
+/**
+ * Patches a driver's query prototype to report each query's SQL to its transaction's watch. Returns the key of the
+ * `handler` field, which tells whose query it is. Leaves a driver with unknown internals untouched.
+ */
 function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
   const [handler, strings] = [fieldKey(sample, "handler"), fieldKey(sample, "strings")];
+  // Bun.sql, whose fields are symbols, is observed when a query resolves, and postgres.js when it starts.
   const method = typeof handler === "symbol" ? "resolve" : "handle";
   const original = prototype[method];
   if (handler === undefined || strings === undefined || typeof original !== "function") return undefined;
@@ -291,7 +312,7 @@ function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
   };
   prototype[method] = function (this: Query, ...args: unknown[]): unknown {
     // postgres.js calls `handle` each time a query is awaited.
-    const watch = method === "handle" && this.executed ? undefined : templateWatches.get(this[handler] as object);
+    const watch = method === "handle" && this.executed ? undefined : sqlTextWatches.get(this[handler] as object);
     watch?.ran(textOf(this));
     return original.apply(this, args);
   };

@@ -108,7 +108,9 @@ export class UrlSource<Tx> {
     });
   }
 
-  /** Version 3 would silently ignore both settings. */
+  /**
+   * Throws if the connection string restricts authentication and the client is of version 3, which would ignore that.
+   */
   #requireAuthSupport(client: Pick<PostgresJsClient<Tx>, "options">): void {
     if (!restrictsAuth(this.#config.options) || "channel_binding" in client.options) return;
     throw new ConnectionSettingError(
@@ -133,7 +135,10 @@ async function importDriver<Tx>(needsVersion4: boolean, origin: UrlOrigin): Prom
   }
 }
 
-/** With a `hostnossl` rule, a server offers TLS and then refuses the login. libpq falls back; the driver does not. */
+/**
+ * Tries one login, and returns whether the server refused it for using TLS. With a `hostnossl` rule, a server offers
+ * TLS and then refuses the login. libpq then retries without TLS; the driver does not.
+ */
 async function refusesTls<Tx>(sql: PostgresJsClient<Tx>): Promise<boolean> {
   let isRefused = false;
   const client = adaptPostgresJs(sql);
