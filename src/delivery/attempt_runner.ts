@@ -53,7 +53,7 @@ export interface AttemptRunnerDependencies {
   /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
   readonly outage: WriteOutage;
   /** Transactions that cannot be opened. */
-  readonly openings: WriteOutage;
+  readonly openingOutage: WriteOutage;
   readonly state: DeliveryState;
 }
 
@@ -90,7 +90,7 @@ export class AttemptRunner implements Runner {
   readonly #isolate = captureContext();
 
   constructor(core: Core, options: AttemptRunnerOptions, dependencies: AttemptRunnerDependencies) {
-    const { outage, openings, state: { versionSkew, longTransactions, warnedOfDeferral } } = dependencies;
+    const { outage, openingOutage, state: { versionSkew, longTransactions, warnedOfDeferral } } = dependencies;
     this.#core = core;
     this.#options = options;
     this.#leases = dependencies.leases;
@@ -99,7 +99,12 @@ export class AttemptRunner implements Runner {
     this.#scheduler = dependencies.scheduler;
     this.#outage = outage;
     this.#versionSkew = versionSkew;
-    this.#transactions = { within: options.within?.storageTx, openings, timeouts: this.#timeouts, longTransactions };
+    this.#transactions = {
+      within: options.within?.storageTx,
+      openingOutage,
+      timeouts: this.#timeouts,
+      longTransactions,
+    };
     this.batches = new OpenBatches(this.#timeouts, (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs));
     const onRetry = (): void => this.#renewUnrecorded();
     this.completer = new Completer(core, { ...options, outage, onRetry }, warnedOfDeferral);

@@ -123,9 +123,9 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     within,
     concurrency: clampedConcurrency(core.storage, request.concurrency),
     receivers: receiversOf(core, lane),
-    thorough: true,
+    exhaustive: true,
     // A single claim must take as many rows as the caller asked for, oldest first.
-    ...once && { maxBytes: Infinity, isStrict: true },
+    ...once && { maxBytes: Infinity, claimsInDueOrder: true },
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
     breaker: new CircuitBreaker(() => 0),
   });

@@ -55,7 +55,7 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
   await pipeline.submit(claim, {
     signal,
     slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
-    onExpired: (row) => released.push(row),
+    onSlotWaitTimeout: (row) => released.push(row),
   });
   try {
     for (const [key, rows] of Map.groupBy(released, ({ receiverKey }) => receiverKey)) {

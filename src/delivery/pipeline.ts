@@ -5,7 +5,7 @@ import type { ClaimOnlyRequest } from "../storage/storage.ts";
 import type { Instant } from "../util/instant.ts";
 import { WriteOutage } from "../util/write_outage.ts";
 import { Admission, type AdmissionOptions } from "./admission/admission.ts";
-import { admissible, type Claim, type Hold, planClaims, refusalOf } from "./admission/policy.ts";
+import { admissibleRows, type Hold, planClaims, type PlannedClaim, releaseReasonOf } from "./admission/policy.ts";
 import { Rotation } from "./admission/receiver_state.ts";
 import type { Attempt } from "./attempt/attempt.ts";
 import { AttemptRunner, type AttemptScheduler } from "./attempt_runner.ts";
@@ -25,12 +25,12 @@ import { deliveryStateOf } from "./state.ts";
 export interface DeliveryPipelineOptions
   extends
     FetcherOptions,
-    Omit<AdmissionOptions, "serial" | "isStrict">,
+    Omit<AdmissionOptions, "serial" | "claimsInDueOrder">,
     Omit<SettlementBatcherOptions, "outage" | "onRetry"> {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
   /** Claims in due order across targets. Default: only with one slot. */
-  readonly isStrict?: boolean;
+  readonly claimsInDueOrder?: boolean;
   /** Keeps part of a receiver's concurrency limits for its idle targets. Default: if slots are reserved, unless strict. */
   readonly reservesForTargets?: boolean;
   /** Runs receivers with `site: "task"` in this process instead of enqueuing them. */
@@ -77,7 +77,7 @@ export class DeliveryPipeline implements Disposable {
   /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
   readonly outage: WriteOutage;
   /** Transactions that cannot be opened. Other deliveries still start, because one row may be the cause. */
-  readonly openings: WriteOutage;
+  readonly openingOutage: WriteOutage;
   readonly #core: Core;
   readonly #options: DeliveryPipelineOptions;
   readonly #leases: LeaseRenewer;
@@ -91,11 +91,16 @@ export class DeliveryPipeline implements Disposable {
     // In serial mode a delivery keeps its slot until its outcome is recorded. A caller's transaction requires that, and
     // so does middleware that sets session state (a role, a tenant) and relies on `concurrency: 1`.
     const serial = within !== undefined || (core.aroundDelivery !== undefined && concurrency === 1);
-    const resolved = { ...options, concurrency, serial, isStrict: options.isStrict ?? concurrency === 1 };
+    const resolved = {
+      ...options,
+      concurrency,
+      serial,
+      claimsInDueOrder: options.claimsInDueOrder ?? concurrency === 1,
+    };
     const now = (): Instant | undefined => options.claimNow ?? clock.now();
     this.#core = core;
     this.#options = options;
-    const openings = this.openings = new WriteOutage(options.awaitRepairUntil);
+    const openingOutage = this.openingOutage = new WriteOutage(options.awaitRepairUntil);
     const outage = this.outage = new WriteOutage(options.awaitRepairUntil);
     const leases = this.#leases = new LeaseRenewer((renewals) => storage.renew(renewals, clock.now()), outage);
     // A transaction may see outdated pauses, which must not reach other pipelines.
@@ -115,7 +120,7 @@ export class DeliveryPipeline implements Disposable {
       now,
       runsTasks,
       ignoresRate: options.ignoreBackoff ?? false,
-      reservesForTargets: options.reservesForTargets ?? (reservedSlots > 0 && !resolved.isStrict),
+      reservesForTargets: options.reservesForTargets ?? (reservedSlots > 0 && !resolved.claimsInDueOrder),
       localSlots: localSlotsOf(core),
       onClaimable,
     });
@@ -123,7 +128,7 @@ export class DeliveryPipeline implements Disposable {
     this.fetcher = new Fetcher(core, { ...options, admission, limiter, pauses, keyCursor, within, now });
     this.suspensions = new Suspensions(core, admission, shared.ambiguousFailures, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
-    const forRunner = { leases, pauses, limiter, outage, openings, scheduler, state: shared };
+    const forRunner = { leases, pauses, limiter, outage, openingOutage, scheduler, state: shared };
     const runner = this.runner = new AttemptRunner(core, resolved, forRunner);
     this.completer = runner.completer;
     this.scheduler = new Scheduler(core, { admission, pauses, orderingKeys, limiter, runner, onClaimable });
@@ -145,8 +150,8 @@ export class DeliveryPipeline implements Disposable {
     return {
       readmit: ({ delivery, batch, probes }) => {
         const state = admission.stateOf(delivery.receiverKey);
-        if (batch?.slot) state.targets!.resume(batch.slot);
-        return refusalOf(admission, state, delivery.target, probes);
+        if (batch?.slot) state.targets!.startTiming(batch.slot);
+        return releaseReasonOf(admission, state, delivery.target, probes);
       },
       unfinished: () => this.scheduler.unfinished,
       onExecuted: (attempt) => {
@@ -175,14 +180,17 @@ export class DeliveryPipeline implements Disposable {
   /**
    * Plans and claims up to `size` due rows.
    *
-   * @param isAhead see `planClaims`
+   * @param claimsAhead see `planClaims`
    */
-  async claim(size: number, isAhead: boolean = false): Promise<AdmittedClaim & { readonly plan: readonly Claim[] }> {
+  async claim(
+    size: number,
+    claimsAhead: boolean = false,
+  ): Promise<AdmittedClaim & { readonly plan: readonly PlannedClaim[] }> {
     const { admission } = this;
     const refreshing = this.pauses.refreshForClaim();
     if (refreshing) await refreshing;
-    const limit = Math.min(size, admission.recoveryLimit);
-    const plan = planClaims(admission, limit, isAhead);
+    const limit = Math.min(size, admission.claimLimitAfterLapse);
+    const plan = planClaims(admission, limit, claimsAhead);
     const fetched = await this.fetcher.fetch(plan, limit);
     const claim = await this.#admit(fetched);
     const backlogged = admission.slots.backlogged.size;
@@ -201,7 +209,7 @@ export class DeliveryPipeline implements Disposable {
     if (!limiter) return { rows: claimed, sentAt, atLimit: [], overLimit: [] };
     const { rows, surplus, atLimit } = await limiter.admit(
       claimed,
-      (key) => admissible(admission, admission.stateOf(key)),
+      (key) => admissibleRows(admission, admission.stateOf(key)),
     ).catch(async (error) => {
       await this.fetcher.tryRelease(claimed);
       throw error;

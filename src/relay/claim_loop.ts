@@ -6,7 +6,7 @@ import { MissedRowScanner } from "../delivery/fetcher/missed_row_scanner.ts";
 import { receiversOf } from "../delivery/lanes.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../delivery/admission/admission.ts";
-import { awaitsClaims, type Claim, isSaturated, planClaims } from "../delivery/admission/policy.ts";
+import { isOrderedWithoutHandOver, isSaturated, planClaims, type PlannedClaim } from "../delivery/admission/policy.ts";
 import { CircuitBreaker } from "../delivery/admission/circuit_breaker.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
@@ -36,7 +36,7 @@ const SATURATION_WARNING_MS = 30_000;
 const CHECK_TIMEOUT_MS = 2_000;
 
 /** What became of a claim's rows while the loop waited: all started promptly, not promptly, or some were released. */
-type Progress = "prompt" | "slow" | "released";
+type StartResult = "prompt" | "slow" | "released";
 
 /** The relay's main loop: claims rows while the pipeline has capacity, and sleeps when nothing is due. */
 export class ClaimLoop {
@@ -54,9 +54,9 @@ export class ClaimLoop {
   /** Whether the loop may claim for some receivers or targets while rows of others wait for slots. */
   readonly #mayOverlap: boolean;
   /** The progress of the previous claim. */
-  #previous: Promise<Progress> = Promise.resolve("prompt");
+  #previous: Promise<StartResult> = Promise.resolve("prompt");
   /** Whether handlers keep up, so that the next claim is sent while the previous one is being delivered. */
-  #isAhead = false;
+  #claimsAhead = false;
   /** Why the latest pass failed, until a claim succeeds. */
   #claimError: unknown;
   #awaitedRecovery: Promise<void> | undefined;
@@ -102,7 +102,7 @@ export class ClaimLoop {
 
   /** The database error that keeps the relay from working, if any. */
   get databaseError(): unknown {
-    return this.pipeline.outage.error ?? this.pipeline.openings.error ?? this.#claimError;
+    return this.pipeline.outage.error ?? this.pipeline.openingOutage.error ?? this.#claimError;
   }
 
   /** Handles a notification from the database: rows were written, or a pause was changed. */
@@ -120,7 +120,7 @@ export class ClaimLoop {
     const missedRows = new MissedRowScanner(this.#core, this.#cursors, signal, () => this.#alarm.ring());
     try {
       for (let pass = 1; pass <= passes && !signal.aborted; pass++) {
-        if (!this.#isAhead) {
+        if (!this.#claimsAhead) {
           await this.#previous;
           if (isSaturated(admission)) await this.#waitForCapacity();
         }
@@ -135,8 +135,8 @@ export class ClaimLoop {
           const { size } = this.#sizer;
           const [claim, previous] = await Promise.all([this.#claim(size), this.#previous]);
           // Rows that were claimed ahead must not overtake those that were just released, so the pass is repeated.
-          if (this.#isAhead && previous === "released") {
-            this.#isAhead = false;
+          if (this.#claimsAhead && previous === "released") {
+            this.#claimsAhead = false;
             await this.pipeline.release(claim);
             pass--;
             continue;
@@ -152,7 +152,7 @@ export class ClaimLoop {
         } catch (error) {
           // A claim that failed because of its size would fail every time.
           this.#sizer.reset();
-          this.#isAhead = false;
+          this.#claimsAhead = false;
           const isPermanent = rejectionScope(error) !== undefined || this.#fatalFault !== undefined;
           // A write that is being retried shows by itself when the database is back.
           this.#claimError = error === outage.error ? undefined : error;
@@ -171,7 +171,8 @@ export class ClaimLoop {
   /** Whether the next claim would be empty until one of these rows is settled. */
   #dependsOnSettlement({ rows }: ClaimResult, size: number): boolean {
     const { admission } = this.pipeline;
-    return rows.length < size && rows.every((row) => awaitsClaims(admission, admission.stateOf(row.receiverKey)));
+    return rows.length < size &&
+      rows.every((row) => isOrderedWithoutHandOver(admission, admission.stateOf(row.receiverKey)));
   }
 
   /** The fault that stops all claims until an operator repairs the database. */
@@ -194,7 +195,7 @@ export class ClaimLoop {
   async #claim(size: number): ReturnType<DeliveryPipeline["claim"]> {
     const { pipeline } = this;
     if (this.#blockedBy) throw this.#blockedBy;
-    const claim = await pipeline.claim(size, this.#isAhead);
+    const claim = await pipeline.claim(size, this.#claimsAhead);
     this.#core.liveness.succeeded();
     this.#claimError = undefined;
     const wasOutage = this.#errorBackoff.recordSuccess();
@@ -210,25 +211,25 @@ export class ClaimLoop {
     return claim;
   }
 
-  #submit(claim: ClaimResult, size: number, previous: Progress): void {
+  #submit(claim: ClaimResult, size: number, previous: StartResult): void {
     const { pipeline } = this;
     const { rows } = claim;
     if (rows.length > 0) this.#pollBackoff.reset();
-    this.#isAhead = rows.length >= size && previous === "prompt" && rows.every(({ lapses }) => lapses === 0);
-    const hasSuspect = rows.some((row) => pipeline.scheduler.isSuspect(row));
+    this.#claimsAhead = rows.length >= size && previous === "prompt" && rows.every(({ lapses }) => lapses === 0);
+    const hasCrashSuspect = rows.some((row) => pipeline.scheduler.isSuspect(row));
     // A suspect waits until nothing else runs, however long that takes.
-    if (hasSuspect) this.#watchdog.tick(Infinity);
+    if (hasCrashSuspect) this.#watchdog.tick(Infinity);
     const began = this.#core.clock.monotonic();
     const submitted = pipeline.submit(claim, {
       signal: this.#options.signal,
       slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,
-      startsAfter: this.#isAhead ? nextClaimSent() : undefined,
-    }).then((started): Progress => {
+      startsAfter: this.#claimsAhead ? nextClaimSent() : undefined,
+    }).then((started): StartResult => {
       this.#sizer.onStarted(rows, started, this.#core.clock.monotonic() - began, pipeline.scheduler.unfinishedCount);
       return started < rows.length ? "released" : "prompt";
     });
     // Waiting longer would keep other receivers from being claimed.
-    this.#previous = this.#mayOverlap && !hasSuspect && rows.length > 0
+    this.#previous = this.#mayOverlap && !hasCrashSuspect && rows.length > 0
       ? completesWithin(submitted, SLOW_CLAIM_MS).then((isPrompt) => isPrompt ? submitted : "slow")
       : submitted;
   }
@@ -252,7 +253,7 @@ export class ClaimLoop {
   }
 
   /** Sleeps until a row is due, or a receiver that the last claim left out can take rows again. */
-  async #sleepUntilDue(plan: readonly Claim[]): Promise<void> {
+  async #sleepUntilDue(plan: readonly PlannedClaim[]): Promise<void> {
     if (this.#alarm.rang) return;
     const { admission, fetcher, scheduler, suspensions } = this.pipeline;
     const planned = new Set(plan.flatMap(({ receivers }) => receivers));

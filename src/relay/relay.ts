@@ -12,7 +12,7 @@ import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOpti
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
 import { warnOfUnservedLanes } from "./unserved_lanes.ts";
-import { slotsOf } from "../delivery/executor/transaction_slots.ts";
+import { transactionSlotsOf } from "../delivery/executor/transaction_slots.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { runSeveral } from "./several.ts";
 
@@ -70,7 +70,7 @@ async function runOne(core: Core, options: RunRelayOptions): Promise<DeliveryCou
     const missing = await core.storage.pendingMigrations();
     await core.databaseCheck.require();
     if (missing.length > 0) throw new MigrationsMissing(core.storage, missing);
-    using _connections = slotsOf(core).addWorker();
+    using _connections = transactionSlotsOf(core).addWorker();
     return await runUntilStopped(core, resolved);
   });
 }

@@ -87,6 +87,6 @@ async function runPass(
 
 /** Milliseconds until another pass would find work, given the pauses and limits of receivers and their targets. */
 async function nextDue(core: Core): Promise<number | null> {
-  using pipeline = new DeliveryPipeline(core, { worker: workerName(undefined), concurrency: 1, thorough: true });
+  using pipeline = new DeliveryPipeline(core, { worker: workerName(undefined), concurrency: 1, exhaustive: true });
   return await pipeline.fetcher.nextDue(core.registry.durableKeys);
 }

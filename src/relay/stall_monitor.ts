@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import { refusalOf } from "../delivery/admission/policy.ts";
+import { releaseReasonOf } from "../delivery/admission/policy.ts";
 import { timeoutOf } from "../delivery/attempt/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import type { ReceiverWait, RelayReport } from "../operations/monitor/workers.ts";
@@ -94,7 +94,9 @@ export class StallMonitor {
       running: bounded(scheduler.running.map(({ delivery }) => delivery.receiverKey)),
       isMonitoring,
       waits: bounded(isMonitoring ? this.#waits : []),
-      suspended: bounded(receivers.filter((key) => refusalOf(admission, admission.stateOf(key), "") === "suspended")),
+      suspended: bounded(
+        receivers.filter((key) => releaseReasonOf(admission, admission.stateOf(key), "") === "suspended"),
+      ),
       suspensions: bounded(this.#pipeline.suspensions.receivers()),
       outages: bounded(this.#pipeline.suspensions.outages()),
       heldTargets: bounded(this.#pipeline.heldTargets()),

@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
-import { type Hold, holdOf, refusalOf } from "../delivery/admission/policy.ts";
+import { type Hold, holdOf, releaseReasonOf } from "../delivery/admission/policy.ts";
 import type { Attempt } from "../delivery/attempt/attempt.ts";
-import { orderedOf } from "../delivery/fetcher/ordered_claims.ts";
+import { orderedReceiversOf } from "../delivery/fetcher/ordered_claims.ts";
 import { reachedLimits } from "../delivery/limits/reached_limits.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { dueTargets, limitedTargets } from "../operations/inspect/due_targets.ts";
@@ -37,7 +37,7 @@ export async function diagnose(
   { receiverKey: key, id, isQueued }: OldestDelivery,
 ): Promise<Diagnosis | undefined> {
   const { storage, clock } = core;
-  const ordered = isQueued ? [] : orderedOf(core, [key]);
+  const ordered = isQueued ? [] : orderedReceiversOf(core, [key]);
   if (ordered.length > 0 && await storage.nextDueInOrder(ordered, clock.now()) !== 0) return undefined;
   const [row] = await storage.findDeliveries({ deliveryId: id }, clock.now());
   if (row === undefined) return undefined;
@@ -87,7 +87,8 @@ function holdsOf(
     return areSlotsTaken || (own !== undefined && (hold !== "slots" || state.pool !== admission.slots));
   };
   return (target, isLimited) => {
-    const rule = refusalOf(admission, state, target) ?? held.get(target) ?? (isLimited ? "targetLimit" : undefined);
+    const rule = releaseReasonOf(admission, state, target) ?? held.get(target) ??
+      (isLimited ? "targetLimit" : undefined);
     if (rule) return rule;
     const hold = holdOf(admission, state, target);
     return hold && isAccountedFor(hold) ? hold : undefined;

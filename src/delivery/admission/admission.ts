@@ -2,7 +2,7 @@ import type { Receiver } from "../../declaration/receiver.ts";
 import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
-import type { Target } from "./target_shares.ts";
+import type { TargetState } from "./target_shares.ts";
 
 /** How long a relay's claimed rows wait for a slot before they are released to other relays. */
 export const SLOT_WAIT_TIMEOUT_MS = 250;
@@ -16,7 +16,7 @@ export interface AdmissionOptions {
   /** Whether all deliveries, including publishers', run strictly one after another. */
   readonly serial: boolean;
   /** Whether rows are claimed in due order across targets. */
-  readonly isStrict: boolean;
+  readonly claimsInDueOrder: boolean;
   /** Whether receivers and targets get equal shares of contended slots. Default false: the oldest delivery is next. */
   readonly isFair?: boolean;
   /** The most slots kept free for idle receivers, one for each. Default 0, which also reserves none for targets. */
@@ -42,7 +42,7 @@ export interface AdmissionInputs extends ReceiverInputs {
 export interface WaitingRows {
   readonly state: ReceiverState;
   /** Undefined if the receiver has no targets. */
-  readonly target: Target | undefined;
+  readonly target: TargetState | undefined;
   /** The row that would start next. */
   readonly firstRow: { readonly target: string };
 }
@@ -60,9 +60,9 @@ export class Admission {
   /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
   readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
   /** Whether a crash suspect is running alone, or waiting to. */
-  hasSuspect = false;
+  hasCrashSuspect = false;
   /** Caps the next claim after lapsed rows. They come in runs, and surplus rows would only be released again. */
-  recoveryLimit = Infinity;
+  claimLimitAfterLapse = Infinity;
   /** Whether a target has been left out of a claim for lack of a slot. If so, a freed slot calls for a claim. */
   isTargetWaiting = false;
   readonly #states = new Map<string, ReceiverState>();
@@ -108,7 +108,7 @@ export class Admission {
   }
 
   /** Ends the receiver's and target's turn. Returns the attempt's probes, if it is the first after a suspension. */
-  onStarted(state: ReceiverState, name: string, target: Target | undefined): readonly Probe[] | undefined {
+  onStarted(state: ReceiverState, name: string, target: TargetState | undefined): readonly Probe[] | undefined {
     state.turn.lastStart = this.inputs.rotation.next();
     if (target) target.lastStart = state.turn.lastStart;
     const shared = state.circuit === undefined
@@ -119,10 +119,10 @@ export class Admission {
   }
 
   /** Called when rows are released because they waited too long. `ended` attempts of their receiver ended meanwhile. */
-  onExpired(state: ReceiverState, target: Target | undefined, ended: number): void {
-    if (target && this.options.isFair) state.targets!.onExpired(target);
+  onSlotWaitTimeout(state: ReceiverState, target: TargetState | undefined, ended: number): void {
+    if (target && this.options.isFair) state.targets!.onSlotWaitTimeout(target);
     else state.prefetch = ended;
-    state.releasedAtExpiry = state.pool.released;
+    state.freedCountAtTimeout = state.pool.freedCount;
     this.#markBacklogged(state);
   }
 
@@ -131,12 +131,12 @@ export class Admission {
     const withRows = new Set<string>();
     for (const { receiverKey } of rows) withRows.add(receiverKey);
     for (const state of this.served) {
-      const { key, pool, turn, hasRefusedTarget } = state;
-      state.hasRefusedTarget = false;
+      const { key, pool, turn, hasSkippedTarget } = state;
+      state.hasSkippedTarget = false;
       if (asked.has(key)) {
         turn.hadRows = withRows.has(key);
         state.prefetch += state.prefetch >= MAX_CLAIM ? Infinity : Math.max(1, state.prefetch >> 2);
-        if (!turn.hadRows && !hasRefusedTarget && state.queued === 0) pool.backlogged.delete(state);
+        if (!turn.hadRows && !hasSkippedTarget && state.queued === 0) pool.backlogged.delete(state);
       } else if (pool.backlogged.has(state) && this.allowanceOf(state) === 0) {
         pool.backlogged.delete(state);
       }
@@ -144,11 +144,11 @@ export class Admission {
   }
 
   /** Called when a target with due rows is left out of a claim for lack of a slot. */
-  onTargetRefused(state: ReceiverState, name: string): void {
+  onTargetSkipped(state: ReceiverState, name: string): void {
     const target = state.targets!.peek(name);
     this.isTargetWaiting = true;
     if (state.targets!.isAtCap(target)) return;
-    state.hasRefusedTarget = true;
+    state.hasSkippedTarget = true;
     state.targets!.onWaiting(target);
     this.#markBacklogged(state);
   }

@@ -7,7 +7,7 @@ const MAX_OUTAGE_WAIT_MS = 30_000;
 /** An ambiguous failure lengthens the wait slowly, so that a run of bad events does not hold up the next good one. */
 const AMBIGUOUS_WEIGHT = 1 / 8;
 /** How long a probe holds back other receivers or targets, which may be faster. */
-const PROBE_PATIENCE_MS = 1_000;
+const EXCLUSIVE_PROBE_MS = 1_000;
 /** How long a circuit that others are using again waits for a probe. Until then, each claim costs an extra query. */
 const MAX_PROBE_WAIT_MS = 60_000;
 
@@ -18,7 +18,7 @@ interface Suspension {
   /** Monotonic time at which another probe may start beside it. */
   probeUntil: number;
   /** The receivers that asked for it. Only they can show that it is over, so the others resume without a probe. */
-  readonly causes: Set<string>;
+  readonly requestedBy: Set<string>;
   /** How many times the wait has doubled. */
   doublings: number;
   /** Why the destination was last unavailable; undefined after only deferrals. */
@@ -100,7 +100,7 @@ export class CircuitBreaker {
   /** Why the receiver's destination is unavailable; undefined once it has recovered. */
   outageOf(circuit: string, receiverKey: string): FailureCause | undefined {
     const suspension = this.#suspensions.get(circuit);
-    return suspension?.causes.has(receiverKey) ? suspension.outage : undefined;
+    return suspension?.requestedBy.has(receiverKey) ? suspension.outage : undefined;
   }
 
   /** Milliseconds until a delivery may start: 0 if one may now, Infinity if a probe must end first. */
@@ -136,7 +136,7 @@ export class CircuitBreaker {
       if (!suspension.probe && this.#now() - suspension.until >= MAX_PROBE_WAIT_MS) this.#suspensions.delete(circuit);
       return undefined;
     }
-    suspension.probeUntil = hasTargets || suspension.causes.size > 1 ? this.#now() + PROBE_PATIENCE_MS : Infinity;
+    suspension.probeUntil = hasTargets || suspension.requestedBy.size > 1 ? this.#now() + EXCLUSIVE_PROBE_MS : Infinity;
     return suspension.probe = { breaker: this, circuit, until: suspension.until };
   }
 
@@ -160,8 +160,8 @@ export class CircuitBreaker {
   #affecting(circuit: string, receiverKey: string | undefined): Suspension | undefined {
     const suspension = this.#suspensions.get(circuit);
     if (suspension === undefined || receiverKey === undefined) return suspension;
-    const { causes, until } = suspension;
-    return causes.size === 0 || causes.has(receiverKey) || until > this.#now() ? suspension : undefined;
+    const { requestedBy, until } = suspension;
+    return requestedBy.size === 0 || requestedBy.has(receiverKey) || until > this.#now() ? suspension : undefined;
   }
 
   #open(circuit: string, receiverKey: string | undefined): Suspension {
@@ -170,13 +170,13 @@ export class CircuitBreaker {
         until: -Infinity,
         probe: undefined,
         probeUntil: Infinity,
-        causes: new Set<string>(),
+        requestedBy: new Set<string>(),
         doublings: 0,
         outage: undefined,
       };
     // A probe that began before this failure cannot show that it is over, so nothing waits for it.
     suspension.probe = undefined;
-    if (receiverKey !== undefined) suspension.causes.add(receiverKey);
+    if (receiverKey !== undefined) suspension.requestedBy.add(receiverKey);
     this.#suspensions.delete(circuit);
     this.#suspensions.set(circuit, suspension);
     // The circuit that was suspended longest ago is forgotten. At worst, its destination is called early.

@@ -9,7 +9,7 @@ import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
 import { type Admission, SLOT_WAIT_TIMEOUT_MS, type WaitingRows } from "./admission.ts";
 import type { Probe } from "./circuit_breaker.ts";
 import type { ReceiverState } from "./receiver_state.ts";
-import type { Target } from "./target_shares.ts";
+import type { TargetState } from "./target_shares.ts";
 
 /** How many backlogged receivers get a query of their own in one plan. */
 const MAX_BACKLOGGED = 8;
@@ -17,7 +17,7 @@ const MAX_BACKLOGGED = 8;
 const MAX_HAND_OVERS = 100;
 
 /** One query of a plan. */
-export interface Claim {
+export interface PlannedClaim {
   /** Takes the oldest due rows, the heads of ordering keys, or rows of the targets whose turn it is. */
   readonly kind: "oldest" | "ordered" | "targets";
   /** In the order of their turns. A receiver with limits or targets is alone. */
@@ -54,7 +54,7 @@ interface Contender {
 }
 
 const byTurn = (a: Contender, b: Contender): number => a.lastStart - b.lastStart;
-const byNeed = (a: Contender, b: Contender): number => a.running - b.running || byTurn(a, b);
+const byFewestRunning = (a: Contender, b: Contender): number => a.running - b.running || byTurn(a, b);
 
 /** Receivers that share a claim. */
 interface Group {
@@ -68,21 +68,23 @@ interface Group {
 /**
  * Lists the claims that together take the next `size` rows, in the order of their turns.
  *
- * @param isAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still queued
+ * @param claimsAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still queued
  */
-export function planClaims(admission: Admission, size: number, isAhead: boolean = false): Claim[] {
+export function planClaims(admission: Admission, size: number, claimsAhead: boolean = false): PlannedClaim[] {
   const groups = new Map<unknown, Group>();
-  const add = (owner: unknown, state: ReceiverState, limit: number, budget?: unknown): void => {
-    const group = groups.get(owner) ?? { states: [], limit, budget };
+  const add = (groupKey: unknown, state: ReceiverState, limit: number, budget?: unknown): void => {
+    const group = groups.get(groupKey) ?? { states: [], limit, budget };
     group.states.push(state);
     group.limit = Math.min(group.limit, limit);
-    groups.set(owner, group);
+    groups.set(groupKey, group);
   };
   const backlogged: ReceiverState[] = [];
-  for (const state of contendersOf(admission, isAhead)) {
+  for (const state of contendersOf(admission, claimsAhead)) {
     const { pool, circuit } = state;
     const allowance = admission.allowanceOf(state);
-    const room = allowance === 0 || startable(admission, state) === 0 ? 0 : roomOf(admission, state, isAhead);
+    const room = allowance === 0 || startableRows(admission, state) === 0
+      ? 0
+      : claimableRows(admission, state, claimsAhead);
     if (room === 0) continue;
     if (allowance === 1) {
       const sharesProbe = admission.options.breaker?.allowance(circuit!, state.key) === 1;
@@ -90,13 +92,13 @@ export function planClaims(admission: Admission, size: number, isAhead: boolean 
     } else if (room < size && pool.backlogged.has(state)) {
       backlogged.push(state);
     } else {
-      const limit = Math.min(size, room, admissible(admission, state));
-      add(ownerOf(admission, state), state, limit, isGloballyLimited(state) ? pool : undefined);
+      const limit = Math.min(size, room, admissibleRows(admission, state));
+      add(groupKeyOf(admission, state), state, limit, isGloballyLimited(state) ? pool : undefined);
     }
   }
   // Slow receivers are claimed one by one, because the oldest backlog would fill a shared claim.
-  for (const state of backlogged.sort(byNeed).slice(0, MAX_BACKLOGGED)) {
-    add(state, state, Math.min(roomOf(admission, state), admissible(admission, state)));
+  for (const state of backlogged.sort(byFewestRunning).slice(0, MAX_BACKLOGGED)) {
+    add(state, state, Math.min(claimableRows(admission, state), admissibleRows(admission, state)));
   }
   // A group had its turn when any of its receivers did.
   for (const { states } of groups.values()) states.sort(byTurn);
@@ -111,8 +113,8 @@ export function planClaims(admission: Admission, size: number, isAhead: boolean 
 }
 
 /** How the receiver's rows are found. */
-export function kindOf(admission: Admission, state: ReceiverState): Claim["kind"] {
-  if ((state.hasTargets && !admission.options.isStrict) || mayHoldTargets(admission, state)) return "targets";
+export function kindOf(admission: Admission, state: ReceiverState): PlannedClaim["kind"] {
+  if ((state.hasTargets && !admission.options.claimsInDueOrder) || mayHoldTargets(admission, state)) return "targets";
   return state.receiver?.policy.ordered ? "ordered" : "oldest";
 }
 
@@ -124,8 +126,8 @@ export function mayHoldTargets({ inputs }: Admission, state: ReceiverState): boo
   return state.receiver!.policy.limits?.perTarget !== undefined || (state.targetBreaker?.suspended().length ?? 0) > 0;
 }
 
-/** Receivers with the same owner share a query. In a fair lane, only those that had no rows last time do. */
-function ownerOf(admission: Admission, state: ReceiverState): unknown {
+/** Receivers with the same groupKey share a query. In a fair lane, only those that had no rows last time do. */
+function groupKeyOf(admission: Admission, state: ReceiverState): unknown {
   const kind = kindOf(admission, state);
   if (kind === "targets" || state.receiver!.policy.limits) return state;
   if (!state.isInFairLane) return kind;
@@ -134,24 +136,24 @@ function ownerOf(admission: Admission, state: ReceiverState): unknown {
 
 /** Whether every receiver is too busy to take more rows. */
 export function isSaturated(admission: Admission): boolean {
-  return admission.served.length > 0 && !contendersOf(admission).some((state) => roomOf(admission, state) > 0);
+  return admission.served.length > 0 && !contendersOf(admission).some((state) => claimableRows(admission, state) > 0);
 }
 
 /** The served receivers, or only those with slots of their own while nothing may be claimed for the shared ones. */
-function contendersOf(admission: Admission, isAhead: boolean = false): readonly ReceiverState[] {
+function contendersOf(admission: Admission, claimsAhead: boolean = false): readonly ReceiverState[] {
   const { served, slots, options: { isFair } } = admission;
   if (slots.free > 0) return served;
   // Without shares, claiming for only some receivers would let their rows overtake older ones. With shares, the others
   // may queue, unless no slot has been freed since a receiver's rows waited in vain.
   const isBlocked = served.some((state) =>
-    state.pool === slots && roomOf(admission, state, isAhead) === 0 &&
-    (!isFair || (slots.backlogged.has(state) && state.releasedAtExpiry === slots.released))
+    state.pool === slots && claimableRows(admission, state, claimsAhead) === 0 &&
+    (!isFair || (slots.backlogged.has(state) && state.freedCountAtTimeout === slots.freedCount))
   );
   return isBlocked ? served.filter(({ pool }) => pool !== slots) : served;
 }
 
 /** How many of the receiver's rows may be claimed, as far as slots are concerned. */
-function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = false): number {
+function claimableRows(admission: Admission, state: ReceiverState, claimsAhead: boolean = false): number {
   const { key, pool, targets, rowsPerSlot } = state;
   const batchRoom = admission.inputs.batchRoom(key);
   if (targets && admission.options.isFair) {
@@ -159,7 +161,7 @@ function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = f
     const hasRoom = pool.free > 0 || targets.hasRoom || batchRoom > 0 || mayQueue(admission, state);
     return hasRoom || !pool.backlogged.has(state) ? Infinity : 0;
   }
-  if (state.queued > 0 && (!isAhead || pool.backlogged.has(state) || isGloballyLimited(state))) return 0;
+  if (state.queued > 0 && (!claimsAhead || pool.backlogged.has(state) || isGloballyLimited(state))) return 0;
   const slots = state.available + Math.ceil(state.prefetch / rowsPerSlot);
   return Math.max(slots, mayQueue(admission, state) ? 1 : 0) * rowsPerSlot + batchRoom;
 }
@@ -167,12 +169,12 @@ function roomOf(admission: Admission, state: ReceiverState, isAhead: boolean = f
 /** Slots that pass straight to queued rows are never seen free, so a receiver without one has to queue too. */
 function mayQueue({ options }: Admission, state: ReceiverState): boolean {
   const isIdle = state.queued === 0 && (state.running === 0 || state.targets?.countsAsIdle === true);
-  return options.isFair === true && isIdle && state.pool.released > state.releasedAtExpiry;
+  return options.isFair === true && isIdle && state.pool.freedCount > state.freedCountAtTimeout;
 }
 
 /** How many rows may be counted against the receiver's limits. Rows that wait would use up a global limit meanwhile. */
-export function admissible(admission: Admission, state: ReceiverState): number {
-  return isGloballyLimited(state) ? startable(admission, state) : Infinity;
+export function admissibleRows(admission: Admission, state: ReceiverState): number {
+  return isGloballyLimited(state) ? startableRows(admission, state) : Infinity;
 }
 
 function isGloballyLimited({ receiver }: ReceiverState): boolean {
@@ -183,7 +185,7 @@ function isGloballyLimited({ receiver }: ReceiverState): boolean {
  * How many of the receiver's rows could start now: at least one slot's, or it would starve behind other receivers' rows.
  * A row that waits only behind its own receiver would keep a global limit from other relays.
  */
-function startable({ inputs }: Admission, state: ReceiverState): number {
+function startableRows({ inputs }: Admission, state: ReceiverState): number {
   const cap = isGloballyLimited(state) ? Math.min(state.cap, state.pool.size) : state.cap;
   const slots = state.running >= cap ? 0 : Math.max(1, state.available);
   return slots * state.rowsPerSlot + inputs.batchRoom(state.key);
@@ -198,18 +200,18 @@ export function planTargets(
   capOf: (target: string) => number = () => Infinity,
 ): Map<string, number> {
   const quotas = new Map<string, number>();
-  const take = budgetOf(admission, state);
+  const grant = rowGranterOf(admission, state);
   let left = limit;
   let round = candidates.map((name) => {
     const target = state.targets!.peek(name);
     return { name, target, running: target.running + target.queued, lastStart: target.lastStart };
-  }).sort(byNeed);
+  }).sort(byFewestRunning);
   while (round.length > 0) {
     round = round.filter(({ name, target }) => {
       if (left <= 0) return false;
       const granted = quotas.get(name) ?? 0;
       if (granted >= Math.min(capOf(name), state.targetBreaker?.allowance(name) ?? Infinity)) return false;
-      if (!take(target, granted)) return false;
+      if (!grant(target, granted)) return false;
       quotas.set(name, granted + 1);
       return --left > 0;
     });
@@ -219,17 +221,17 @@ export function planTargets(
 
 /** Whether a row of the target would start soon. */
 export function hasSlotFor(admission: Admission, state: ReceiverState, target: string): boolean {
-  return state.targets === undefined || budgetOf(admission, state)(state.targets.peek(target), 0);
+  return state.targets === undefined || rowGranterOf(admission, state)(state.targets.peek(target), 0);
 }
 
 /** Returns a function that adds a row to a target's quota if the row would start soon. */
-function budgetOf(admission: Admission, state: ReceiverState): (target: Target, granted: number) => boolean {
+function rowGranterOf(admission: Admission, state: ReceiverState): (target: TargetState, granted: number) => boolean {
   if (!admission.options.isFair) return () => true;
-  return state.targets!.budget(state, admission.inputs.batchRoom(state.key), mayQueue(admission, state) ? 1 : 0);
+  return state.targets!.rowGranter(state, admission.inputs.batchRoom(state.key), mayQueue(admission, state) ? 1 : 0);
 }
 
 /** Whether the receiver is ordered but never hands a key over. Limits size their own claims; one slot keeps due order. */
-export function awaitsClaims({ slots }: Admission, { receiver }: ReceiverState): boolean {
+export function isOrderedWithoutHandOver({ slots }: Admission, { receiver }: ReceiverState): boolean {
   return receiver?.policy.ordered === true && (receiver.policy.limits !== undefined || slots.size === 1);
 }
 
@@ -246,7 +248,7 @@ export interface KeySuccess {
 /** Whether the key's next row may be claimed out of turn, because no other row loses by it. */
 export function mayHandOver(admission: Admission, state: ReceiverState, success: KeySuccess): boolean {
   const { target, tookMs, hasQueue, recording } = success;
-  if (awaitsClaims(admission, state) || hasQueue || holdOf(admission, state, target)) return false;
+  if (isOrderedWithoutHandOver(admission, state) || hasQueue || holdOf(admission, state, target)) return false;
   // Rows that are not claimed yet can wait in the queue for a quick handler. A slow one must leave them a slot.
   return tookMs < SLOT_WAIT_TIMEOUT_MS / 2 ? recording <= MAX_HAND_OVERS : recording < state.available;
 }
@@ -278,7 +280,7 @@ export function nextToStart<Queue extends WaitingRows>(
   return next;
 }
 
-function rankOf(state: ReceiverState, target: Target | undefined): number {
+function rankOf(state: ReceiverState, target: TargetState | undefined): number {
   const rank = target === undefined ? state.running : state.targets!.rankOf(target);
   // Batches are filled in the order of the claim.
   return state.rowsPerSlot > 1 ? Math.floor(rank) : rank;
@@ -286,12 +288,12 @@ function rankOf(state: ReceiverState, target: Target | undefined): number {
 
 /** The rule that keeps a delivery from starting now, if any. */
 export function holdOf(admission: Admission, state: ReceiverState, target: string = ""): Hold | undefined {
-  return refusalOf(admission, state, target) ?? (admission.hasSuspect ? "crashSuspect" : undefined) ??
+  return releaseReasonOf(admission, state, target) ?? (admission.hasCrashSuspect ? "crashSuspect" : undefined) ??
     slotHoldOf(state, state.targets?.peek(target));
 }
 
 /** The holds for which a claimed row is released. */
-export function refusalOf(
+export function releaseReasonOf(
   { options, inputs }: Admission,
   state: ReceiverState,
   target: string,
@@ -305,7 +307,7 @@ export function refusalOf(
 }
 
 /** The holds for which a claimed row waits in its queue. */
-function slotHoldOf(state: ReceiverState, target: Target | undefined): Hold | undefined {
+function slotHoldOf(state: ReceiverState, target: TargetState | undefined): Hold | undefined {
   if (target ? state.targets!.mayStart(target) : state.available > 0) return undefined;
   if (state.running >= state.cap || (target && state.targets!.isAtCap(target))) return "concurrency";
   return state.pool.free === 0 ? "slots" : "reserved";

@@ -59,9 +59,9 @@ export class ReceiverState extends Share {
    */
   prefetch = Infinity;
   /** The pool's `released` when its rows last waited too long. */
-  releasedAtExpiry = 0;
+  freedCountAtTimeout = 0;
   /** Whether a target was refused for lack of a slot since the last claim. */
-  hasRefusedTarget = false;
+  hasSkippedTarget = false;
 
   constructor(
     key: string,

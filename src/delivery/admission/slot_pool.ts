@@ -10,7 +10,7 @@ export class SlotPool {
   /** Owners with more work than slots. They keep their share while their next rows are claimed. */
   readonly backlogged: Set<Share> = new Set();
   /** How many slots have been released so far. */
-  released = 0;
+  freedCount = 0;
   #free: number;
   #owners: number;
   #busy = 0;
@@ -63,7 +63,7 @@ export class SlotPool {
 
   release(share: Share): void {
     this.#free++;
-    this.released++;
+    this.freedCount++;
     if (--share.running > 0) return;
     this.#busy--;
     if (share.hasTargets) this.#busyWithTargets--;

@@ -15,7 +15,7 @@ const MAX_TRIAL_BACKOFF = 4;
 export const MAX_TARGETS = 10_000;
 
 /** What is known about one target. */
-export class Target {
+export class TargetState {
   /** Slots in which it has a delivery. */
   running = 0;
   /** Claimed rows that have not started. */
@@ -30,12 +30,12 @@ export class Target {
   /** Whether it has had a slot to itself since it became slow. Otherwise another target of its batch may be the cause. */
   wasTriedAlone = false;
   /** Shared by untried targets that appeared together and outnumber the slots. Counts those running or found slow. */
-  crowd: { unproven: number } | undefined;
+  cohort: { unproven: number } | undefined;
 }
 
 /** A slot in use. It has several targets only for a batch. */
 export class TargetSlot {
-  readonly targets: Target[] = [];
+  readonly targets: TargetState[] = [];
   /** Monotonic time at which the handler was called; Infinity while its batch is open. */
   since: number;
   isSlow: boolean;
@@ -47,18 +47,18 @@ export class TargetSlot {
 }
 
 /** Deliveries of one receiver share a batch only within a group. */
-export type BatchGroup = Target | "slow" | "others";
+export type BatchGroup = TargetState | "slow" | "others";
 
 /** Free slots, by who may take them. */
 interface Room {
   /** For a target that is idle and not slow. */
-  readonly first: number;
+  readonly forIdle: number;
   /** For targets that already have one. */
-  readonly further: number;
+  readonly forBusy: number;
   /** How many more slots slow targets may hold, once those are free. */
-  readonly slow: number;
+  readonly forSlow: number;
   /** The receiver's slots, in use or available. */
-  readonly part: number;
+  readonly capacity: number;
 }
 
 /**
@@ -70,7 +70,7 @@ export class TargetShares {
   readonly #share: Share;
   readonly #now: () => number;
   readonly #cap: number;
-  readonly #targets = new Map<string, Target>();
+  readonly #targets = new Map<string, TargetState>();
   readonly #slots: TargetSlot[] = [];
   /** The batch of a slow target that runs alone, to find out whether the target is what made its batches slow. */
   #trial: TargetSlot | undefined;
@@ -100,24 +100,24 @@ export class TargetShares {
   }
 
   /** Returns the target's state, and remembers it. */
-  get(name: string): Target {
+  get(name: string): TargetState {
     let target = this.#targets.get(name);
     if (target !== undefined) return target;
     if (this.#targets.size >= MAX_TARGETS) this.#forgetIdle();
-    this.#targets.set(name, target = new Target());
+    this.#targets.set(name, target = new TargetState());
     return target;
   }
 
   /** Like `get`, but does not remember a new target. */
-  peek(name: string): Target {
-    return this.#targets.get(name) ?? new Target();
+  peek(name: string): TargetState {
+    return this.#targets.get(name) ?? new TargetState();
   }
 
   /** Notes which targets have due rows. Many new ones at once may all hang, so they do not get the last slot. */
   discover(names: readonly string[], nextTurn: () => number): void {
     const unseen = names.filter((name) => !this.#targets.has(name));
-    const crowd = unseen.length > this.#room().part ? { unproven: 0 } : undefined;
-    for (const name of unseen) Object.assign(this.get(name), { crowd, lastStart: nextTurn() });
+    const cohort = unseen.length > this.#room().capacity ? { unproven: 0 } : undefined;
+    for (const name of unseen) Object.assign(this.get(name), { cohort, lastStart: nextTurn() });
   }
 
   /** Whether the receiver competes for freed slots as an idle one does, although slow targets hold some. */
@@ -139,21 +139,21 @@ export class TargetShares {
   }
 
   /** The whole part counts the receiver's slots, and the fraction the target's. The lowest goes first. */
-  rankOf({ running, speed }: Target): number {
+  rankOf({ running, speed }: TargetState): number {
     const slots = this.#slots.length;
     return this.#isAllSlow && speed !== "slow" ? 0 : slots + running / (slots + 1);
   }
 
-  isAtCap(target: Target): boolean {
+  isAtCap(target: TargetState): boolean {
     return target.running >= this.#cap;
   }
 
   /** Whether the target may take a slot now. */
-  mayStart(target: Target): boolean {
+  mayStart(target: TargetState): boolean {
     if (this.#pool.free === 0 || this.isAtCap(target)) return false;
     const room = this.#room();
-    if (target.speed === "slow" && room.slow <= 0) return false;
-    return target.running > 0 ? room.further > 0 : room.first > (this.#leavesLastSlot(target, room) ? 1 : 0);
+    if (target.speed === "slow" && room.forSlow <= 0) return false;
+    return target.running > 0 ? room.forBusy > 0 : room.forIdle > (this.#leavesLastSlot(target, room) ? 1 : 0);
   }
 
   /**
@@ -162,11 +162,11 @@ export class TargetShares {
    * @param batchRoom how many rows can join open batches
    * @param awaited how many slots the receiver may wait for although none is available
    */
-  budget(
+  rowGranter(
     { queued, rowsPerSlot }: { readonly queued: number; readonly rowsPerSlot: number },
     batchRoom: number,
     awaited: number,
-  ): (target: Target, granted: number) => boolean {
+  ): (target: TargetState, granted: number) => boolean {
     const room = this.#room(awaited);
     const rowsIn = (slots: number): number => Math.max(0, slots) * rowsPerSlot + batchRoom;
     const ahead = Math.max(0, this.#prefetch * rowsPerSlot - queued);
@@ -179,12 +179,12 @@ export class TargetShares {
       const cost = !this.#runsAlone(target) ? 1 : granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
       if (cost === 0) return true;
       const leavesLast = this.#leavesLastSlot(target, room);
-      if (leavesLast && target.crowd && this.#slowSlots >= room.part - 1) return false;
-      if (total >= rowsIn(room.first - (leavesLast ? 1 : 0)) + ahead) return false;
+      if (leavesLast && target.cohort && this.#slowSlots >= room.capacity - 1) return false;
+      if (total >= rowsIn(room.forIdle - (leavesLast ? 1 : 0)) + ahead) return false;
       const ownSlots = (target.running === 0 ? 1 : 0) + (ahead > 0 ? target.prefetch : 0);
-      if (own >= rowsIn(ownSlots) && total >= rowsIn(room.further)) return false;
+      if (own >= rowsIn(ownSlots) && total >= rowsIn(room.forBusy)) return false;
       if (target.speed === "slow") {
-        if (slow >= rowsIn(room.slow)) return false;
+        if (slow >= rowsIn(room.forSlow)) return false;
         slow += cost;
       }
       total += cost;
@@ -192,39 +192,39 @@ export class TargetShares {
     };
   }
 
-  #runsAlone({ hasTimedOut }: Target): boolean {
+  #runsAlone({ hasTimedOut }: TargetState): boolean {
     return hasTimedOut || this.#cap < Infinity;
   }
 
   /** Whether any row may be claimed. */
   get hasRoom(): boolean {
-    return this.#prefetch > 0 || this.#room().first > 0;
+    return this.#prefetch > 0 || this.#room().forIdle > 0;
   }
 
   /** Called when a claimed row of the target has to wait for a slot. */
-  onWaiting(target: Target): void {
+  onWaiting(target: TargetState): void {
     if (target.speed === "fast" && this.#slowSlots > 0) this.#fastWaitedAt = this.#now();
   }
 
   /** Called when the target's rows are released because they waited too long. */
-  onExpired(target: Target): void {
+  onSlotWaitTimeout(target: TargetState): void {
     target.prefetch = this.#prefetch = 0;
   }
 
   /** Returns the target's batch group: the target itself if it must run alone, otherwise "slow" or "others". */
-  batchGroupOf(target: Target): BatchGroup {
+  batchGroupOf(target: TargetState): BatchGroup {
     if (this.#runsAlone(target)) return target;
     if (target.speed !== "slow") return "others";
     return this.#trial?.targets[0] === target || this.#mayBeginTrial(target) ? target : "slow";
   }
 
-  #mayBeginTrial({ speed, wasTriedAlone, hasTimedOut }: Target): boolean {
+  #mayBeginTrial({ speed, wasTriedAlone, hasTimedOut }: TargetState): boolean {
     if (this.#trial || speed !== "slow" || wasTriedAlone || hasTimedOut) return false;
-    return this.#now() >= this.#nextTrialAt && this.#room().part >= MIN_SLOTS_FOR_TRIAL;
+    return this.#now() >= this.#nextTrialAt && this.#room().capacity >= MIN_SLOTS_FOR_TRIAL;
   }
 
   /** Assigns a slot of the receiver to the target, or adds the target to the slot of a batch of the given group. */
-  acquire(target: Target, slot?: TargetSlot, group?: BatchGroup): TargetSlot {
+  acquire(target: TargetState, slot?: TargetSlot, group?: BatchGroup): TargetSlot {
     if (slot === undefined) {
       slot = new TargetSlot(this.#now(), target.speed === "slow");
       if (this.#slots.length > 0 && this.#pool.availableTo(this.#share) === 0) this.#lastOfShare.add(slot);
@@ -234,12 +234,12 @@ export class TargetShares {
     }
     if (slot.targets.includes(target)) return slot;
     slot.targets.push(target);
-    if (target.running++ === 0 && target.crowd) target.crowd.unproven++;
+    if (target.running++ === 0 && target.cohort) target.cohort.unproven++;
     return slot;
   }
 
   /** Starts timing a slot whose batch has closed. */
-  resume(slot: TargetSlot): void {
+  startTiming(slot: TargetSlot): void {
     slot.since = this.#now();
   }
 
@@ -264,13 +264,13 @@ export class TargetShares {
       target.hasTimedOut = hasTimedOut;
       target.prefetch = isSlow ? 0 : nextPrefetch(target.prefetch, target.running, tookMs);
       target.running--;
-      if (target.crowd && !isSlow) target.crowd.unproven--;
-      target.crowd = undefined;
+      if (target.cohort && !isSlow) target.cohort.unproven--;
+      target.cohort = undefined;
     }
   }
 
   /** The target has proved fast, so the batches that it still shares are slow because of others. */
-  #leaveSharedSlots(target: Target): void {
+  #leaveSharedSlots(target: TargetState): void {
     for (const { targets } of this.#slots) {
       if (targets.length < 2 || !targets.includes(target)) continue;
       targets.splice(targets.indexOf(target), 1);
@@ -281,22 +281,27 @@ export class TargetShares {
   #room(awaited: number = 0): Room {
     const pool = this.#pool;
     const available = Math.max(pool.availableTo(this.#share), awaited);
-    const part = this.#share.running + available;
-    if (pool.reserved === 0) return { first: available, further: available, slow: Infinity, part };
+    const capacity = this.#share.running + available;
+    if (pool.reserved === 0) return { forIdle: available, forBusy: available, forSlow: Infinity, capacity };
     const now = this.#now();
     if (now - this.#checkedAt >= RECHECK_MS) this.#markSlow(now);
-    const reserve = reserveForTargets(part);
-    const slowPart = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(part / 2) : part - reserve;
+    const reserve = reserveForTargets(capacity);
+    const slowCapacity = now - this.#fastWaitedAt < SLOW_MS ? Math.ceil(capacity / 2) : capacity - reserve;
     const borrows = available === 0 && this.#isOwedReserve &&
       (pool.mayBorrow(this.#share) || (pool.free > 0 && this.countsAsIdle));
-    return { first: borrows ? 1 : available, further: available - reserve, slow: slowPart - this.#slowSlots, part };
+    return {
+      forIdle: borrows ? 1 : available,
+      forBusy: available - reserve,
+      forSlow: slowCapacity - this.#slowSlots,
+      capacity,
+    };
   }
 
   /** Whether giving the target the last slot could leave none that is freed soon. */
-  #leavesLastSlot({ crowd, speed }: Target, { part }: Room): boolean {
-    if (this.#pool.reserved === 0 || part < 2) return false;
+  #leavesLastSlot({ cohort, speed }: TargetState, { capacity }: Room): boolean {
+    if (this.#pool.reserved === 0 || capacity < 2) return false;
     if (speed === "slow") return !this.#slots.some(({ targets }) => targets[0]!.speed === "fast");
-    return crowd !== undefined && crowd.unproven >= Math.max(2, part - 1);
+    return cohort !== undefined && cohort.unproven >= Math.max(2, capacity - 1);
   }
 
   #markSlow(now: number): void {

@@ -58,7 +58,7 @@ async function commitAll(core: Core, attempts: readonly Attempt[], transaction?:
   await transaction?.opened.catch((error) => openingError = error);
   await finishWork(attempts, transaction?.scope);
   for (const attempt of attempts) {
-    excuseIfNotOpened(attempt, openingError);
+    markOutageIfNotOpened(attempt, openingError);
     if (attempt.context!.acknowledgedElsewhere) await confirmAcknowledgement(core, attempt);
     decide(core, attempt);
   }
@@ -113,7 +113,7 @@ async function writeSettlements(core: Core, transaction: AttemptTransaction): Pr
 }
 
 /** No statement of the receiver ran, so no error of the database can be its failure. */
-function excuseIfNotOpened(attempt: Attempt, error: unknown): void {
+function markOutageIfNotOpened(attempt: Attempt, error: unknown): void {
   if (attempt.outcome?.kind === "failed" && error instanceof DatabaseUnreachable) {
     attempt.outcome = { kind: "databaseOutage", error };
   }

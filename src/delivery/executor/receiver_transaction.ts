@@ -12,14 +12,14 @@ import { failureCauseOf } from "../../util/failure_policy.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
 import type { Attempt, AttemptTransaction } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
-import { type Release, slotsOf } from "./transaction_slots.ts";
+import { type Release, transactionSlotsOf } from "./transaction_slots.ts";
 
 /** Options of {@linkcode ReceiverTransaction}. */
 export interface ReceiverTransactionOptions {
   /** A caller's transaction, in which receivers' transactions become savepoints. */
   readonly within: StorageTransaction | undefined;
   /** Retries an opening that fails, and reports that to the relay. */
-  readonly openings: WriteOutage;
+  readonly openingOutage: WriteOutage;
   readonly timeouts: AttemptTimeouts;
   /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string>;
@@ -74,7 +74,7 @@ export class ReceiverTransaction implements AttemptTransaction {
     try {
       // A savepoint needs no connection, and a delivery nested in a transaction could wait for its own caller's slot.
       if (!this.#options.within && !isAnyOpen(ambient.transaction.outer)) {
-        const slots = slotsOf(this.#core);
+        const slots = transactionSlotsOf(this.#core);
         const target = targetOf(this.#first);
         // The slots' holders are bounded by their own timeouts.
         this.#releaseSlot = slots.tryAcquire(receiverKey, target) ??
@@ -116,13 +116,15 @@ export class ReceiverTransaction implements AttemptTransaction {
    */
   #retryDuringOutage(error: unknown): Promise<Acknowledgement | null> {
     const first = this.#first;
-    const { within, openings } = this.#options;
+    const { within, openingOutage } = this.#options;
     const until = performance.now() + (first.timeoutMs ?? Infinity);
     const shouldRetry = (error: unknown): boolean =>
       !within && !first.outcome && performance.now() < until &&
-      (openings.waits ? mayBeOutage(error) : failureCauseOf(error) === "connectionLimit");
+      (openingOutage.waits ? mayBeOutage(error) : failureCauseOf(error) === "connectionLimit");
     const what = `open the transaction of receiver ${first.delivery.receiverKey}`;
-    return this.#untimed(openings.retry(() => this.#acknowledge(), error, { what, shouldRetry, sleep: realSleep }));
+    return this.#untimed(
+      openingOutage.retry(() => this.#acknowledge(), error, { what, shouldRetry, sleep: realSleep }),
+    );
   }
 
   /** Waiting for the outbox's database does not count toward the receiver's timeout. */

@@ -182,7 +182,7 @@ const budgets = new WeakMap<object, TransactionBudget>();
 const members = new WeakMap<Member, TransactionSlots>();
 
 /** The slots of an outbox's relays, eager deliveries and task workers. */
-export function slotsOf(core: Core): TransactionSlots {
+export function transactionSlotsOf(core: Core): TransactionSlots {
   return memberSlotsOf(core, () => {
     const policies = [...core.registry.receivers.values()].map(({ policy }) => policy);
     return policies.filter(({ mode, publishes }) => mode === "durable" && publishes === undefined).length;

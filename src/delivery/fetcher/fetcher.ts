@@ -7,14 +7,14 @@ import { columnsOf } from "../../storage/shared/settle.ts";
 import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/storage.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
-import { type Claim, kindOf } from "../admission/policy.ts";
+import { kindOf, type PlannedClaim } from "../admission/policy.ts";
 import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
 import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
-import { claimHeads, orderedOf } from "./ordered_claims.ts";
+import { claimHeads, orderedReceiversOf } from "./ordered_claims.ts";
 import { TargetClaims, type TargetClaimsDependencies } from "./target_claims.ts";
 
 const log = logger(["delivery"]);
@@ -40,7 +40,7 @@ export interface FetcherOptions {
   /** Claims failed rows before their retry time, and ignores rate limits. */
   readonly ignoreBackoff?: boolean;
   /** Scans every ordering key and target before returning an empty claim, however long that takes. */
-  readonly thorough?: boolean;
+  readonly exhaustive?: boolean;
   /** The payload bytes at which a claim stops. Default: 4 MiB. */
   readonly maxBytes?: number;
   /** Where scans resume. Default: at the start of each queue. */
@@ -57,7 +57,7 @@ export class Fetcher {
   readonly #core: Core;
   readonly #options: FetcherOptions & FetcherDependencies;
   readonly #targets: TargetClaims;
-  /** Undefined if claims are thorough, since the lookup sees only as far as the next poll. */
+  /** Undefined if claims are exhaustive, since the lookup sees only as far as the next poll. */
   readonly #heads: HeadLookup | undefined;
   /** The lookup of idle receivers ignores the claim cursors, so an open snapshot can make it slow. */
   readonly #lookupCooldown: Cooldown;
@@ -68,7 +68,7 @@ export class Fetcher {
     this.#core = core;
     this.#options = options;
     this.#targets = new TargetClaims(core, options);
-    this.#heads = options.thorough ? undefined : new HeadLookup(core);
+    this.#heads = options.exhaustive ? undefined : new HeadLookup(core);
     this.#lookupCooldown = new Cooldown(core.clock, { ratio: 20, slowMs: 30 });
   }
 
@@ -78,12 +78,12 @@ export class Fetcher {
    *
    * @returns the rows in the order in which they should start, and the receivers that were not passed over
    */
-  async fetch(plan: readonly Claim[], limit: number): Promise<ClaimResult & { readonly asked: Set<string> }> {
+  async fetch(plan: readonly PlannedClaim[], limit: number): Promise<ClaimResult & { readonly asked: Set<string> }> {
     const { clock } = this.#core;
-    const { cursors, limiter, thorough } = this.#options;
+    const { cursors, limiter, exhaustive } = this.#options;
     const sentAt = performance.now();
     const began = clock.monotonic();
-    const results = new Map<Claim, ClaimedDelivery[]>();
+    const results = new Map<PlannedClaim, ClaimedDelivery[]>();
     cursors?.begin(began);
     try {
       const claims = await this.#targets.withWork(await this.#withoutIdle(plan));
@@ -91,7 +91,7 @@ export class Fetcher {
       const used = new Map<unknown, number>();
       let left = this.#sizeOf(limit);
       for (let round = claims; round.length > 0;) {
-        const filled: Claim[] = [];
+        const filled: PlannedClaim[] = [];
         for (const [i, claim] of round.entries()) {
           const budget = claim.budget ?? claim;
           const room = claim.limit - (used.get(budget) ?? 0);
@@ -104,7 +104,7 @@ export class Fetcher {
           used.set(budget, (used.get(budget) ?? 0) + rows.length);
           left = remainingAfter(left, rows);
           // A relay's policy does not know of these rows yet, so it would give their targets the same slots again.
-          if ((thorough || claim.kind !== "targets") && isFilled(size, rows)) filled.push(claim);
+          if ((exhaustive || claim.kind !== "targets") && isFilled(size, rows)) filled.push(claim);
         }
         round = filled;
       }
@@ -120,7 +120,7 @@ export class Fetcher {
   }
 
   /** Each limited receiver has a claim of its own. Those that had no rows last time share one lookup first. */
-  async #withoutIdle(claims: readonly Claim[]): Promise<readonly Claim[]> {
+  async #withoutIdle(claims: readonly PlannedClaim[]): Promise<readonly PlannedClaim[]> {
     const { admission, limiter, within, ignoreBackoff, now } = this.#options;
     // The lookup sees neither a caller's transaction nor the rows in backoff that `drainOutbox` claims.
     if (!limiter || within || ignoreBackoff || !this.#lookupCooldown.isOver) return claims;
@@ -132,7 +132,7 @@ export class Fetcher {
   }
 
   async #run(
-    claim: Claim,
+    claim: PlannedClaim,
     size: ClaimSize,
     taken: ClaimedDelivery[],
     allowance?: Allowance,
@@ -153,11 +153,11 @@ export class Fetcher {
   }
 
   async #query(
-    { kind, receivers: keys }: Claim,
+    { kind, receivers: keys }: PlannedClaim,
     size: ClaimSize,
     taken: ClaimedDelivery[],
   ): Promise<ClaimedDelivery[]> {
-    const { worker, ignoreBackoff = false, thorough = false, cursors, keyCursor: cursor, within } = this.#options;
+    const { worker, ignoreBackoff = false, exhaustive = false, cursors, keyCursor: cursor, within } = this.#options;
     if (kind === "targets") return await this.#targets.claim(keys[0]!, size, taken);
     const request = { worker, ...size, ignoreBackoff, now: this.#options.now() };
     if (kind === "ordered") {
@@ -165,7 +165,7 @@ export class Fetcher {
         this.#notified.has(key) || this.#options.admission.stateOf(key).turn.hadRows
       );
       for (const key of keys) this.#notified.delete(key);
-      const claim = { ...request, cursor, thorough, lookup: this.#heads, expectsRows };
+      const claim = { ...request, cursor, exhaustive, lookup: this.#heads, expectsRows };
       return await claimHeads(this.#core, keys, claim, within);
     }
     const receivers = this.#receivers(keys, cursors?.positions);
@@ -234,7 +234,7 @@ export class Fetcher {
 
   /**
    * Milliseconds until a row of these receivers is due, unpaused and within its limits: 0 when one is, null when none is
-   * owed or all wait for `resume`. Unless claims are thorough, it may ignore rows that are due after the next poll.
+   * owed or all wait for `resume`. Unless claims are exhaustive, it may ignore rows that are due after the next poll.
    */
   async nextDue(keys: readonly string[]): Promise<number | null> {
     const { pauses, limiter, now } = this.#options;
@@ -258,11 +258,11 @@ export class Fetcher {
     const { admission, cursors, now } = this.#options;
     const claims = keys.map((key) => ({ kind: kindOf(admission, admission.stateOf(key)), receivers: [key] }));
     const supported = await this.#targets.supported(claims);
-    const keysOf = (wanted: Claim["kind"]): string[] =>
+    const keysOf = (wanted: PlannedClaim["kind"]): string[] =>
       supported.flatMap(({ kind, receivers }) => kind === wanted ? receivers : []);
     const oldest = keysOf("oldest");
     const idle = await this.#heads?.findIdle(keysOf("ordered"), now());
-    const ordered = orderedOf(this.#core, keysOf("ordered").filter((key) => !idle?.has(key)));
+    const ordered = orderedReceiversOf(this.#core, keysOf("ordered").filter((key) => !idle?.has(key)));
     return Math.min(
       ...idle?.values() ?? [],
       (oldest.length === 0 ? null : await storage.nextDue(oldest, now(), cursors?.positions)) ?? Infinity,
@@ -304,7 +304,7 @@ export class Fetcher {
 
   #claimOnly(keys: readonly string[], only: ClaimOnlyRequest["only"]): Promise<ClaimedDelivery[]> {
     const { worker, within, now } = this.#options;
-    const request = { worker, receivers: this.#receivers(keys), ordered: orderedOf(this.#core, keys), only };
+    const request = { worker, receivers: this.#receivers(keys), ordered: orderedReceiversOf(this.#core, keys), only };
     return this.#core.storage.claimOnly({ ...request, now: now() }, within);
   }
 

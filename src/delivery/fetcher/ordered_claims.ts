@@ -15,7 +15,7 @@ const WINDOW = 128;
 const SCAN_BUDGET_MS = 50;
 
 /** Describes the ordered receivers among `keys` for the storage. */
-export function orderedOf(core: Core, keys: readonly string[]): OrderedReceiver[] {
+export function orderedReceiversOf(core: Core, keys: readonly string[]): OrderedReceiver[] {
   const { receivers } = core.registry;
   return keys.flatMap((key) => {
     const policy = receivers.get(key)?.policy;
@@ -29,7 +29,7 @@ export interface HeadsClaim extends ClaimSize {
   readonly cursor: KeyCursor;
   readonly ignoreBackoff: boolean;
   /** Scans every key before returning an empty claim, however long that takes. */
-  readonly thorough: boolean;
+  readonly exhaustive: boolean;
   readonly now: Instant | undefined;
   /** Ends the scans of receivers that have nothing to claim. */
   readonly lookup: HeadLookup | undefined;
@@ -44,7 +44,7 @@ export interface HeadsClaim extends ClaimSize {
 export async function claimHeads(
   core: Core,
   keys: readonly string[],
-  { worker, cursor, limit, maxBytes, ignoreBackoff, thorough, now, lookup, expectsRows }: HeadsClaim,
+  { worker, cursor, limit, maxBytes, ignoreBackoff, exhaustive, now, lookup, expectsRows }: HeadsClaim,
   within?: StorageTransaction,
 ): Promise<ClaimedDelivery[]> {
   const window = Math.max(WINDOW, limit);
@@ -59,18 +59,18 @@ export async function claimHeads(
       startedAt = performance.now();
     }
     if (!within) await assignSkippedOrderKeys(core);
-    const receivers = orderedOf(core, scans.map(({ key }) => key)).map((one) => ({
+    const receivers = orderedReceiversOf(core, scans.map(({ key }) => key)).map((one) => ({
       ...one,
       leaseMs: leaseOf(core, core.registry.receivers.get(one.key)),
       after: cursor.positions.get(one.key),
       keys: cursor.revisited(one.key),
-      scanOnly: cursor.isStalled(one.key),
+      scanOnly: cursor.isScanOverdue(one.key),
     }));
     const { rows, next } = await core.storage.claimOrdered(
       { worker, receivers, limit, maxBytes, window, ignoreBackoff, now },
       within,
     );
-    cursor.onServed(rows);
+    cursor.onClaimed(rows);
     scans = scans.flatMap((one) => {
       const position = next.get(one.key) ?? undefined;
       const isUnchanged = position === cursor.positions.get(one.key);
@@ -79,6 +79,6 @@ export async function claimHeads(
       return isUnchanged || one.hasWrapped && position >= one.from! ? [] : [one];
     });
     if (rows.length > 0 || scans.length === 0) return rows;
-    if (!thorough && performance.now() - startedAt > SCAN_BUDGET_MS) return rows;
+    if (!exhaustive && performance.now() - startedAt > SCAN_BUDGET_MS) return rows;
   }
 }

@@ -5,7 +5,7 @@ import { orderKeyOf } from "../../storage/shared/keys.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Admission } from "../admission/admission.ts";
-import { type Claim, hasSlotFor, mayHoldTargets, planTargets } from "../admission/policy.ts";
+import { hasSlotFor, mayHoldTargets, type PlannedClaim, planTargets } from "../admission/policy.ts";
 import { leaseOf } from "../attempt/attempt.ts";
 import type { Limiter, TargetQuotas } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
@@ -35,7 +35,7 @@ export interface TargetClaimsDependencies {
 interface Options extends TargetClaimsDependencies {
   readonly worker: string;
   readonly ignoreBackoff?: boolean;
-  readonly thorough?: boolean;
+  readonly exhaustive?: boolean;
 }
 
 /** Claims for receivers with targets: finders supply the candidates, the policy sets quotas, and storage fills them. */
@@ -47,14 +47,14 @@ export class TargetClaims {
   #isIndexed: boolean | undefined;
 
   constructor(core: Core, options: Options) {
-    const { within, thorough = false, ignoreBackoff, now } = options;
+    const { within, exhaustive = false, ignoreBackoff, now } = options;
     this.#core = core;
     this.#options = options;
-    this.#context = { core, within, thorough, now: ignoreBackoff ? () => END_OF_TIME : now };
+    this.#context = { core, within, exhaustive, now: ignoreBackoff ? () => END_OF_TIME : now };
   }
 
   /** If the storage cannot claim by target, uses ordinary claims instead. A held target then holds its whole receiver. */
-  async supported<T extends Pick<Claim, "kind" | "receivers">>(claims: readonly T[]): Promise<readonly T[]> {
+  async supported<T extends Pick<PlannedClaim, "kind" | "receivers">>(claims: readonly T[]): Promise<readonly T[]> {
     const { pauses, within } = this.#options;
     if (!claims.some(({ kind }) => kind === "targets")) return claims;
     this.#isIndexed ??= await this.#core.storage.targets.isIndexed(within);
@@ -70,7 +70,7 @@ export class TargetClaims {
   }
 
   /** Omits the claims by target that would find nothing. One query reads the recent rows of all their receivers. */
-  async withWork(plan: readonly Claim[]): Promise<readonly Claim[]> {
+  async withWork(plan: readonly PlannedClaim[]): Promise<readonly PlannedClaim[]> {
     const claims = await this.supported(plan);
     const finders = claims.flatMap(({ kind, receivers }) => kind === "targets" ? [this.#finderOf(receivers[0]!)] : []);
     await TargetFinder.readRecent(this.#context, finders);
@@ -78,20 +78,21 @@ export class TargetClaims {
       if (kind !== "targets") return true;
       const finder = this.#finderOf(receivers[0]!);
       this.#trim(finder);
-      const maySearch = finder.stepAt <= this.#core.clock.monotonic() || (this.#context.thorough && finder.hasBacklog);
+      const maySearch = finder.stepAt <= this.#core.clock.monotonic() ||
+        (this.#context.exhaustive && finder.hasBacklog);
       return maySearch || this.#nextTurnMs(finder) === 0;
     });
   }
 
   /** Claims rows of the receiver's targets whose turn it is. The rows already `taken` count against their limits. */
   async claim(key: string, size: ClaimSize, taken: readonly ClaimedDelivery[]): Promise<ClaimedDelivery[]> {
-    const { thorough } = this.#context;
+    const { exhaustive } = this.#context;
     const finder = this.#finderOf(key);
     // The policy does not know of rows until they are submitted, so a second round could exceed a target's limit.
-    const fills = thorough && !this.#mayHold(key);
+    const fills = exhaustive && !this.#mayHold(key);
     const rows: ClaimedDelivery[] = [];
-    let mayRestart = thorough;
-    for (let round = 0; thorough || round < MAX_ROUNDS; round++) {
+    let mayRestart = exhaustive;
+    for (let round = 0; exhaustive || round < MAX_ROUNDS; round++) {
       const left = remainingAfter(size, rows);
       const { quotas, lapsed } = await this.#nextQuotas(finder, left.limit, taken);
       // These come first, so that other targets' backlogs cannot keep their slots occupied.
@@ -125,13 +126,13 @@ export class TargetClaims {
         this.#trim(finder);
         targets = unheld();
       }
-      const dealt = await this.#deal(finder.receiver.key, targets, limit, taken);
-      const isLast = !mayStep || (!this.#context.thorough && round >= MAX_ROUNDS);
-      if (isLast || dealt.quotas.size + dealt.lapsed.length > 0) return dealt;
+      const allocated = await this.#allocate(finder.receiver.key, targets, limit, taken);
+      const isLast = !mayStep || (!this.#context.exhaustive && round >= MAX_ROUNDS);
+      if (isLast || allocated.quotas.size + allocated.lapsed.length > 0) return allocated;
     }
   }
 
-  async #deal(
+  async #allocate(
     key: string,
     targets: readonly string[],
     limit: number,
@@ -142,9 +143,9 @@ export class TargetClaims {
     if (!state.targets) return { quotas: evenQuotas(targets, limit), lapsed: [] };
     state.targets.discover(targets, () => admission.inputs.rotation.next());
     const takenBy = Map.groupBy(taken, ({ target }) => target);
-    const deal = (capOf: (target: string) => number = () => Infinity): Map<string, number> =>
+    const allocate = (capOf: (target: string) => number = () => Infinity): Map<string, number> =>
       planTargets(admission, state, targets, limit, (target) => capOf(target) - (takenBy.get(target)?.length ?? 0));
-    return await limiter?.targetQuotas(key, targets, deal) ?? { quotas: deal(), lapsed: [] };
+    return await limiter?.targetQuotas(key, targets, allocate) ?? { quotas: allocate(), lapsed: [] };
   }
 
   async #claimLapsed({ receiver }: TargetFinder, deliveryIds: readonly string[]): Promise<ClaimedDelivery[]> {
@@ -162,7 +163,7 @@ export class TargetClaims {
     size: ClaimSize,
   ): Promise<ClaimedDelivery[]> {
     const { storage, registry, clock, settings } = this.#core;
-    const { worker, ignoreBackoff = false, thorough, now, within } = this.#options;
+    const { worker, ignoreBackoff = false, exhaustive, now, within } = this.#options;
     if (receiver.isOrdered && !within) await assignSkippedOrderKeys(this.#core);
     const { revision } = set;
     const quotas = [...limits].map(([target, limit]) => set.takeQuota(target, limit));
@@ -177,25 +178,25 @@ export class TargetClaims {
       now: now(),
     }, within);
     set.onClaimed(quotas, claimed, revision, remainingAfter(size, claimed.rows).maxBytes <= 0);
-    for (const target of thorough ? [] : claimed.next.keys()) {
+    for (const target of exhaustive ? [] : claimed.next.keys()) {
       const candidate = set.candidates.get(target);
       if (candidate === undefined || candidate.emptyScans < MAX_ROUNDS) continue;
       candidate.emptyScans = 0;
-      candidate.restsUntil = clock.monotonic() + settings.pollMs;
+      candidate.cooldownUntil = clock.monotonic() + settings.pollMs;
     }
     return claimed.rows;
   }
 
   /** Milliseconds until a target that is not held has a due row, or a search may find one. */
   async nextDue(keys: readonly string[]): Promise<number> {
-    const { pauses, now, thorough } = this.#options;
+    const { pauses, now, exhaustive } = this.#options;
     const finders = keys.map((key) => this.#finderOf(key));
     await TargetFinder.readRecent(this.#context, finders.filter(({ isFresh }) => !isFresh));
     let nearest = Infinity;
     for (const finder of finders) {
       finder.isFresh = false;
       this.#trim(finder);
-      if (thorough && (await this.#nextQuotas(finder, 1)).quotas.size > 0) return 0;
+      if (exhaustive && (await this.#nextQuotas(finder, 1)).quotas.size > 0) return 0;
       const time = this.#core.clock.monotonic();
       nearest = Math.min(nearest, this.#nextTurnMs(finder), Math.max(1, finder.searchAt - time));
       for (const { receiverKey, target, waitMs } of finder.upcoming) {
@@ -240,14 +241,14 @@ export class TargetClaims {
   #waitMs({ receiver: { key }, set }: TargetFinder, target: string): number {
     const { admission, limiter, pauses, now } = this.#options;
     const candidate = set.candidates.get(target);
-    const mayRest = candidate !== undefined && candidate.restsUntil > -Infinity && candidate.hints.length === 0;
-    const restMs = mayRest ? candidate.restsUntil - this.#core.clock.monotonic() : 0;
+    const mayCoolDown = candidate !== undefined && candidate.cooldownUntil > -Infinity && candidate.hints.length === 0;
+    const cooldownMs = mayCoolDown ? candidate.cooldownUntil - this.#core.clock.monotonic() : 0;
     const state = admission.stateOf(key);
-    const heldMs = Math.max(pauses.remainingMs(key, now(), target), restMs) || limiter?.targetWaitMs(key, target) ||
+    const heldMs = Math.max(pauses.remainingMs(key, now(), target), cooldownMs) || limiter?.targetWaitMs(key, target) ||
       state.targetBreaker?.remainingMs(target);
     if (heldMs) return heldMs;
     if (hasSlotFor(admission, state, target)) return 0;
-    admission.onTargetRefused(state, target);
+    admission.onTargetSkipped(state, target);
     return Infinity;
   }
 

@@ -17,13 +17,13 @@ export const RECENT_ROWS = 100;
 export const SWEEP_WINDOW = 1_000;
 /** How far a partial read looks back beyond the previous read, because rows may commit late. */
 const LOOKBACK_MS = 1_000;
-/** A slower query is followed by a pause of `PAUSE_RATIO` times its duration, up to a poll. */
+/** A slower query is followed by a pause of `COOLDOWN_RATIO` times its duration, up to a poll. */
 const SLOW_MS = 2;
-const PAUSE_RATIO = 10;
+const COOLDOWN_RATIO = 10;
 /** Putting off a full read costs an extra pass of the claim loop, so it must be slower than that. */
 const SLOW_READ_MS = 5;
 /** The search for rows without a target may read a whole backlog, so it gets 1% of the time, and claims wait little for it. */
-const UNTARGETED_PAUSE_RATIO = 100;
+const UNTARGETED_COOLDOWN_RATIO = 100;
 const UNTARGETED_WAIT_MS = 20;
 
 /** What the finders of one pipeline share. */
@@ -31,7 +31,7 @@ export interface FinderContext {
   readonly core: Core;
   readonly within: StorageTransaction | undefined;
   /** Whether searches run to their end without pauses. */
-  readonly thorough: boolean;
+  readonly exhaustive: boolean;
   now(): Instant | undefined;
 }
 
@@ -80,7 +80,7 @@ export class TargetFinder {
 
   /** Reads the recent rows of several receivers in one query. */
   static async readRecent(
-    { core, now, within, thorough }: FinderContext,
+    { core, now, within, exhaustive }: FinderContext,
     finders: readonly TargetFinder[],
   ): Promise<void> {
     if (finders.length === 0) return;
@@ -89,7 +89,7 @@ export class TargetFinder {
     const receivers = finders.map((finder) => ({
       ...finder.receiver,
       lookbackMs: began < finder.#nextFullReadAt ? Math.ceil(began - finder.readAt) + LOOKBACK_MS : undefined,
-      lookaheadMs: thorough ? undefined : lookaheadMsOf(core),
+      lookaheadMs: exhaustive ? undefined : lookaheadMsOf(core),
     }));
     const rows = await core.storage.targets.recent(receivers, RECENT_ROWS, now(), within);
     const byReceiver = Map.groupBy(rows, ({ receiverKey }) => receiverKey);
@@ -116,7 +116,7 @@ export class TargetFinder {
     if (newestId !== this.#newestId || !this.hasBacklog) this.requestSweep();
     this.#newestId = newestId;
     if (this.#wasPartial) return;
-    this.#nextFullReadAt = this.#pauseEnd(began, SLOW_READ_MS);
+    this.#nextFullReadAt = this.#cooldownEnd(began, SLOW_READ_MS);
     if (this.hasBacklog) return;
     this.set.retainSince(revision);
     this.#sweepCursor = null;
@@ -147,9 +147,9 @@ export class TargetFinder {
 
   /** Takes one step of the sweep. */
   async step(isHeld: (target: string) => boolean): Promise<void> {
-    const { core: { storage, settings }, now, within, thorough } = this.#context;
+    const { core: { storage, settings }, now, within, exhaustive } = this.#context;
     if (this.#sweepCursor === null) {
-      this.#nextSweepAt = thorough ? Infinity : this.#monotonic + settings.pollMs;
+      this.#nextSweepAt = exhaustive ? Infinity : this.#monotonic + settings.pollMs;
       if (this.#monotonic >= this.#nextUntargetedAt) await this.#findUntargeted();
     }
     const began = this.#monotonic;
@@ -163,7 +163,7 @@ export class TargetFinder {
     const found = targets.filter(({ target }) => !this.set.candidates.has(target) && !isHeld(target));
     this.#sweepCursor = next;
     // A step that finds this much work pays for itself.
-    this.#nextStepAt = found.length >= SWEEP_WINDOW / PAUSE_RATIO ? -Infinity : this.#pauseEnd(began);
+    this.#nextStepAt = found.length >= SWEEP_WINDOW / COOLDOWN_RATIO ? -Infinity : this.#cooldownEnd(began);
     for (const { target, availableAt, hasMore } of targets.toSorted((a, b) => Number(a.availableAt - b.availableAt))) {
       this.set.add(target, { availableAt, isFirst: true, isOnly: !hasMore, isSwept: true });
     }
@@ -171,15 +171,15 @@ export class TargetFinder {
 
   /** Rows fired before the receiver had targets are not in the index that the sweep reads. */
   async #findUntargeted(): Promise<void> {
-    const { core: { storage, settings, background }, now, within, thorough } = this.#context;
+    const { core: { storage, settings, background }, now, within, exhaustive } = this.#context;
     const began = this.#monotonic;
     this.#nextUntargetedAt = Infinity;
     const finding = storage.targets.firstUntargeted(this.receiver.key, now(), within).then((availableAt) => {
       if (availableAt !== null) this.set.add("", { availableAt, isFirst: true, isSwept: true });
     }).finally(() => {
-      this.#nextUntargetedAt = began + Math.max(settings.pollMs, UNTARGETED_PAUSE_RATIO * (this.#monotonic - began));
+      this.#nextUntargetedAt = began + Math.max(settings.pollMs, UNTARGETED_COOLDOWN_RATIO * (this.#monotonic - began));
     });
-    if (thorough) return await finding;
+    if (exhaustive) return await finding;
     const logged = finding.catch((error) => {
       this.#nextUntargetedAt = this.#monotonic + settings.pollMs;
       log.warn("could not look for deliveries without a target ({error}); trying again", { error: errorType(error) });
@@ -188,10 +188,12 @@ export class TargetFinder {
     await completesWithin(logged, UNTARGETED_WAIT_MS);
   }
 
-  #pauseEnd(began: number, slowMs: number = SLOW_MS): number {
-    const { core: { settings }, thorough } = this.#context;
+  #cooldownEnd(began: number, slowMs: number = SLOW_MS): number {
+    const { core: { settings }, exhaustive } = this.#context;
     const tookMs = this.#monotonic - began;
-    return thorough || tookMs < slowMs ? -Infinity : this.#monotonic + Math.min(PAUSE_RATIO * tookMs, settings.pollMs);
+    return exhaustive || tookMs < slowMs
+      ? -Infinity
+      : this.#monotonic + Math.min(COOLDOWN_RATIO * tookMs, settings.pollMs);
   }
 
   get #monotonic(): number {

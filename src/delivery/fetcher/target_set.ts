@@ -34,7 +34,7 @@ export class Candidate {
   /** Claims in a row that scanned its keys without finding a head. */
   emptyScans = 0;
   /** Monotonic time until which such scans are put off. */
-  restsUntil = -Infinity;
+  cooldownUntil = -Infinity;
   hasOneRow = true;
   /** How it came to wait for its next turn. */
   origin: "sweep" | "hint" | "claim" = "hint";

@@ -119,7 +119,7 @@ export class Limiter {
   async targetQuotas(
     key: string,
     candidates: readonly string[],
-    deal: (capOf?: (target: string) => number) => Map<string, number>,
+    allocate: (capOf?: (target: string) => number) => Map<string, number>,
   ): Promise<TargetQuotas> {
     const receiver = this.#receiver(key);
     const limits = this.#targetLimitsOf(receiver);
@@ -127,7 +127,7 @@ export class Limiter {
     const slots = this.#reserveOf(receiver, "globalConcurrency");
     const left = new Map<string, number>();
     while (true) {
-      const quotas = deal((target) => Math.min(this.#localRoom(receiver, target), left.get(target) ?? Infinity));
+      const quotas = allocate((target) => Math.min(this.#localRoom(receiver, target), left.get(target) ?? Infinity));
       const isUnread = (target: string): boolean => !left.has(target);
       if (limits === undefined || !isGlobal(limits) || ![...quotas.keys()].some(isUnread)) return { quotas, lapsed };
       // If the first targets leave room unused, the others may be full too, and are read together.

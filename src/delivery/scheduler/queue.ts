@@ -1,7 +1,7 @@
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { WaitingRows } from "../admission/admission.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
-import type { BatchGroup, Target } from "../admission/target_shares.ts";
+import type { BatchGroup, TargetState } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
 /** The progress of one claim's attempts through the queues. */
@@ -35,11 +35,11 @@ export class QueueEntry {
 /** The claimed attempts of one receiver, or of one of its targets, that have not started. */
 export class AttemptQueue implements WaitingRows {
   readonly state: ReceiverState;
-  readonly target: Target | undefined;
+  readonly target: TargetState | undefined;
   /** Oldest first. */
   entries: QueueEntry[] = [];
 
-  constructor(state: ReceiverState, target: Target | undefined) {
+  constructor(state: ReceiverState, target: TargetState | undefined) {
     this.state = state;
     this.target = target;
   }

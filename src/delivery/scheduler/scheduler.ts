@@ -5,7 +5,7 @@ import { byClaimOrder } from "../../storage/shared/claimed.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Admission } from "../admission/admission.ts";
-import { mayHandOver, nextToStart, refusalOf } from "../admission/policy.ts";
+import { mayHandOver, nextToStart, releaseReasonOf } from "../admission/policy.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { AttemptSet } from "../attempt/attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
@@ -47,7 +47,7 @@ export interface WaitLimits {
   /** Nothing starts before this resolves, unless earlier attempts are still queued. */
   readonly startsAfter?: Promise<void> | undefined;
   /** Called with each row that is released after that time. */
-  readonly onExpired?: (row: ClaimedDelivery) => void;
+  readonly onSlotWaitTimeout?: (row: ClaimedDelivery) => void;
 }
 
 /** Queues claimed attempts, and starts them in the order that the policy chooses. */
@@ -100,7 +100,7 @@ export class Scheduler {
    * @returns how many got a slot within the limits
    */
   async schedule(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
-    this.#admission.recoveryLimit = Infinity;
+    this.#admission.claimLimitAfterLapse = Infinity;
     if (!attempts.some(({ delivery, receiver }) => delivery.lapses > 0 && receiver)) {
       return await this.#enqueue(attempts, limits);
     }
@@ -114,7 +114,7 @@ export class Scheduler {
         byClaimOrder(delivery, suspect.delivery) < 0
       );
     const kept = ahead.length > 0 ? ahead.slice(0, concurrency) : [suspect!];
-    this.#admission.recoveryLimit = suspect ? 1 : concurrency;
+    this.#admission.claimLimitAfterLapse = suspect ? 1 : concurrency;
     // The relay may move on during the release, and its shutdown must wait for these too. It always awaits a suspect.
     if (ahead.length > 0) kept.forEach((attempt) => this.#unfinished.add(attempt));
     await this.#releaseAll(attempts.filter((attempt) => !kept.includes(attempt)));
@@ -124,18 +124,18 @@ export class Scheduler {
     const { rate, perTarget } = suspect!.receiver?.policy.limits ?? {};
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
     const renewalMs = Math.min(Math.max(periodMs / 2, RATE_RENEWAL_MS.min), RATE_RENEWAL_MS.max);
-    this.#admission.hasSuspect = true;
+    this.#admission.hasCrashSuspect = true;
     // The suspect keeps its place in a rate limit, as it keeps a global slot, or others would use it during the wait.
     const drained = this.idle(signal);
     while (!await completesWithin(drained, renewalMs)) this.#dependencies.limiter?.onStarted(suspect!.delivery);
     const started = await this.#enqueue(kept, { signal });
     await this.idle(signal);
-    this.#admission.hasSuspect = false;
+    this.#admission.hasCrashSuspect = false;
     return started;
   }
 
   async #enqueue(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
-    const { signal, slotWaitTimeoutMs, onExpired } = limits;
+    const { signal, slotWaitTimeoutMs, onSlotWaitTimeout } = limits;
     if (attempts.length === 0 || signal?.aborted) {
       await this.#releaseAll(attempts);
       return 0;
@@ -160,7 +160,7 @@ export class Scheduler {
     else void this.#dispatch(limits.startsAfter);
     const timer = slotWaitTimeoutMs === undefined || submission.remaining === 0
       ? undefined
-      : this.#expireAfter(submission, slotWaitTimeoutMs, onExpired);
+      : this.#expireAfter(submission, slotWaitTimeoutMs, onSlotWaitTimeout);
     await submission.done.promise;
     clearTimeout(timer);
     signal?.removeEventListener("abort", withdraw);
@@ -168,11 +168,15 @@ export class Scheduler {
   }
 
   /** Withdraws the submission after `ms`, and lowers each late receiver's prefetch to what it finished in that time. */
-  #expireAfter(submission: Submission, ms: number, onExpired: WaitLimits["onExpired"]): ReturnType<typeof setTimeout> {
+  #expireAfter(
+    submission: Submission,
+    ms: number,
+    onSlotWaitTimeout: WaitLimits["onSlotWaitTimeout"],
+  ): ReturnType<typeof setTimeout> {
     const endedBefore = new Map(this.#queued.map(({ state }) => [state, state.ended]));
     return setTimeout(() => {
-      for (const { state, target } of this.#withdraw(submission, onExpired)) {
-        this.#admission.onExpired(state, target, state.ended - endedBefore.get(state)!);
+      for (const { state, target } of this.#withdraw(submission, onSlotWaitTimeout)) {
+        this.#admission.onSlotWaitTimeout(state, target, state.ended - endedBefore.get(state)!);
       }
     }, ms);
   }
@@ -218,7 +222,7 @@ export class Scheduler {
     if (entries.length === 0) this.notify();
     else this.#queued.splice(this.#queued.findLastIndex((other) => other.sequence < queue.sequence) + 1, 0, queue);
 
-    if (refusalOf(this.#admission, state, attempt.delivery.target)) return void this.#runner.release(attempt, 0);
+    if (releaseReasonOf(this.#admission, state, attempt.delivery.target)) return void this.#runner.release(attempt, 0);
     if (state.receiver?.policy.ordered && this.#dependencies.orderingKeys.isBlocked(attempt.delivery)) {
       return void this.#runner.release(attempt, this.#core.settings.pollMs);
     }
@@ -234,7 +238,7 @@ export class Scheduler {
   }
 
   /** Releases a submission's queued attempts, and returns their queues. */
-  #withdraw(submission: Submission, onWithdrawn?: WaitLimits["onExpired"]): AttemptQueue[] {
+  #withdraw(submission: Submission, onWithdrawn?: WaitLimits["onSlotWaitTimeout"]): AttemptQueue[] {
     const isWithdrawn = (entry: QueueEntry): boolean => entry.submission === submission;
     const affected = this.#queued.filter((queue) => queue.entries.some(isWithdrawn));
     const entries = affected.flatMap((queue) => queue.entries.filter(isWithdrawn));

@@ -98,7 +98,7 @@ export function attemptOf(
 export function contextOf(core: Core, attempt: Attempt): DurableContext {
   const options = {
     within: undefined,
-    openings: new WriteOutage(),
+    openingOutage: new WriteOutage(),
     timeouts: new AttemptTimeouts(),
     longTransactions: new Set<string>(),
   };

@@ -20,7 +20,12 @@ export const pauseMutants: readonly Mutant[] = [
     ["claims by id omit paused receivers", "unpaused = pauses.unpaused(keys, now())", "unpaused = keys", ENTRY_POINTS],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", SQLITE, [
-    ["a paused row does not start", "refusalOf(this.#admission, state, attempt.delivery.target)", "false", CLAIMED],
+    [
+      "a paused row does not start",
+      "releaseReasonOf(this.#admission, state, attempt.delivery.target)",
+      "false",
+      CLAIMED,
+    ],
     ["old pauses are reread before a start", "this.#dependencies.pauses.refreshForStart()", "undefined", CLAIMED],
   ]),
   ...mutantsOf("src/delivery/pauses/pause_cache.ts", "tests/core/delivery/pauses.test.ts", [

@@ -31,10 +31,10 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],
-    ["many new targets leave a slot free", "return crowd !== undefined &&", "return false &&", "twenty hung ones"],
+    ["many new targets leave a slot free", "return cohort !== undefined &&", "return false &&", "twenty hung ones"],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", UNIT_TEST, [
-    ["slow targets yield to a fast one", "Math.ceil(part / 2)", "part - reserve", "twenty slow targets"],
+    ["slow targets yield to a fast one", "Math.ceil(capacity / 2)", "capacity - reserve", "twenty slow targets"],
     ["a slow target is tried alone", "this.#trial = slot;", "void 0;", "finds the slow target"],
     ["a fast target leaves slow batches", "this.#leaveSharedSlots(target);", "void 0;", "finds the slow target"],
   ]),
@@ -61,7 +61,12 @@ export const progressMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("src/delivery/admission/circuit_breaker.ts", TEST, [
-    ["only the receiver that deferred is probed", "causes.size === 0 ||", "true ||", "slow delivery after a deferral"],
+    [
+      "only the receiver that deferred is probed",
+      "requestedBy.size === 0 ||",
+      "true ||",
+      "slow delivery after a deferral",
+    ],
     [
       "nothing waits for an outdated probe",
       "    suspension.probe = undefined;\n    if (rec",

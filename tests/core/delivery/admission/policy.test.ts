@@ -5,7 +5,7 @@ import { Admission, type AdmissionOptions } from "../../../../src/delivery/admis
 import { CircuitBreaker } from "../../../../src/delivery/admission/circuit_breaker.ts";
 import { hasSlotFor, holdOf, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
 import { Rotation } from "../../../../src/delivery/admission/receiver_state.ts";
-import { MAX_TARGETS, type Target } from "../../../../src/delivery/admission/target_shares.ts";
+import { MAX_TARGETS, type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
 
 const Happened = event<object>("admission.happened");
 const fansOut = { targets: () => [] };
@@ -25,7 +25,7 @@ function given(declared: Record<string, ReceiverOptions>, options: Partial<Admis
       concurrency: 10,
       reservedSlots: 3,
       serial: false,
-      isStrict: false,
+      claimsInDueOrder: false,
       isFair: true,
       receivers: [...receivers.keys()],
       breaker,
@@ -88,7 +88,7 @@ it("names the rule that holds a delivery", () => {
 
 it("keeps an equal share for a backlogged receiver until a claim finds no rows", () => {
   const { admission, start, plan } = given({ a: {}, b: {} });
-  admission.onExpired(admission.stateOf("b"), undefined, 0);
+  admission.onSlotWaitTimeout(admission.stateOf("b"), undefined, 0);
   start("b", "", 1);
   assert.equal(start("a").length, 5);
   assert.deepEqual(plan(), ["4 oldest of b", "100 oldest of a"]);
@@ -98,7 +98,7 @@ it("keeps an equal share for a backlogged receiver until a claim finds no rows",
 
 it("gives turns to more backlogged receivers than slots", () => {
   const { admission, start } = given({ a: {}, b: {}, c: {}, d: {} }, { concurrency: 2, reservedSlots: 1 });
-  for (const key of "abcd") admission.onExpired(admission.stateOf(key), undefined, 0);
+  for (const key of "abcd") admission.onSlotWaitTimeout(admission.stateOf(key), undefined, 0);
   const turns = names(8).map(() => {
     const key = planClaims(admission, 100)[0]!.receivers[0]!;
     start(key, "", 1)[0]!();
@@ -161,7 +161,7 @@ it("keeps twenty slow targets out of the reserve, and to half while a fast one w
   assert.equal(hasSlotFor(admission, admission.stateOf("hook"), "n19"), false);
   clock.now += 999;
   assert.equal(hasSlotFor(admission, admission.stateOf("hook"), "fast"), false);
-  admission.onTargetRefused(admission.stateOf("hook"), "fast");
+  admission.onTargetSkipped(admission.stateOf("hook"), "fast");
   clock.now += 1;
   for (const end of slow) end();
   assert.equal(startSlow().length, 5);
@@ -191,7 +191,7 @@ it("starts a healthy target after another receiver has taken its reserve", () =>
 it("keeps a receiver to its share when one new target after another hangs", () => {
   const hungSlots = (options: ReceiverOptions): number => {
     const { admission, start, clock } = given({ hook: options, mail: {}, idle: {} });
-    admission.onExpired(admission.stateOf("mail"), undefined, 0);
+    admission.onSlotWaitTimeout(admission.stateOf("mail"), undefined, 0);
     start("mail", "", 1);
     for (const target of names(20)) {
       start("hook", target, 1);
@@ -205,7 +205,7 @@ it("keeps a receiver to its share when one new target after another hangs", () =
 it("lends only one slot to a receiver whose share has shrunk", () => {
   const { admission, start, clock } = given({ hook: fansOut, mail: {} });
   start("hook", "hung", 5);
-  admission.onExpired(admission.stateOf("mail"), undefined, 0);
+  admission.onSlotWaitTimeout(admission.stateOf("mail"), undefined, 0);
   start("mail", "", 1);
   const started = names(3).map((target) => {
     clock.now += 1000;
@@ -259,7 +259,7 @@ it("finds the slow target of a batch by running one target alone at a time", () 
   const [slow, healthy] = [shares.get("slow"), shares.get("healthy")];
   const groups = () =>
     [slow, healthy].map((one) => shares.batchGroupOf(one) === one ? "alone" : shares.batchGroupOf(one));
-  const startBatch = (first: Target, ...others: Target[]) => {
+  const startBatch = (first: TargetState, ...others: TargetState[]) => {
     const group = shares.batchGroupOf(first);
     state.pool.acquire(state);
     const slot = shares.acquire(first, undefined, group);
