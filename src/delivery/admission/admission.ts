@@ -6,7 +6,7 @@ import type { TargetState } from "./target_shares.ts";
 
 /** How long a relay's claimed rows wait for a slot before they are released to other relays. */
 export const SLOT_WAIT_TIMEOUT_MS = 250;
-/** The largest `batchSize`. A prefetch beyond it limits nothing. */
+/** The largest allowed `batchSize`. Once a receiver's prefetch reaches this, it is treated as unlimited. */
 const MAX_CLAIM = 1_000;
 
 /** Options of {@linkcode Admission}. */
@@ -15,7 +15,7 @@ export interface AdmissionOptions {
   readonly concurrency: number;
   /** Whether all deliveries, including publishers', run strictly one after another. */
   readonly serial: boolean;
-  /** Whether rows are claimed in due order across targets. */
+  /** Whether a receiver's oldest rows are claimed first, whatever their target. Otherwise targets take turns. */
   readonly claimsInDueOrder: boolean;
   /** Whether receivers and targets get equal shares of contended slots. Default false: the oldest delivery is next. */
   readonly isFair?: boolean;
@@ -34,7 +34,7 @@ export interface AdmissionInputs extends ReceiverInputs {
   readonly receivers: ReadonlyMap<string, Receiver>;
   isPaused(receiverKey: string, target?: string): boolean;
   hasPausedTarget(receiverKey: string): boolean;
-  /** How many more rows the receiver's open batches take. */
+  /** How many more rows fit into the receiver's open batches. Such rows need no slot of their own. */
   batchRoom(receiverKey: string): number;
 }
 
@@ -48,20 +48,30 @@ export interface WaitingRows {
 }
 
 /**
- * What the [policy](./policy.ts) knows: slots, suspensions, and what recent claims and starts have shown.
+ * The in-memory state from which the [scheduling policy](./policy.ts) decides what to claim and start: the slots in
+ * use, the suspensions, and what recent claims have found. Each delivery pipeline has one, and updates it through the
+ * `on...` methods.
  *
- * Receivers share `concurrency` slots. A publisher only waits for broker confirms, so it has a pool of its own.
+ * A slot is the right to run one handler. Receivers share `concurrency` slots. A publisher, which is a receiver that
+ * sends to a broker, only waits for confirmations, so it has a pool of slots of its own.
  */
 export class Admission {
   readonly options: AdmissionOptions;
   readonly inputs: AdmissionInputs;
   readonly slots: SlotPool;
+  /** The receivers for which this pipeline plans claims. */
   readonly served: readonly ReceiverState[];
-  /** Attempts that will suspend a circuit once recorded. Nothing on that circuit starts meanwhile. */
+  /**
+   * Maps each failed attempt that is still being recorded to the breaker and circuit that it will then suspend. Nothing
+   * on that circuit starts in the meantime.
+   */
   readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
-  /** Whether a crash suspect is running alone, or waiting to. */
+  /** Whether a delivery that may have crashed a process is running alone, or waiting to. */
   hasCrashSuspect = false;
-  /** Caps the next claim after lapsed rows. They come in runs, and surplus rows would only be released again. */
+  /**
+   * The most rows for the next claim, if the last one returned rows whose lease had lapsed. More such rows usually
+   * follow, and the scheduler keeps only a few at a time, so a larger claim would only be released again.
+   */
   claimLimitAfterLapse = Infinity;
   /** Whether a target has been left out of a claim for lack of a slot. If so, a freed slot calls for a claim. */
   isTargetWaiting = false;
@@ -76,6 +86,7 @@ export class Admission {
     this.served = receivers.map((key) => this.stateOf(key));
   }
 
+  /** Returns the receiver's state, which is created on first use. */
   stateOf(key: string): ReceiverState {
     let state = this.#states.get(key);
     if (state !== undefined) return state;
@@ -87,7 +98,11 @@ export class Admission {
     return state;
   }
 
-  /** How many rows the receiver's pause, suspensions and the caller's deadline allow: 0, 1 (a probe) or Infinity. */
+  /**
+   * How many of the receiver's rows may be claimed, ignoring slots and limits. It is 0 if the receiver is paused,
+   * suspended or too slow for the caller's deadline, 1 if a suspension calls for a trial delivery (a probe), and
+   * otherwise Infinity.
+   */
   allowanceOf({ key, circuit, hasTargets, targetBreaker }: ReceiverState): number {
     const { breaker, fitsDeadline } = this.options;
     if (this.inputs.isPaused(key) || fitsDeadline?.(key) === false) return 0;
@@ -107,7 +122,10 @@ export class Admission {
     );
   }
 
-  /** Ends the receiver's and target's turn. Returns the attempt's probes, if it is the first after a suspension. */
+  /**
+   * Called when a delivery starts. Moves its receiver and its target, called `name`, to the back of the round-robin. If
+   * it is the first delivery after a suspension, returns a probe for each circuit that it tests.
+   */
   onStarted(state: ReceiverState, name: string, target: TargetState | undefined): readonly Probe[] | undefined {
     state.turn.lastStart = this.inputs.rotation.next();
     if (target) target.lastStart = state.turn.lastStart;
@@ -118,7 +136,10 @@ export class Admission {
     return (shared || own) && [shared, own].filter((probe) => probe !== undefined);
   }
 
-  /** Called when rows are released because they waited too long. `ended` attempts of their receiver ended meanwhile. */
+  /**
+   * Called when claimed rows are released because no slot became free in time. Makes the next claims smaller. `ended`
+   * is how many attempts the receiver finished during the wait, and so how many rows are worth claiming ahead.
+   */
   onSlotWaitTimeout(state: ReceiverState, target: TargetState | undefined, ended: number): void {
     if (target && this.options.isFair) state.targets!.onSlotWaitTimeout(target);
     else state.prefetch = ended;
@@ -126,7 +147,10 @@ export class Admission {
     this.#markBacklogged(state);
   }
 
-  /** Raises the prefetch of the receivers that were asked for rows, and stops keeping slots for those that had none. */
+  /**
+   * Called after a claim for the receivers in `asked`. Lets their prefetch grow again by a quarter. A receiver that had
+   * no rows, or may not be claimed, stops counting as backlogged, so no share of the slots is kept for it.
+   */
   onClaimed(asked: ReadonlySet<string>, rows: readonly { readonly receiverKey: string }[]): void {
     const withRows = new Set<string>();
     for (const { receiverKey } of rows) withRows.add(receiverKey);

@@ -4,20 +4,27 @@ import { MAX_TARGETS } from "./target_shares.ts";
 
 const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;
-/** An ambiguous failure lengthens the wait slowly, so that a run of bad events does not hold up the next good one. */
+/**
+ * Each outage doubles the wait. An ambiguous failure, such as a timeout, may instead be due to one bad event. It takes
+ * eight of those to double the wait, so that a series of bad events does not hold up the next good one for long.
+ */
 const AMBIGUOUS_WEIGHT = 1 / 8;
-/** How long a probe holds back other receivers or targets, which may be faster. */
+/** After this long, another receiver or target may start a second probe, in case the first one is merely slow. */
 const EXCLUSIVE_PROBE_MS = 1_000;
-/** How long a circuit that others are using again waits for a probe. Until then, each claim costs an extra query. */
+/**
+ * An expired suspension is dropped if its circuit is in use again and no probe has come for this long. Until then, the
+ * receiver that requested it costs each claim an extra query.
+ */
 const MAX_PROBE_WAIT_MS = 60_000;
 
 interface Suspension {
   /** Monotonic time at which it ends. */
   until: number;
+  /** The probe that is running, if any. */
   probe: Probe | undefined;
   /** Monotonic time at which another probe may start beside it. */
   probeUntil: number;
-  /** The receivers that asked for it. Only they can show that it is over, so the others resume without a probe. */
+  /** The receivers whose failures caused it. Only they can show that it is over, so others resume without a probe. */
   readonly requestedBy: Set<string>;
   /** How many times the wait has doubled. */
   doublings: number;
@@ -49,7 +56,14 @@ export function circuitOf({ key, policy }: Receiver): string {
 }
 
 /**
- * Suspends deliveries to a throttled or unavailable destination, then lets one through at a time until one succeeds.
+ * Suspends deliveries to a throttled or unavailable destination. A circuit is a group of deliveries that are suspended
+ * together: those of a lane, a publisher or a target. It is in one of three states:
+ *
+ * - Closed: it has no `Suspension`, and deliveries start freely.
+ * - Open: after `suspend` (a receiver asked for a delay) or `trip` (an outage), nothing starts for a time.
+ * - Half-open: that time is over, and one trial delivery, the probe, may start. If it gets through, the circuit closes.
+ *   Otherwise it opens again.
+ *
  * The state is per process: each relay discovers the problem with one call of its own.
  */
 export class CircuitBreaker {
@@ -157,6 +171,9 @@ export class CircuitBreaker {
     return ends.length === 0 ? null : Math.min(...ends) - now;
   }
 
+  /**
+   * The circuit's suspension, if it applies to the receiver. An expired one applies only to those that requested it.
+   */
   #affecting(circuit: string, receiverKey: string | undefined): Suspension | undefined {
     const suspension = this.#suspensions.get(circuit);
     if (suspension === undefined || receiverKey === undefined) return suspension;
@@ -164,6 +181,7 @@ export class CircuitBreaker {
     return requestedBy.size === 0 || requestedBy.has(receiverKey) || until > this.#now() ? suspension : undefined;
   }
 
+  /** Creates or updates the circuit's suspension after a failure. The caller sets its end. */
   #open(circuit: string, receiverKey: string | undefined): Suspension {
     const suspension = this.#suspensions.get(circuit) ??
       {

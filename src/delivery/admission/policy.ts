@@ -1,9 +1,10 @@
 /**
- * The scheduling policy: which rows are claimed, and which claimed row starts next. These functions only read what
- * `Admission` knows, and do no I/O.
+ * The scheduling policy: which rows are claimed (`planClaims`), and which claimed row starts next (`nextToStart`).
+ * These functions only read the state in `Admission`, and do no I/O. The fetcher and the scheduler act on the results.
  *
- * Receivers and targets are claimed round-robin: the one that least recently started a delivery is next, so a row that
- * is released uses no turn. A contended slot goes to the one with the fewest running deliveries.
+ * Receivers and their fan-out targets are claimed round-robin: the one that least recently started a delivery is next,
+ * so a row that is claimed and then released costs no turn. When several compete for a slot, which is the right to run
+ * one handler, the one with the fewest running deliveries gets it.
  */
 import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
 import { type Admission, SLOT_WAIT_TIMEOUT_MS, type WaitingRows } from "./admission.ts";
@@ -11,20 +12,23 @@ import type { Probe } from "./circuit_breaker.ts";
 import type { ReceiverState } from "./receiver_state.ts";
 import type { TargetState } from "./target_shares.ts";
 
-/** How many backlogged receivers get a query of their own in one plan. */
+/** How many backlogged receivers, which have more due rows than slots, get a query of their own in one plan. */
 const MAX_BACKLOGGED = 8;
-/** With more busy keys than this, ordinary claims are as efficient. */
+/** With more busy ordering keys than this, ordinary claims are as efficient as hand-overs. */
 const MAX_HAND_OVERS = 100;
 
 /** One query of a plan. */
 export interface PlannedClaim {
-  /** Takes the oldest due rows, the heads of ordering keys, or rows of the targets whose turn it is. */
+  /** Takes the oldest due rows, the first owed row of each ordering key, or rows of the targets whose turn it is. */
   readonly kind: "oldest" | "ordered" | "targets";
-  /** In the order of their turns. A receiver with limits or targets is alone. */
+  /** Receiver keys, in round-robin order. A receiver with limits, or one claimed by target, has a query to itself. */
   readonly receivers: readonly string[];
   /** The most rows. The fetcher may take fewer, to leave a share for later claims or to keep a stored limit. */
   readonly limit: number;
-  /** Claims with the same budget count each other's rows against their limits. */
+  /**
+   * Claims with the same value here count each other's rows against their `limit`. It is a circuit that allows one
+   * probe in all, or a slot pool that several limited receivers share. Undefined if the claim shares nothing.
+   */
   readonly budget: unknown;
 }
 
@@ -66,7 +70,11 @@ interface Group {
 // Claiming
 
 /**
- * Lists the claims that together take the next `size` rows, in the order of their turns.
+ * Lists the queries that together claim the next `size` rows, in round-robin order.
+ *
+ * For example, take the plain receivers `mail` and `stock`, the ordered receiver `ledger`, and `hooks`, which has
+ * targets. The plan has three queries: "oldest" for `mail` and `stock`, "ordered" for `ledger`, and "targets" for
+ * `hooks`. If `mail` is paused or has no room for more rows, it is left out.
  *
  * @param claimsAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still queued
  */
@@ -87,6 +95,7 @@ export function planClaims(admission: Admission, size: number, claimsAhead: bool
       : claimableRows(admission, state, claimsAhead);
     if (room === 0) continue;
     if (allowance === 1) {
+      // A suspension has expired, so only one trial delivery may be claimed.
       const sharesProbe = admission.options.breaker?.allowance(circuit!, state.key) === 1;
       add(state, state, 1, sharesProbe ? circuit : undefined);
     } else if (room < size && pool.backlogged.has(state)) {
@@ -120,13 +129,16 @@ export function kindOf(admission: Admission, state: ReceiverState): PlannedClaim
 
 /** Whether a pause, limit or suspension may hold some of the receiver's targets. */
 export function mayHoldTargets({ inputs }: Admission, state: ReceiverState): boolean {
-  // A receiver that has lost its targets may still owe rows to a paused one.
+  // A receiver that no longer declares targets may still have old rows for a paused target.
   if (inputs.hasPausedTarget(state.key)) return true;
   if (!state.hasTargets) return false;
   return state.receiver!.policy.limits?.perTarget !== undefined || (state.targetBreaker?.suspended().length ?? 0) > 0;
 }
 
-/** Receivers with the same groupKey share a query. In a fair lane, only those that had no rows last time do. */
+/**
+ * Receivers with the same group key share a query. In a fair lane, where receivers take turns instead of going oldest
+ * first, each receiver whose last claim found rows gets a query of its own.
+ */
 function groupKeyOf(admission: Admission, state: ReceiverState): unknown {
   const kind = kindOf(admission, state);
   if (kind === "targets" || state.receiver!.policy.limits) return state;
@@ -139,12 +151,13 @@ export function isSaturated(admission: Admission): boolean {
   return admission.served.length > 0 && !contendersOf(admission).some((state) => claimableRows(admission, state) > 0);
 }
 
-/** The served receivers, or only those with slots of their own while nothing may be claimed for the shared ones. */
+/** The receivers to consider for the next claim. While the shared slots are blocked, only publishers remain. */
 function contendersOf(admission: Admission, claimsAhead: boolean = false): readonly ReceiverState[] {
   const { served, slots, options: { isFair } } = admission;
   if (slots.free > 0) return served;
-  // Without shares, claiming for only some receivers would let their rows overtake older ones. With shares, the others
-  // may queue, unless no slot has been freed since a receiver's rows waited in vain.
+  // Every shared slot is taken. Without `isFair`, one receiver that has no room blocks them all, or the others' rows
+  // would overtake its older ones. With `isFair`, the others may still queue rows, unless no slot has been freed since
+  // a receiver's rows timed out in the queue: new rows would then only time out too.
   const isBlocked = served.some((state) =>
     state.pool === slots && claimableRows(admission, state, claimsAhead) === 0 &&
     (!isFair || (slots.backlogged.has(state) && state.freedCountAtTimeout === slots.freedCount))
@@ -157,7 +170,7 @@ function claimableRows(admission: Admission, state: ReceiverState, claimsAhead: 
   const { key, pool, targets, rowsPerSlot } = state;
   const batchRoom = admission.inputs.batchRoom(key);
   if (targets && admission.options.isFair) {
-    // `planTargets` sizes its claim.
+    // Only whether to claim is decided here. `planTargets` decides how many rows.
     const hasRoom = pool.free > 0 || targets.hasRoom || batchRoom > 0 || mayQueue(admission, state);
     return hasRoom || !pool.backlogged.has(state) ? Infinity : 0;
   }
@@ -166,13 +179,19 @@ function claimableRows(admission: Admission, state: ReceiverState, claimsAhead: 
   return Math.max(slots, mayQueue(admission, state) ? 1 : 0) * rowsPerSlot + batchRoom;
 }
 
-/** Slots that pass straight to queued rows are never seen free, so a receiver without one has to queue too. */
+/**
+ * Whether an idle receiver may claim a row although no slot is free. In a busy relay, each freed slot goes straight to
+ * a queued row, so a receiver that waited to see a free slot would starve.
+ */
 function mayQueue({ options }: Admission, state: ReceiverState): boolean {
   const isIdle = state.queued === 0 && (state.running === 0 || state.targets?.countsAsIdle === true);
   return options.isFair === true && isIdle && state.pool.freedCount > state.freedCountAtTimeout;
 }
 
-/** How many rows may be counted against the receiver's limits. Rows that wait would use up a global limit meanwhile. */
+/**
+ * How many claimed rows the limiter may admit. Under a global limit, it is only those that can start now, because a row
+ * that waits in this process would use up capacity that other relays could use.
+ */
 export function admissibleRows(admission: Admission, state: ReceiverState): number {
   return isGloballyLimited(state) ? startableRows(admission, state) : Infinity;
 }
@@ -182,8 +201,9 @@ function isGloballyLimited({ receiver }: ReceiverState): boolean {
 }
 
 /**
- * How many of the receiver's rows could start now: at least one slot's, or it would starve behind other receivers' rows.
- * A row that waits only behind its own receiver would keep a global limit from other relays.
+ * How many of the receiver's rows could start now. If other receivers hold every slot, it still gets one slot's worth,
+ * or it would starve behind them. If it has reached its own cap, it gets only what fits into its open batches, because
+ * a waiting row would keep part of a global limit from other relays.
  */
 function startableRows({ inputs }: Admission, state: ReceiverState): number {
   const cap = isGloballyLimited(state) ? Math.min(state.cap, state.pool.size) : state.cap;
@@ -191,7 +211,12 @@ function startableRows({ inputs }: Admission, state: ReceiverState): number {
   return slots * state.rowsPerSlot + inputs.batchRoom(state.key);
 }
 
-/** Deals out up to `limit` rows to a receiver's targets, one at a time. None gets more than `capOf` allows. */
+/**
+ * Divides a claim of up to `limit` rows among a receiver's targets, and returns each one's quota. Targets get one row
+ * per round, the least busy first, until they reach `capOf` or a further row would not start soon.
+ *
+ * For example, 6 rows for the idle targets a, b and c, where b is capped at 1, give a: 3, b: 1 and c: 2.
+ */
 export function planTargets(
   admission: Admission,
   state: ReceiverState,
@@ -224,13 +249,16 @@ export function hasSlotFor(admission: Admission, state: ReceiverState, target: s
   return state.targets === undefined || rowGranterOf(admission, state)(state.targets.peek(target), 0);
 }
 
-/** Returns a function that adds a row to a target's quota if the row would start soon. */
+/** Returns a function that grants a target one more row of a claim if that row would start soon. */
 function rowGranterOf(admission: Admission, state: ReceiverState): (target: TargetState, granted: number) => boolean {
   if (!admission.options.isFair) return () => true;
   return state.targets!.rowGranter(state, admission.inputs.batchRoom(state.key), mayQueue(admission, state) ? 1 : 0);
 }
 
-/** Whether the receiver is ordered but never hands a key over. Limits size their own claims; one slot keeps due order. */
+/**
+ * Whether the receiver is ordered, but a success never claims its key's next row directly (see `HandOver`). That would
+ * bypass the receiver's limits, or the due order that a single slot promises.
+ */
 export function isOrderedWithoutHandOver({ slots }: Admission, { receiver }: ReceiverState): boolean {
   return receiver?.policy.ordered === true && (receiver.policy.limits !== undefined || slots.size === 1);
 }
@@ -245,7 +273,7 @@ export interface KeySuccess {
   readonly recording: number;
 }
 
-/** Whether the key's next row may be claimed out of turn, because no other row loses by it. */
+/** Whether a success may claim its ordering key's next row at once, out of turn. It must delay no other row. */
 export function mayHandOver(admission: Admission, state: ReceiverState, success: KeySuccess): boolean {
   const { target, tookMs, hasQueue, recording } = success;
   if (isOrderedWithoutHandOver(admission, state) || hasQueue || holdOf(admission, state, target)) return false;
@@ -256,8 +284,9 @@ export function mayHandOver(admission: Admission, state: ReceiverState, success:
 // Starting
 
 /**
- * The queue whose first row gets the next slot: that of the receiver with the fewest, then of its target with the
- * fewest, then the one that was claimed first.
+ * Picks the queue whose first row gets the next slot, or undefined if none may start. With `isFair`, the receiver with
+ * the fewest running deliveries wins, and then its target with the fewest. Otherwise, and in a tie, the row that was
+ * claimed first wins.
  *
  * @param queues in the order in which their first rows were claimed
  */
@@ -282,7 +311,7 @@ export function nextToStart<Queue extends WaitingRows>(
 
 function rankOf(state: ReceiverState, target: TargetState | undefined): number {
   const rank = target === undefined ? state.running : state.targets!.rankOf(target);
-  // Batches are filled in the order of the claim.
+  // The fraction ranks a receiver's targets. Dropping it fills batches in the order in which rows were claimed.
   return state.rowsPerSlot > 1 ? Math.floor(rank) : rank;
 }
 
@@ -292,7 +321,7 @@ export function holdOf(admission: Admission, state: ReceiverState, target: strin
     slotHoldOf(state, state.targets?.peek(target));
 }
 
-/** The holds for which a claimed row is released. */
+/** Why a claimed row must be released instead of started, if it must. Waiting for a slot would not end these holds. */
 export function releaseReasonOf(
   { options, inputs }: Admission,
   state: ReceiverState,
@@ -306,7 +335,7 @@ export function releaseReasonOf(
   return options.fitsDeadline?.(key) === false ? "deadline" : undefined;
 }
 
-/** The holds for which a claimed row waits in its queue. */
+/** Why a claimed row gets no slot now, if it gets none. The row then waits in its queue. */
 function slotHoldOf(state: ReceiverState, target: TargetState | undefined): Hold | undefined {
   if (target ? state.targets!.mayStart(target) : state.available > 0) return undefined;
   if (state.running >= state.cap || (target && state.targets!.isAtCap(target))) return "concurrency";

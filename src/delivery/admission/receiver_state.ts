@@ -3,15 +3,18 @@ import { type CircuitBreaker, circuitOf } from "./circuit_breaker.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 
-/** A receiver's recent service. */
+/** A receiver's place in the round-robin of claims. */
 export interface Turn {
-  /** The number of its latest start among all starts. */
+  /** The sequence number of its latest start. The receiver with the lowest is next. */
   lastStart: number;
   /** Whether its latest claim found rows. */
   hadRows: boolean;
 }
 
-/** Numbers the starts of deliveries. It belongs to the outbox, so that turns continue across `deliverPending` calls. */
+/**
+ * Keeps the round-robin order, by giving each start of a delivery the next sequence number. It belongs to the outbox,
+ * so that turns continue across `deliverPending` calls.
+ */
 export class Rotation {
   readonly #turns = new Map<string, Turn>();
   #last = 0;
@@ -35,19 +38,26 @@ export interface ReceiverInputs {
   now(): number;
 }
 
-/** What admission tracks for one receiver. */
+/**
+ * What the scheduling policy knows about one receiver in one pipeline: its running and queued deliveries, its turn, and
+ * how far ahead to claim for it. `Admission` and the scheduler update it, and `policy.ts` reads it.
+ */
 export class ReceiverState extends Share {
   readonly key: string;
   /** Undefined when this process does not list it as a durable receiver; its rows then run no handler. */
   readonly receiver: Receiver | undefined;
+  /** The group with which `CircuitBreaker` suspends it: its lane, or itself if it is a publisher. */
   readonly circuit: string | undefined;
+  /** Where its handlers get their slots. */
   readonly pool: SlotPool;
   readonly turn: Turn;
+  /** Whether its lane's receivers take turns, instead of being served oldest row first. */
   readonly isInFairLane: boolean;
   /** A batch receiver fills a slot with a whole batch. */
   readonly rowsPerSlot: number;
+  /** Divides its slots among its fan-out targets. Undefined if it has none. */
   readonly targets: TargetShares | undefined;
-  /** A circuit for each suspended target. Rows without a target have the empty one. */
+  /** Suspends single targets, and is created when first needed. Rows without a target use the circuit `""`. */
   targetBreaker: CircuitBreaker | undefined;
   /** Claimed rows that have not started. */
   queued = 0;
@@ -58,9 +68,9 @@ export class ReceiverState extends Share {
    * as start in time, so that its rows do not wait here while another relay could run them.
    */
   prefetch = Infinity;
-  /** The pool's `released` when its rows last waited too long. */
+  /** The pool's `freedCount` when this receiver's rows last timed out in the queue. Shows if a slot was freed since. */
   freedCountAtTimeout = 0;
-  /** Whether a target was refused for lack of a slot since the last claim. */
+  /** Whether a target with due rows has been left out for lack of a slot since the last claim. */
   hasSkippedTarget = false;
 
   constructor(

@@ -1,20 +1,25 @@
 /**
- * Divides slots among owners: a relay's receivers, the receivers that need a connection, or a consumer's topics.
+ * Counts slots and divides them among owners. A slot is the right to run one handler or to hold one transaction, and an
+ * owner is a receiver or a consumer's topic. The pool never waits: callers ask `availableTo` before `acquire`.
  *
- * A running handler cannot be preempted, so some free slots are withheld: one for each idle owner, up to `reserved`, and
- * an equal share for each owner that is known to have a backlog.
+ * A running handler cannot be preempted, so some free slots are withheld: one for each idle owner, up to `reserved`,
+ * and an equal share for each owner that is known to have a backlog.
+ *
+ * For example, with 10 slots, `reserved` 3 and three owners, one busy owner may take 8. Even if all of its handlers
+ * hang, each of the other two can still start one.
  */
 export class SlotPool {
   readonly size: number;
   readonly reserved: number;
   /** Owners with more work than slots. They keep their share while their next rows are claimed. */
   readonly backlogged: Set<Share> = new Set();
-  /** How many slots have been released so far. */
+  /** How many times a slot has been freed so far. */
   freedCount = 0;
   #free: number;
   #owners: number;
+  /** Owners that hold at least one slot. */
   #busy = 0;
-  /** Busy owners with targets. Any of them may have an idle target. */
+  /** Busy owners with fan-out targets. A slot is reserved for each, because one of its targets may be idle. */
   #busyWithTargets = 0;
 
   constructor(size: number, reserved: number, owners: number) {
@@ -37,6 +42,7 @@ export class SlotPool {
   availableTo(share: Share): number {
     if (this.#free === 0) return 0;
     const isIdle = share.running === 0;
+    // Slots are withheld only for the other owners, so this one is subtracted if it was counted.
     const reserve = this.#reserveFor(this.#idle + this.#busyWithTargets - (isIdle || share.hasTargets ? 1 : 0));
     const unreserved = this.#free - reserve;
     const available = this.backlogged.size === 0 ? unreserved : this.#fairPart(share, unreserved, this.size - reserve);
@@ -77,6 +83,10 @@ export class SlotPool {
     return Math.max(0, Math.min(this.reserved, owners));
   }
 
+  /**
+   * How many of the `unreserved` free slots the owner may take while some owners are backlogged. It may fill its equal
+   * share of the `usable` slots, and exceed it only with slots that the others do not need to fill theirs.
+   */
   #fairPart(share: Share, unreserved: number, usable: number): number {
     const fair = Math.floor(usable / (this.backlogged.size + (this.backlogged.has(share) ? 0 : 1)));
     // Each owner's first slot comes from the reserve.

@@ -1,15 +1,22 @@
+/**
+ * Keeps one slow fan-out target, such as a customer's webhook endpoint, from taking all of its receiver's slots. A slot
+ * is the right to run one handler. `SlotPool` divides slots among receivers, and this module divides one receiver's
+ * slots among its targets. It does no I/O.
+ */
 import type { Share, SlotPool } from "./slot_pool.ts";
 
-/** A target is slow from when an attempt has run this long until one ends sooner. */
+/** A target counts as slow once an attempt has run this long, and as fast again once an attempt takes less. */
 const SLOW_MS = 1_000;
 /** How often running attempts are checked for slowness. */
 const RECHECK_MS = 50;
 /** Rows are claimed ahead only if they are likely to start within this time. */
 const LOOKAHEAD_MS = 100;
 const MAX_PREFETCH = 2_000;
-/** With fewer slots, a batch for a single target would cost too much of the receiver's throughput. */
+/**
+ * A trial gives a whole slot to one target. With fewer slots, that would cost too much of the receiver's throughput.
+ */
 const MIN_SLOTS_FOR_TRIAL = 5;
-/** The handler may be slow for every target, so the pause after slow trials grows to this many times their length. */
+/** The handler may be slow for every target, so the gap after slow trials grows to this many times their duration. */
 const MAX_TRIAL_BACKOFF = 4;
 /** How many targets of a receiver are remembered. A forgotten one is treated as new. */
 export const MAX_TARGETS = 10_000;
@@ -22,14 +29,17 @@ export class TargetState {
   queued = 0;
   /** How many slots' worth of rows may be claimed ahead. */
   prefetch = 0;
-  /** The number of its latest start among all starts. A new target takes the next number, and so goes last. */
+  /** The sequence number of its latest start; the lowest is claimed next. A new target joins at the back. */
   lastStart = 0;
   speed: "unknown" | "fast" | "slow" = "unknown";
   /** Whether its last attempt timed out. */
   hasTimedOut = false;
   /** Whether it has had a slot to itself since it became slow. Otherwise another target of its batch may be the cause. */
   wasTriedAlone = false;
-  /** Shared by untried targets that appeared together and outnumber the slots. Counts those running or found slow. */
+  /**
+   * Set for an untried target that was discovered together with more new targets than there are slots. They share this
+   * object, and `unproven` counts those that have started without having proved fast.
+   */
   cohort: { unproven: number } | undefined;
 }
 
@@ -46,16 +56,16 @@ export class TargetSlot {
   }
 }
 
-/** Deliveries of one receiver share a batch only within a group. */
+/** Which deliveries of a receiver may share a batch: those of one target, of all slow targets, or of all others. */
 export type BatchGroup = TargetState | "slow" | "others";
 
 /** Free slots, by who may take them. */
 interface Room {
-  /** For a target that is idle and not slow. */
+  /** For a target with no running delivery. Includes the slots that are reserved for such targets. */
   readonly forIdle: number;
-  /** For targets that already have one. */
+  /** For a target that already has a slot. */
   readonly forBusy: number;
-  /** How many more slots slow targets may hold, once those are free. */
+  /** How many more slots the slow targets may hold together. This is a cap: the slots need not be free. */
   readonly forSlow: number;
   /** The receiver's slots, in use or available. */
   readonly capacity: number;
@@ -64,6 +74,12 @@ interface Room {
 /**
  * Divides a receiver's slots among its targets. A fifth is reserved for targets that are idle and not slow. While fast
  * targets wait for slots, slow ones together get half.
+ *
+ * For example, if the receiver may use 10 slots, a target that hangs takes at most 8. The other 2 go only to targets
+ * with nothing running, so those still get their deliveries.
+ *
+ * A batch mixes targets, so a slow batch marks all of them as slow. To find the cause, they get a batch to themselves
+ * one after another, which is called a trial.
  */
 export class TargetShares {
   readonly #pool: SlotPool;
@@ -77,10 +93,12 @@ export class TargetShares {
   #trialBackoff = 0;
   #nextTrialAt = -Infinity;
   #slowSlots = 0;
-  /** The slots, other than its first, after which the receiver could take no further one. */
+  /** The slots that used up the receiver's share when they were taken. Its first slot never counts. */
   readonly #lastOfShare = new Set<TargetSlot>();
+  /** How many slots' worth of rows may be claimed ahead for all targets together. */
   #prefetch = 0;
   #checkedAt = -Infinity;
+  /** When a fast target last had to wait while slow ones held slots. */
   #fastWaitedAt = -Infinity;
 
   /**
@@ -126,9 +144,9 @@ export class TargetShares {
   }
 
   /**
-   * Whether only slow targets are running, and none took the slot that is kept for idle ones. If no slot is available
-   * all the same, other receivers took it, and one may be borrowed in its place. A receiver that filled its own share
-   * borrows nothing, or one that hangs for every target would take one slot after another.
+   * Whether the receiver may borrow a slot for an idle target when it has none available. That requires that only slow
+   * targets are running, and that they did not use up the receiver's share themselves: other receivers took the rest.
+   * Without the second condition, a receiver that hangs for every target would borrow one slot after another.
    */
   get #isOwedReserve(): boolean {
     return this.#isAllSlow && this.#lastOfShare.size === 0;
@@ -138,7 +156,11 @@ export class TargetShares {
     return this.#slowSlots === this.#slots.length;
   }
 
-  /** The whole part counts the receiver's slots, and the fraction the target's. The lowest goes first. */
+  /**
+   * The target's rank in the competition for a slot; the lowest wins. The integer part is the number of slots that the
+   * receiver holds, and the fraction orders its targets. If the receiver holds 3 slots, an idle target ranks 3, and one
+   * with 2 of them ranks 3.5. If only slow targets are running, any other target ranks 0, as an idle receiver does.
+   */
   rankOf({ running, speed }: TargetState): number {
     const slots = this.#slots.length;
     return this.#isAllSlow && speed !== "slow" ? 0 : slots + running / (slots + 1);
@@ -157,7 +179,8 @@ export class TargetShares {
   }
 
   /**
-   * Returns a function that adds one row of a target to a claim, if it would start soon.
+   * Returns a function for planning one claim. Given a target and the rows `granted` to it so far, it says whether one
+   * more row would start soon, and if so counts that row against the free slots.
    *
    * @param batchRoom how many rows can join open batches
    * @param awaited how many slots the receiver may wait for although none is available
@@ -174,14 +197,17 @@ export class TargetShares {
     let slow = 0;
     return (target, granted) => {
       const own = target.queued + granted;
+      // The target has reached its own `concurrency`.
       if (own >= rowsIn(this.#cap - target.running)) return false;
       // A batch that other targets cannot join takes a whole slot's rows.
       const cost = !this.#runsAlone(target) ? 1 : granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
       if (cost === 0) return true;
       const leavesLast = this.#leavesLastSlot(target, room);
       if (leavesLast && target.cohort && this.#slowSlots >= room.capacity - 1) return false;
+      // The claim already fills every available slot, and the receiver's prefetch.
       if (total >= rowsIn(room.forIdle - (leavesLast ? 1 : 0)) + ahead) return false;
       const ownSlots = (target.running === 0 ? 1 : 0) + (ahead > 0 ? target.prefetch : 0);
+      // Beyond its first slot and its own prefetch, a target may not use the slots that are reserved for idle ones.
       if (own >= rowsIn(ownSlots) && total >= rowsIn(room.forBusy)) return false;
       if (target.speed === "slow") {
         if (slow >= rowsIn(room.forSlow)) return false;
@@ -192,6 +218,7 @@ export class TargetShares {
     };
   }
 
+  /** Whether the target shares no batch: its last attempt timed out, or its slots count against a per-target limit. */
   #runsAlone({ hasTimedOut }: TargetState): boolean {
     return hasTimedOut || this.#cap < Infinity;
   }
@@ -243,6 +270,7 @@ export class TargetShares {
     slot.since = this.#now();
   }
 
+  /** Frees a slot. How long it was held decides whether its targets are fast or slow, and how far to claim ahead. */
   release(slot: TargetSlot, hasTimedOut: boolean = false): void {
     const tookMs = Math.max(0, this.#now() - slot.since);
     const isSlow = hasTimedOut || tookMs >= SLOW_MS;
@@ -269,7 +297,7 @@ export class TargetShares {
     }
   }
 
-  /** The target has proved fast, so the batches that it still shares are slow because of others. */
+  /** Stops counting a target that has proved fast in the batches that it still shares: others are making those slow. */
   #leaveSharedSlots(target: TargetState): void {
     for (const { targets } of this.#slots) {
       if (targets.length < 2 || !targets.includes(target)) continue;
@@ -297,13 +325,17 @@ export class TargetShares {
     };
   }
 
-  /** Whether giving the target the last slot could leave none that is freed soon. */
+  /**
+   * Whether the target must leave the receiver's last free slot to others, because every slot could otherwise be stuck.
+   * This applies to a slow target while no fast one is running, and to a cohort that has nearly filled the slots.
+   */
   #leavesLastSlot({ cohort, speed }: TargetState, { capacity }: Room): boolean {
     if (this.#pool.reserved === 0 || capacity < 2) return false;
     if (speed === "slow") return !this.#slots.some(({ targets }) => targets[0]!.speed === "fast");
     return cohort !== undefined && cohort.unproven >= Math.max(2, capacity - 1);
   }
 
+  /** Marks the slots that have been held for `SLOW_MS`, and their targets, as slow. */
   #markSlow(now: number): void {
     this.#checkedAt = now;
     for (const slot of this.#slots) {
@@ -333,7 +365,10 @@ export function reserveForTargets(slots: number): number {
   return slots < 2 ? 0 : Math.max(1, Math.round(slots / 5));
 }
 
-/** Grows by one with each attempt, up to what the slots finish within the lookahead. */
+/**
+ * The prefetch after a fast attempt. It grows by one, up to what the slots can finish within `LOOKAHEAD_MS`: with 2
+ * slots and attempts of 20 ms, up to 10.
+ */
 function nextPrefetch(prefetch: number, slots: number, tookMs: number): number {
   return Math.min(prefetch + 1, Math.floor(slots * LOOKAHEAD_MS / tookMs), MAX_PREFETCH);
 }

@@ -1,4 +1,11 @@
-/** The arithmetic of global limits, as pure functions of a receiver's stored usage. */
+/**
+ * The arithmetic of the limits that hold across all processes, as pure functions. `Ledger` stores the results. The
+ * stored usage of a receiver or target has two lists:
+ *
+ * - `holders`, for `globalConcurrency`: the ids of the deliveries that hold one of its slots.
+ * - `starts`, for `rateLimit`: a sliding window of `[time in ms, count]` entries. With 10 per second and the entries
+ *   `[[200, 4], [900, 5]]`, one more attempt may start at time 1000, and five at time 1200.
+ */
 import type { ReceiverLimits } from "../../declaration/receiver_limits.ts";
 import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
 
@@ -30,6 +37,7 @@ export function reachedLimit(limits: ReceiverLimits, usage: LimitUsage): Reached
   if (rate && freeStarts(limits, usage) === 0) {
     return { limit: "rateLimit", waitMs: recentStarts(rate, usage)[0]![0] + rate.perMs - usage.nowMs };
   }
+  // A holder whose lease has lapsed can be claimed again without a free slot.
   const isFull = freeSlots(limits, usage.holders) === 0 && usage.lapsed.length === 0;
   return isFull ? { limit: "globalConcurrency" } : undefined;
 }
@@ -37,18 +45,21 @@ export function reachedLimit(limits: ReceiverLimits, usage: LimitUsage): Reached
 /** A receiver's global slots that are kept for targets that hold none. */
 export interface Reserve {
   readonly slots: number;
-  /** How many of the deliveries, counted from the first, are such a target's first. */
+  /** How many of the deliveries belong to a target that holds no slot, one per target. They must come first. */
   readonly firsts: number;
 }
 
-/** How many of `free` global slots may be taken. */
+/**
+ * How many of `free` slots may be taken, given that only `firsts` may use the reserve. With 3 free slots of which 2 are
+ * reserved, busy targets may take 1, while three idle targets may take all 3.
+ */
 export function beyondReserve(free: number, { slots, firsts }: Reserve): number {
   return Math.min(free, Math.max(firsts, free - slots));
 }
 
 /**
- * Returns how many of the claimed deliveries may start, counted from the first, the record that includes them, and
- * whether that reaches a limit.
+ * Counts claimed deliveries against the limits. The first `count` of the `ids` may start, `record` is the usage with
+ * those added, and `isReached` says that no further one would fit.
  */
 export function charge(
   limits: ReceiverLimits,

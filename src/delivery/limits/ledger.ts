@@ -29,13 +29,19 @@ interface Charge {
 export interface Charged {
   /** The rows that fit. */
   readonly rows: readonly ClaimedDelivery[];
-  /** Those of them that are the first to hold a slot of their record. */
+  /** For each receiver or target that held no slot before, the first of those rows. They may use reserved slots. */
   readonly firsts: readonly ClaimedDelivery[];
   /** Whether a limit allows no more now. */
   readonly isReached: boolean;
 }
 
-/** Writes the stored usage of receivers, or of targets. Each write is a compare-and-set, so no lock is held. */
+/**
+ * Updates the database's record of how much of their `globalConcurrency` and `rateLimit` receivers or targets are
+ * using. `Limiter` charges rows here after it has claimed them, and corrects the charge if a row starts late or never.
+ *
+ * Each update reads a record, computes the new one, and writes it with a compare-and-set. If another worker wrote
+ * first, it starts over. No lock is held in between.
+ */
 export class Ledger {
   /** Resolves when the corrections so far are written. Never rejects. */
   flushed: Promise<void> = Promise.resolve();
@@ -44,7 +50,7 @@ export class Ledger {
   readonly #now: () => Instant | undefined;
   readonly #within: StorageTransaction | undefined;
   readonly #charges = new WeakMap<ClaimedDelivery, Charge>();
-  /** Whether each is moved to the present, or else refunded. */
+  /** Corrections that are not written yet. True moves the charge to the present, and false refunds it. */
   readonly #corrections = new Map<Charge, boolean>();
 
   constructor(core: Core, scope: "receiver" | "target", now: () => Instant | undefined, within?: StorageTransaction) {
@@ -93,8 +99,9 @@ export class Ledger {
     if (charged === undefined) return;
     // A second refund would remove the start of another row.
     if (!hasStarted) this.#charges.delete(row);
-    // A caller's transaction is about to run the handler's statements.
+    // A prompt start needs no correction. In a caller's transaction, one would run among the handler's statements.
     if (hasStarted && (this.#within || this.#core.clock.monotonic() - charged.monotonicAt < LATE_START_MS)) return;
+    // If other corrections are waiting, their write is already scheduled and will include this one.
     if (this.#corrections.set(charged, hasStarted).size > 1) return;
     this.flushed = this.flushed.then(() => this.#flush())
       .catch((error) => log.debug("could not correct a rate limit ({error})", { error: errorType(error) }));

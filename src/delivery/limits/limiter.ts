@@ -30,13 +30,13 @@ export interface LimiterOptions {
   now(): Instant | undefined;
 }
 
-/** What a receiver's limits leave for a claim, which uses it up. */
+/** How many rows a receiver's limits still allow. The fetcher deducts from it as it claims. */
 export interface Allowance {
   /** The most rows in all. */
   rows: number;
   /** Lapsed rows that hold a global slot. They are claimed first, or the slot would stay occupied. */
   readonly lapsed: string[];
-  /** The most other rows. */
+  /** The free global slots, which bound the rows other than the lapsed ones. */
   freeSlots: number;
 }
 
@@ -58,9 +58,14 @@ export interface Admitted {
 }
 
 /**
- * Applies the limits of receivers and targets. Before a claim it reads what they leave, and afterwards it admits the rows
- * by adding them to the usage with a compare-and-set. No lock is held between statements, so a frozen worker blocks no
- * other.
+ * Applies the limits that receivers declare for themselves and their targets. `concurrency` is counted in this process
+ * by `LocalSlots`. `globalConcurrency` and `rateLimit` are counted in the database by `Ledger`.
+ *
+ * 1. Before a claim, `allowances` and `targetQuotas` read how many rows the limits still allow.
+ * 2. After it, `admit` adds the rows to the usage with a compare-and-set. If another worker has used the capacity in
+ *    between, the rows that no longer fit are returned for release.
+ *
+ * No lock is held between statements, so a frozen worker blocks no other.
  *
  * A delivery holds its global slot as long as it has a lease, even a lapsed one: its worker could still renew it, or be
  * inside a transaction. Claiming the row again fences that worker out and takes over the slot, so a crash leaks none.
@@ -100,7 +105,7 @@ export class Limiter {
     return this.#targetLimitsOf(receiver) !== undefined || this.#reserveOf(receiver, "concurrency") > 0;
   }
 
-  /** Reads what the limits leave to those of the receivers that have any. */
+  /** Reads the allowance of each of these receivers that has limits. */
   async allowances(keys: readonly string[]): Promise<Map<string, Allowance>> {
     const usages = await readUsage(this.#core, keys, this.#options.now(), this.#options.within);
     return new Map(
@@ -115,7 +120,10 @@ export class Limiter {
     );
   }
 
-  /** Calls `deal` for the candidates' quotas, and lowers those to what their limits leave. */
+  /**
+   * Divides a claim among the candidate targets within their limits. `allocate` proposes quotas, the stored usage of
+   * the chosen targets is read, and `allocate` runs again with those caps, until every chosen target has been read.
+   */
   async targetQuotas(
     key: string,
     candidates: readonly string[],
@@ -176,6 +184,7 @@ export class Limiter {
     }
   }
 
+  /** Leaves the target out of claims for `ms`, because it is at a global limit. */
   #hold(key: string, target: string, ms: number): void {
     const held = this.#heldUntil.get(key) ?? new Map<string, number>();
     held.delete(target);
@@ -196,6 +205,7 @@ export class Limiter {
     try {
       for (const [key, own] of Map.groupBy(limited, ({ receiverKey }) => receiverKey)) {
         const receiver = this.#receiver(key);
+        // Each check passes on the rows that fit: local slots, the targets' global limits, and then the receiver's.
         const local = own.slice(0, mostOf(key)).filter((row) => this.#acquireLocal(row));
         const targets = await this.#targetLedger.charge(this.#targetLimitsOf(receiver), local);
         const reserve = { slots: this.#reserveOf(receiver, "globalConcurrency"), firsts: targets.firsts.length };
@@ -265,7 +275,11 @@ export class Limiter {
     return this.#options.ignoresRate ? { ...limits!, rate: undefined } : limits!;
   }
 
-  /** A reserve limits each target to the rest, which also records who holds a slot in any process. */
+  /**
+   * The limits of each of the receiver's targets. A reserve adds an implicit one: with `globalConcurrency: 10`, 2 slots
+   * are reserved, so a target may hold 8. The usage stored for that limit also shows every process which targets are
+   * idle.
+   */
   #targetLimitsOf(receiver: Receiver): ReceiverLimits | undefined {
     const { perTarget, globalConcurrency } = receiver.policy.limits ?? {};
     const reserve = this.#reserveOf(receiver, "globalConcurrency");
@@ -278,6 +292,7 @@ export class Limiter {
     };
   }
 
+  /** How many slots of the receiver's limit are kept for targets that hold none. */
   #reserveOf({ policy: { targets, limits } }: Receiver, limit: "concurrency" | "globalConcurrency"): number {
     return targets && this.#options.reservesForTargets ? reserveForTargets(limits?.[limit] ?? 0) : 0;
   }

@@ -12,8 +12,11 @@ export function localSlotsOf(core: Core): LocalSlots {
 }
 
 /**
- * Enforces the `concurrency` of receivers and targets across the pipelines of one outbox: relays, eager deliveries and
- * tasks. Batches form after the claim, so `Admission` limits those.
+ * A counting semaphore for the `concurrency` option of receivers and their targets, which applies per process. The
+ * relays, eager deliveries and task workers of one outbox share it.
+ *
+ * Batch receivers are not limited here. Their `concurrency` counts batches, which form only after the claim, so
+ * `Admission` enforces it.
  */
 export class LocalSlots {
   readonly #used = new Map<Receiver, number>();

@@ -1,3 +1,7 @@
+/**
+ * Read-only checks of receivers' rate and concurrency limits. A relay uses them to size its claims, to decide how long
+ * to sleep, and to explain why a delivery waits. A global limit is one that all processes share through the database.
+ */
 import type { Core } from "../../core.ts";
 import { isGlobal } from "../../declaration/receiver_limits.ts";
 import type { LimitUsage } from "../../storage/limits.ts";

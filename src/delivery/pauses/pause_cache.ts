@@ -6,10 +6,14 @@ import type { StorageTransaction } from "../../storage/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { covers, indexByTarget, isActive, pausedBetween } from "./periods.ts";
 
-/** Applies when the poll interval is longer. */
+/** The copy is good for this long, or for one poll interval if that is shorter. */
 const MAX_AGE_MS = 1_000;
 
-/** A copy of the stored pauses, reread on use once it is old. Claims omit paused receivers, so their SQL pays nothing. */
+/**
+ * An in-memory copy of the pauses that operators have set on receivers, lanes and targets. The pipeline checks it
+ * before it claims and again before it starts a row, so the claim's SQL need not read pauses at all. There is no timer:
+ * a check rereads the pauses if the copy is too old.
+ */
 export class PauseCache {
   readonly #core: Core;
   readonly #within: StorageTransaction | undefined;
@@ -39,6 +43,7 @@ export class PauseCache {
     const read = ++this.#readsSent;
     this.#mayBeResumed = false;
     const snapshot = await storage.pauses.read(clock.now(), this.#within);
+    // A read that was sent later has already returned, so this result is out of date.
     if (read < this.#latestRead) return;
     this.#latestRead = read;
     this.#snapshot = snapshot;
@@ -71,7 +76,7 @@ export class PauseCache {
     return this.#reading ??= this.reload().finally(() => this.#reading = undefined);
   }
 
-  /** Called when the relay is notified, which `resume` does. */
+  /** Called when the relay is woken. `resume` may be the cause, so if anything is paused, the next claim rereads. */
   onNotified(): void {
     this.#mayBeResumed = this.#active.length > 0 || this.#targets.size > 0;
   }

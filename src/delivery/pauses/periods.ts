@@ -1,4 +1,8 @@
-/** The rules of pauses, as pure functions of their records. */
+/**
+ * Pure functions over the stored records of operators' pauses. A record holds the latest pause of a receiver, lane or
+ * target, and the periods of its `earlier` ones. Those are kept because paused time does not count towards
+ * `giveUpAfter`.
+ */
 import type { Registry } from "../../declaration/registry.ts";
 import type { PauseRecord } from "../../storage/pauses.ts";
 
@@ -10,7 +14,10 @@ export function isActive({ isResumed, untilMs }: PauseRecord, nowMs: number): bo
   return !isResumed && (untilMs === null || untilMs > nowMs);
 }
 
-/** Whether the record applies to the receiver, or to its given target. Its declared lane decides, if this process lists it. */
+/**
+ * Whether the pause applies to the receiver, or to the given target of it. For a lane's pause, the receiver's declared
+ * lane decides. If this process does not list the receiver, the list of receivers in the record decides.
+ */
 export function covers(record: PauseRecord, key: string, registry: Registry, target?: string): boolean {
   if (record.target) return record.target.receiverKey === key && record.target.name === target;
   const { scope, name, receivers } = record;
@@ -25,14 +32,18 @@ export function indexByTarget(records: readonly PauseRecord[]): (target: string)
   return (target) => byTarget.get(target)?.concat(general) ?? general;
 }
 
-/** The `earlier` periods for the pause that follows an ended one. */
+/** The `earlier` list for a new pause that replaces this ended one. If it is too long, its two oldest periods merge. */
 export function periodsAfter({ earlier, sinceMs, untilMs }: PauseRecord): PauseRecord["earlier"] {
   const periods = [...earlier, [sinceMs, untilMs!] as const];
   // Merging counts the gap as paused, so a delivery may be given up late, but never early.
   return periods.length <= MAX_EARLIER ? periods : [[periods[0]![0], periods[1]![1]], ...periods.slice(2)];
 }
 
-/** The milliseconds between two times during which any of the records was in effect. */
+/**
+ * The milliseconds between two times during which any of the records was in effect.
+ *
+ * Overlaps count once: pauses from 10 to 30 and from 20 to 50 give 30 between the times 0 and 40.
+ */
 export function pausedBetween(records: readonly PauseRecord[], fromMs: number, toMs: number): number {
   const periods = records.flatMap(({ earlier, sinceMs, untilMs }) => [...earlier, [sinceMs, untilMs ?? toMs] as const]);
   let total = 0;

@@ -5,13 +5,24 @@ import type { ClaimedDelivery } from "../../storage/records.ts";
 const MAX_ENTRIES = 100_000;
 
 /**
- * Tells a delivery that a working destination fails from one that met an outage. It takes a failure, a success of
- * another delivery that started later, and a second failure. Deliveries that are in flight when an outage begins
- * therefore use no attempt. The state is per process, and losing it only delays a count. Times are monotonic.
+ * Collects evidence about ambiguous failures. A timeout or a lost connection may mean that the destination (a receiver
+ * and target) is down, which must not use up attempts, or that it cannot handle this one delivery, which should.
+ *
+ * The evidence points to delivery A after this sequence: A fails, B starts later and succeeds, and A fails again.
+ * Deliveries that are merely in flight when an outage begins never see that sequence. `resolveAmbiguity` makes the
+ * decision.
+ *
+ * The state is per process, and losing it only delays that decision. Times are monotonic.
  */
 export class AmbiguousFailures {
   readonly #deliveries = new Map<string, { readonly failures: number; readonly failedAt: number }>();
-  /** Only destinations that have had an ambiguous failure. */
+  /**
+   * The destinations that have had an ambiguous failure.
+   *
+   * - `acceptedAt`: when the latest successful delivery started.
+   * - `recoveredAt`: the same, among deliveries that had failed before.
+   * - `seemedDownAt`: the latest certain outage, or failure of a delivery's first try.
+   */
   readonly #destinations = new Map<string, { acceptedAt: number; recoveredAt: number; seemedDownAt: number }>();
 
   onSucceeded(delivery: ClaimedDelivery, startedAt: number): void {
@@ -29,7 +40,7 @@ export class AmbiguousFailures {
     if (destination) destination.seemedDownAt = now;
   }
 
-  /** Records a failure that could be either. */
+  /** Records an ambiguous failure, and returns what has happened at its destination since the delivery last failed. */
   onFailed(delivery: ClaimedDelivery, now: number): Evidence {
     const key = destinationOf(delivery);
     const destination = this.#destinations.get(key) ??
@@ -54,6 +65,7 @@ function destinationOf({ receiverKey, target }: ClaimedDelivery): string {
   return `${receiverKey}\0${target}`;
 }
 
+/** Sets an entry, and evicts the least recently set one if the map is full. */
 function remember<T>(entries: Map<string, T>, key: string, value: T): void {
   entries.delete(key);
   entries.set(key, value);

@@ -19,15 +19,18 @@ interface Deferral {
 }
 
 /**
- * Ends a suspension early once a deferred delivery that caused it has stopped waiting, which `retryNow` brings about.
- * Suspensions are in memory, so that row is the only signal that reaches every relay. Idle without suspensions.
+ * Lets an operator's `retryNow` end a suspension early.
+ *
+ * When a handler defers its delivery for an hour with `RetryAfter`, the relay also suspends the lane or target for that
+ * hour. The suspension is in the relay's memory, where `retryNow` cannot reach it. So the relay polls the deferred
+ * rows, and once one has stopped waiting, it allows a trial delivery (a probe). Without deferrals, it sends no query.
  */
 export class DeferralWatcher {
   readonly #core: Core;
   readonly #onEnded: () => void;
   /** By delivery id, oldest first. */
   readonly #deferrals = new Map<string, Deferral>();
-  /** Claims may be frequent, and each may start a check. */
+  /** Spaces out the checks, because the relay calls `checkIfDue` before every claim. */
   readonly #cooldown: Cooldown;
 
   /** `onEnded` is called when a probe may start. */

@@ -1,8 +1,12 @@
+/** How many samples are kept for each receiver. */
 const RUNS = 20;
 // Samples expire, so that one slow run does not exclude a receiver forever.
 const RECENT_MS = 15 * 60_000;
 
-/** Estimates receivers' run times from their recent runs in this process. */
+/**
+ * Estimates receivers' run times from their recent runs in this process. `deliverPending` uses it to avoid starting a
+ * delivery that would overrun its `deadline`.
+ */
 export class DurationEstimator {
   readonly #now: () => number;
   readonly #runs = new Map<string, { readonly at: number; readonly ms: number }[]>();

@@ -2,8 +2,11 @@ import { orderKeyOf } from "../../storage/shared/keys.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 
 /**
- * Blocks an ordering key while an interrupted handler (timeout or lost lease) still runs in this process, which the
- * database cannot see. The block is time-limited, or a promise that never settles would stop the key forever.
+ * Keeps two handlers with the same ordering key from overlapping in this process. A timeout or a lost lease ends an
+ * attempt, so the database lets the key be claimed again, but the handler's code may still be running. The scheduler
+ * postpones the key's rows until it has ended.
+ *
+ * The block is time-limited, or a promise that never settles would stop the key forever.
  */
 export class OrderingKeyGuard {
   readonly #blocks = new Map<string, Set<{ readonly until: number }>>();

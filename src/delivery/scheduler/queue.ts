@@ -1,3 +1,7 @@
+/**
+ * The data structures in which `Scheduler` keeps claimed deliveries until a slot is free to run them. The rows of one
+ * claim form a `Submission`, and are spread over one `AttemptQueue` for each receiver or target.
+ */
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { WaitingRows } from "../admission/admission.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
@@ -53,13 +57,13 @@ export class AttemptQueue implements WaitingRows {
     return this.entries[0]!.sequence;
   }
 
-  /** Counts entries that are added or removed. */
+  /** Updates the counts of queued rows that the policy reads. Call it whenever entries are added or removed. */
   count(change: number): void {
     this.state.queued += change;
     if (this.target) this.target.queued += change;
   }
 
-  /** Undefined unless the receiver has both batches and targets. */
+  /** Which batches these attempts may join. Undefined unless the receiver has both batches and targets. */
   get batchGroup(): BatchGroup | undefined {
     const { state, target } = this;
     return target && state.receiver?.policy.batch && state.targets!.batchGroupOf(target);

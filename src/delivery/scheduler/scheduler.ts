@@ -46,11 +46,18 @@ export interface WaitLimits {
   readonly slotWaitTimeoutMs?: number;
   /** Nothing starts before this resolves, unless earlier attempts are still queued. */
   readonly startsAfter?: Promise<void> | undefined;
-  /** Called with each row that is released after that time. */
+  /** Called with each row that is released because `slotWaitTimeoutMs` has passed. */
   readonly onSlotWaitTimeout?: (row: ClaimedDelivery) => void;
 }
 
-/** Queues claimed attempts, and starts them in the order that the policy chooses. */
+/**
+ * The stage of the delivery pipeline between claiming and running. It queues claimed attempts by receiver or target,
+ * and starts the one that `admission/policy.ts` picks whenever a slot (the right to run one handler) is free. An
+ * attempt that waits too long, or whose receiver is paused or suspended by then, is released for any worker to claim.
+ *
+ * A row whose lease has lapsed repeatedly is a crash suspect: its handler may be what kills the process. It runs alone,
+ * so that another crash counts against no other row.
+ */
 export class Scheduler {
   readonly #core: Core;
   readonly #admission: Admission;
@@ -104,7 +111,8 @@ export class Scheduler {
     if (!attempts.some(({ delivery, receiver }) => delivery.lapses > 0 && receiver)) {
       return await this.#enqueue(attempts, limits);
     }
-    // If one of these crashes the process again, every claim held here lapses with it. So hold few, and a suspect alone.
+    // Some of these rows have lapsed before. If one crashes the process again, every claim held here lapses with it. So
+    // keep only as many rows as can run at once, or a suspect by itself, and release the rest.
     const { concurrency } = this.#admission.options;
     const suspect = attempts.find(({ delivery }) => this.isSuspect(delivery));
     // A claim is made of several queries, so younger rows may precede the suspect. They must not take its turn.
@@ -115,11 +123,13 @@ export class Scheduler {
       );
     const kept = ahead.length > 0 ? ahead.slice(0, concurrency) : [suspect!];
     this.#admission.claimLimitAfterLapse = suspect ? 1 : concurrency;
-    // The relay may move on during the release, and its shutdown must wait for these too. It always awaits a suspect.
+    // Count the kept rows as unfinished now, so that a shutdown during the release below waits for them. A suspect
+    // needs no such care, because the relay awaits this call for it.
     if (ahead.length > 0) kept.forEach((attempt) => this.#unfinished.add(attempt));
     await this.#releaseAll(attempts.filter((attempt) => !kept.includes(attempt)));
     if (ahead.length > 0) return await this.#enqueue(kept, limits);
 
+    // The suspect is next. Wait until nothing else runs, start it, and wait until it has finished.
     const { signal } = limits;
     const { rate, perTarget } = suspect!.receiver?.policy.limits ?? {};
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
@@ -134,6 +144,7 @@ export class Scheduler {
     return started;
   }
 
+  /** Queues the attempts. Once all have left their queues, resolves to how many got a slot. */
   async #enqueue(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
     const { signal, slotWaitTimeoutMs, onSlotWaitTimeout } = limits;
     if (attempts.length === 0 || signal?.aborted) {
@@ -181,7 +192,10 @@ export class Scheduler {
     }, ms);
   }
 
-  // A loop of its own, so that an attempt does not inherit the async context of the one whose slot it gets.
+  /**
+   * Starts queued attempts until none is left. If a finishing attempt started the next one instead of this loop, the
+   * next would inherit its async context.
+   */
   async #dispatch(startsAfter: WaitLimits["startsAfter"]): Promise<void> {
     this.#isDispatching = true;
     if (startsAfter) await startsAfter;
@@ -212,12 +226,14 @@ export class Scheduler {
   readonly #joinsBatch = ({ entries, batchGroup }: AttemptQueue): boolean =>
     this.#runner.batches.hasRoomFor(entries[0]!.attempt, batchGroup);
 
+  /** Takes the queue's first attempt, and either gives it a slot and starts it, or releases it. */
   #startNext(queue: AttemptQueue): void {
     const { state, target, entries, batchGroup } = queue;
     const { attempt, submission } = entries.shift()!;
     queue.count(-1);
     submission.started++;
     if (--submission.remaining === 0) submission.done.resolve();
+    // The queue has a new first entry, so it moves to keep `#queued` sorted.
     this.#queued.splice(this.#queued.indexOf(queue), 1);
     if (entries.length === 0) this.notify();
     else this.#queued.splice(this.#queued.findLastIndex((other) => other.sequence < queue.sequence) + 1, 0, queue);
@@ -232,6 +248,7 @@ export class Scheduler {
     if (target) {
       const holder = attempt.batch ?? attempt;
       holder.slot = state.targets!.acquire(target, holder.slot, batchGroup);
+      // The time that a batch waits for more members must not make its targets look slow.
       if (this.#runner.batches.hasRoomFor(attempt, batchGroup)) holder.slot.since = Infinity;
     }
     this.#runner.start(attempt);

@@ -18,7 +18,14 @@ import { DeferralWatcher } from "./deferral_watcher.ts";
 
 const log = logger(["delivery"]);
 
-/** Suspends lanes, publishers and targets after deferrals and outages, and resumes them after a successful probe. */
+/**
+ * Updates the circuit breakers from attempts' outcomes. A lane, publisher or target is suspended when a handler defers
+ * its delivery (`RetryAfter` with `counts: false`) or finds its destination unavailable. It resumes when a trial
+ * delivery, the probe, gets through. Unlike an operator's pause, a suspension exists only in this process.
+ *
+ * Suspending takes two steps. `onExecuted` stops further starts as soon as the handler has failed, and `onSettled`
+ * opens the circuit once the database has recorded that failure.
+ */
 export class Suspensions {
   readonly deferrals: DeferralWatcher;
   readonly #core: Core;
@@ -55,7 +62,10 @@ export class Suspensions {
     );
   }
 
-  /** Makes an ambiguous failure the delivery's own if its destination accepts others. */
+  /**
+   * A failure such as a timeout may be an outage or this delivery's fault. If the destination has been accepting other
+   * deliveries, this may replace the error with one that suspends nothing; see `resolveAmbiguity`.
+   */
   #assignBlame(attempt: Attempt): void {
     const { outcome, delivery } = attempt;
     if (outcome?.kind === "succeeded") this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
