@@ -4,13 +4,13 @@ import type { Position } from "../../storage/storage.ts";
 /** A slower claim has probably scanned many dead index entries. */
 const SLOW_MS = 2;
 
-/** Target at most 1/20 of elapsed time for slow full scans. */
+/** The gap after a slow full scan is this many times its duration, so that such scans take about 5% of the time. */
 const FULL_SCAN_RATIO = 20;
 
 /** Full scans slower than this move to the background. */
 const BACKGROUND_THRESHOLD_MS = 100;
 
-/** Target at most 1/5 of elapsed time for background scans, up to the maximum interval. */
+/** Background scans take at most a fifth of the time, unless the gap between them would exceed the maximum. */
 const BACKGROUND_SCAN_RATIO = 5;
 const MAX_BACKGROUND_INTERVAL_MS = 60_000;
 
@@ -22,6 +22,9 @@ const LOOKBACK_MICROS = 1_000_000n;
  * open snapshot (a backup, a long transaction) blocks. Every claim would scan those entries and other workers' leased
  * rows. Once claims are slow they resume from a cursor, and an occasional full scan finds rows that committed late,
  * lapsed or were released elsewhere. `MissedRowScanner` runs very slow full scans in the background.
+ *
+ * For example, after a claim from the start of the queue (a full scan) that took 10 ms, claims use the cursors for the
+ * next 200 ms, or for `scanIntervalMs` if that is shorter. While full scans take under 2 ms, every claim is one.
  */
 export class ClaimCursors {
   readonly #scanIntervalMs: number;
@@ -34,7 +37,7 @@ export class ClaimCursors {
   #nextFullScanAt = -Infinity;
   #isFullScan = true;
   #scansInBackground = false;
-  /** The pause that the duration of the last successful background scan calls for. */
+  /** The gap between background scans, derived from the duration of the last one that succeeded. */
   #cooldownMs = 0;
 
   /** @param scanIntervalMs the longest interval between foreground full scans */

@@ -21,7 +21,7 @@ const log = logger(["delivery"]);
 
 /** Bounds the memory that one claim takes when payloads are large. */
 export const MAX_CLAIM_BYTES = 4 * 1024 * 1024;
-/** For fewer idle receivers, a lookup would save little over their empty claims. */
+/** `#withoutIdle` sends its query only if it can replace at least this many empty claims. */
 const MIN_LOOKUP = 3;
 
 /** Rows leased to this worker. */
@@ -52,14 +52,18 @@ export interface FetcherDependencies extends TargetClaimsDependencies {
   readonly keyCursor: KeyCursor;
 }
 
-/** Sends claims to the storage. It decides nothing about whose turn it is. */
+/**
+ * The stage of the delivery pipeline that claims rows, which leases them to this worker. It runs the queries that
+ * `admission/policy.ts` has planned, and decides nothing about whose turn it is. It also tells an idle relay how long
+ * it may sleep (`nextDue`).
+ */
 export class Fetcher {
   readonly #core: Core;
   readonly #options: FetcherOptions & FetcherDependencies;
   readonly #targets: TargetClaims;
-  /** Undefined if claims are exhaustive, since the lookup sees only as far as the next poll. */
+  /** Undefined if claims are exhaustive, because this lookup ignores rows that are due after the next poll. */
   readonly #heads: HeadLookup | undefined;
-  /** The lookup of idle receivers ignores the claim cursors, so an open snapshot can make it slow. */
+  /** Spaces out the query of `#withoutIdle`. It ignores the claim cursors, so an old Postgres snapshot can slow it. */
   readonly #lookupCooldown: Cooldown;
   /** The ordered receivers that have had no claim since the latest notification. */
   #notified = new Set<string>();
@@ -76,7 +80,10 @@ export class Fetcher {
    * Runs the claims in order, until they have `limit` rows. Each gets an equal share of what is left, and those that fill
    * theirs share what the others did not use.
    *
-   * @returns the rows in the order in which they should start, and the receivers that were not passed over
+   * For example, with a limit of 90 and three claims, the first may take 30. If it finds only 10, the other two may
+   * take 40 each. If the third then finds none, the second runs again for the remaining 40.
+   *
+   * @returns the rows in the order in which they should start, and in `asked` the receivers that were checked for rows
    */
   async fetch(plan: readonly PlannedClaim[], limit: number): Promise<ClaimResult & { readonly asked: Set<string> }> {
     const { clock } = this.#core;
@@ -103,7 +110,8 @@ export class Fetcher {
           results.set(claim, taken.concat(rows));
           used.set(budget, (used.get(budget) ?? 0) + rows.length);
           left = remainingAfter(left, rows);
-          // A relay's policy does not know of these rows yet, so it would give their targets the same slots again.
+          // A relay does not repeat a claim by target. The policy has not seen these rows yet, so it would allocate the
+          // same slots to their targets again.
           if ((exhaustive || claim.kind !== "targets") && isFilled(size, rows)) filled.push(claim);
         }
         round = filled;
@@ -119,7 +127,10 @@ export class Fetcher {
     }
   }
 
-  /** Each limited receiver has a claim of its own. Those that had no rows last time share one lookup first. */
+  /**
+   * Drops the claims of limited receivers that have nothing due. Each such receiver needs a query of its own, so those
+   * whose last claim was empty are first checked together in one.
+   */
   async #withoutIdle(claims: readonly PlannedClaim[]): Promise<readonly PlannedClaim[]> {
     const { admission, limiter, within, ignoreBackoff, now } = this.#options;
     // The lookup sees neither a caller's transaction nor the rows in backoff that `drainOutbox` claims.
@@ -131,6 +142,10 @@ export class Fetcher {
     return claims.filter(({ receivers: [key] }) => due.has(key!) || !idle.includes(key!));
   }
 
+  /**
+   * Runs one claim within what the receiver's limits allow, and deducts its rows from `allowance`. `taken` holds the
+   * rows that the same claim got in earlier rounds.
+   */
   async #run(
     claim: PlannedClaim,
     size: ClaimSize,
@@ -140,7 +155,8 @@ export class Fetcher {
     if (allowance === undefined) return await this.#query(claim, size, taken);
     const most = Math.min(size.limit, allowance.rows);
     const rows: ClaimedDelivery[] = [];
-    // A lapsed row that its transaction still locks is skipped, and must not hide the others.
+    // Rows with a lapsed lease go first, because they occupy global slots until they are claimed again. One that a
+    // transaction still locks is skipped, so the loop goes on to the other ids.
     while (allowance.lapsed.length > 0 && rows.length < most) {
       const deliveryIds = allowance.lapsed.splice(0, most - rows.length);
       rows.push(...await this.#claimOnly(claim.receivers, { deliveryIds }));
@@ -174,7 +190,7 @@ export class Fetcher {
     return rows;
   }
 
-  /** Takes one row from each claim in turn. In a fair lane, each receiver has a turn of its own. */
+  /** Merges the claims' rows in turn: [a1, a2] and [b1] give [a1, b1, a2]. In a fair lane, each receiver has a turn. */
   #interleave(results: readonly ClaimedDelivery[][]): ClaimedDelivery[] {
     if (results.length === 1 && this.#core.fairLanes.size === 0) return results[0]!;
     const rounds: ClaimedDelivery[][] = [];
@@ -212,14 +228,16 @@ export class Fetcher {
   }
 
   /**
-   * Claims rows of receivers that no process has listed for the grace period. Younger rows are left alone, so that an
-   * old relay in a rolling deploy, or a second application on the schema, does not orphan them.
+   * Claims rows of receivers that no process has listed for `orphanAfter`, so that they can be marked as orphaned.
+   * Younger rows are left alone, so that an old relay in a rolling deploy, or a second application on the schema, does
+   * not orphan them.
    */
   async fetchOrphans(limit: number): Promise<ClaimResult> {
     const { storage, registry, settings } = this.#core;
     const { worker, orphanAfterMs = settings.orphanAfterMs, pauses, now } = this.#options;
     const sentAt = performance.now();
-    // After an outage no process has announced. Only one that has announced throughout knows the others could have.
+    // Processes announce their receivers regularly, but cannot during an outage. Their silence means that they are gone
+    // only if this process was able to announce for the whole period.
     if (this.#core.announcingForMs() < orphanAfterMs) return { rows: [], sentAt };
     await pauses.refreshForClaim();
     const strangers = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
@@ -271,7 +289,7 @@ export class Fetcher {
     );
   }
 
-  /** Called when rows may have been written. A lookup before their claim would delay them by a round trip. */
+  /** Called when rows may have been written. The next ordered claims then start without `HeadLookup`'s round trip. */
   onNotified(): void {
     this.#notified = new Set(this.#core.registry.orderedKeys);
   }
@@ -291,7 +309,10 @@ export class Fetcher {
     this.#targets.remember(row);
   }
 
-  /** Without this, an error that persists would let the rows lapse until they are dead. One try: it may be an outage. */
+  /**
+   * Releases rows that were claimed before a later step failed. If that step kept failing, their leases would otherwise
+   * lapse again and again until the rows were dead. It tries only once, because the database may be down.
+   */
   async tryRelease(rows: readonly ClaimedDelivery[]): Promise<void> {
     if (rows.length === 0) return;
     const { now, within } = this.#options;

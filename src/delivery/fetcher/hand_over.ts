@@ -19,8 +19,12 @@ export interface HandOverOptions {
 }
 
 /**
- * Claims an ordering key's next row when a delivery succeeds, so that a busy key need not wait for a claim's scan. It is
- * tried once, for all successes of one turn of the event loop. Whatever it leaves is recorded and claimed as usual.
+ * A shortcut for ordered receivers. Deliveries with the same ordering key run one at a time, so after each success the
+ * key's next row would have to wait until a claim's scan finds it. A hand-over claims that row directly, and the
+ * storage may record the success in the same request.
+ *
+ * The successes of one turn of the event loop share a request, which is not retried. A success that it does not record,
+ * or a row that it does not claim, takes the ordinary path.
  */
 export class HandOver {
   /** Whether a hand-over has failed since the last `releasing`. Its rows may be leased although they never arrived. */
@@ -41,7 +45,7 @@ export class HandOver {
   /** Hands the key over if the attempt is an ordered success. Sets its `answer` if that recorded it. Never rejects. */
   pass(attempt: Attempt): Promise<void> | undefined {
     if (!attempt.receiver?.policy.ordered || attempt.settlement?.kind !== "succeeded") return undefined;
-    // A hand-over would give the intake one row of the key, where a claim gives it a batch.
+    // The SQL intake is faster without it: a claim gives it a whole batch of one key's rows, and a hand-over only one.
     if (isIntake(attempt.receiver)) return undefined;
     if (this.#waiting.push(attempt) > 1) return this.#nextGroup;
     return this.#nextGroup = this.#inTurn(async () => {
@@ -51,7 +55,10 @@ export class HandOver {
     });
   }
 
-  /** Runs a release of unknown claims. It would otherwise include rows that are being handed over, and about to start. */
+  /**
+   * Runs `release`, which frees the rows that are leased to this worker without its knowledge, while no hand-over is in
+   * flight. The rows of a hand-over whose reply is still on its way would look unknown too, and be freed as they start.
+   */
   releasing(release: () => Promise<unknown>): Promise<void> {
     return this.#inTurn(async () => {
       await release();
@@ -59,6 +66,7 @@ export class HandOver {
     });
   }
 
+  /** Runs the work after all earlier hand-overs and releases have ended. */
   #inTurn(work: () => Promise<void>): Promise<void> {
     const done = this.#latest.then(work);
     this.#latest = done.catch(() => {});

@@ -4,12 +4,15 @@ import type { Instant } from "../../util/instant.ts";
 import { lookaheadMsOf, RECENT_ROWS, targetedOf } from "./target_finder.ts";
 
 /**
- * Spares an idle relay the scan of ordering keys, which also visits every key that only has scheduled rows. It reads the
- * rows that are due now or soon instead. Unless there are too many, they show whether any key's head can be claimed.
+ * A cheap check of whether an ordered receiver has anything to claim. Only a key's head, its first owed delivery, may
+ * be claimed, and the ordinary search for heads visits every ordering key, even those whose rows are due next month.
+ *
+ * So that an idle relay does not repeat that search at each poll, this reads only the rows that are due now or soon. If
+ * they fit in one read and none is claimable, the receiver is idle. If they do not fit, the caller has to search.
  */
 export class HeadLookup {
   readonly #core: Core;
-  /** Monotonic time until which each receiver is assumed to still have too many rows. */
+  /** For receivers whose rows did not fit in one read, the monotonic time until which the check is skipped. */
   readonly #backlogUntil = new Map<string, number>();
 
   constructor(core: Core) {

@@ -1,12 +1,19 @@
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { orderKeyOf } from "../../storage/shared/keys.ts";
 
-/** How many claims in a row revisited and recently due keys may fill before the scan gets one. */
+/** After this many consecutive claims in which the scan did not advance, the next claim is reserved for it. */
 const MAX_CLAIMS_WITHOUT_SCAN = 3;
 const MAX_REVISITED = 32;
 
-/** Where the scan over each receiver's ordering keys resumes. Affects only latency. */
+/**
+ * Remembers where the scan of each ordered receiver's keys resumes. A claim visits a limited number of ordering keys in
+ * sorted order, and the next continues from there, so that every key gets a turn. Before it scans, a claim also checks
+ * keys that were recently claimed or became due, and those can fill it.
+ *
+ * The cursor affects only latency. The storage enforces the order within a key.
+ */
 export class KeyCursor {
+  /** By receiver, the ordering key after which the scan resumes. Without an entry, it starts at the first key. */
   readonly positions: Map<string, string> = new Map();
   /** Claims since each receiver's scan last advanced. */
   readonly #claimsWithoutScan = new Map<string, number>();
@@ -21,7 +28,11 @@ export class KeyCursor {
     }
   }
 
-  /** Moves the scan back to a row that it passed, so that a release does not cost the key its turn. */
+  /**
+   * Moves the scan back to a row that it passed, so that a release does not cost the key its turn.
+   *
+   * For example, if the last claim took the keys b, d and f, and the row of d is released, the scan resumes after b.
+   */
   rewind({ receiverKey, event, target }: ClaimedDelivery): void {
     const latest = this.#latestClaims.get(receiverKey);
     if (latest === undefined) return;
@@ -33,8 +44,9 @@ export class KeyCursor {
   }
 
   /**
-   * The keys that a scan in progress checks again. Otherwise a key that is not handed over would advance by one row per
-   * scan of all keys, which takes several polls if thousands are waiting.
+   * The keys of the last claim, which the next one checks again while a scan is in progress. Otherwise a busy key that
+   * `HandOver` does not serve would advance by one row per complete scan, which takes several polls with thousands of
+   * keys.
    */
   revisited(receiverKey: string): readonly string[] {
     return this.positions.has(receiverKey) && this.#latestClaims.get(receiverKey)?.keys.slice(0, MAX_REVISITED) || [];

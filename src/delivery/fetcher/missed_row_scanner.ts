@@ -5,8 +5,12 @@ import { errorType, logger, LogThrottle } from "../../util/log.ts";
 const log = logger(["relay"]);
 
 /**
- * Finds due rows behind the claim cursors and rewinds to them. Runs in the background, because with an old snapshot
- * open a full scan can take a second, during which no delivery would start.
+ * Finds due rows that a relay's claims are skipping. When claims are slow, they resume from a cursor instead of the
+ * start of the queue (see `ClaimCursors`), and so miss an older row that commits late or whose lease lapses. This scans
+ * from the start, and moves the cursor back to such a row.
+ *
+ * It runs in the background, because with an old Postgres snapshot open the scan can take a second, during which no
+ * delivery would start.
  */
 export class MissedRowScanner {
   readonly #core: Core;

@@ -23,10 +23,7 @@ function stateOf(core: Core): AssignmentState {
   return state;
 }
 
-/**
- * Gives ordering keys to rows written before their receiver became ordered, or by a release in which it is not. No claim
- * would find them otherwise. Throttled, because it reads all rows owed to ordered receivers.
- */
+/** Assigns all missing keys, at most once per `intervalMs`, because it reads every row owed to ordered receivers. */
 export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_INTERVAL_MS): Promise<void> {
   const { registry: { orderedKeys }, storage } = core;
   const state = stateOf(core);
@@ -37,13 +34,16 @@ export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_IN
   state.hasSkippedOrderKeys = false;
 }
 
-/** A relay's periodic `assignOrderKeys`. While it is idle, scheduled rows need no key until something is claimed. */
+/**
+ * A relay's periodic run. An idle relay skips it unless a due row may lack its key, because rows that are scheduled for
+ * later need no key until something is claimed.
+ */
 export async function maintainOrderKeys(core: Core, isIdle: boolean): Promise<void> {
   if (!isIdle || await mayLackOrderKeys(core)) await assignOrderKeys(core, 0);
   else stateOf(core).hasSkippedOrderKeys = true;
 }
 
-/** Call before an ordered claim, which would overtake a scheduled row that has no key yet. */
+/** Makes up for a skipped run. Call it before an ordered claim, which would overtake an earlier row that has no key. */
 export async function assignSkippedOrderKeys(core: Core): Promise<void> {
   const state = stateOf(core);
   if (!state.hasSkippedOrderKeys) return;

@@ -1,3 +1,7 @@
+/**
+ * Claims for ordered receivers, whose deliveries with the same ordering key must run one at a time and in order. The
+ * storage enforces that rule. This module walks through the keys, a window at a time, until some can be claimed.
+ */
 import type { Core } from "../../core.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { OrderedReceiver } from "../../storage/ordered.ts";
@@ -31,9 +35,9 @@ export interface HeadsClaim extends ClaimSize {
   /** Scans every key before returning an empty claim, however long that takes. */
   readonly exhaustive: boolean;
   readonly now: Instant | undefined;
-  /** Ends the scans of receivers that have nothing to claim. */
+  /** A cheaper query that finds the receivers with nothing to claim, so that their keys need no scan. */
   readonly lookup: HeadLookup | undefined;
-  /** Whether rows were just claimed or written. The lookup then waits until one window of keys has had none. */
+  /** Whether rows were just claimed or written. If so, `lookup` is used only after the first window was empty. */
   readonly expectsRows: boolean;
 }
 
@@ -71,6 +75,7 @@ export async function claimHeads(
       within,
     );
     cursor.onClaimed(rows);
+    // Keep the scans that have keys left to visit. An undefined position means that the last key was reached.
     scans = scans.flatMap((one) => {
       const position = next.get(one.key) ?? undefined;
       const isUnchanged = position === cursor.positions.get(one.key);

@@ -15,7 +15,7 @@ import { MAX_CANDIDATES } from "./target_set.ts";
 
 /** How many empty claims a relay makes for one receiver before it serves the others. */
 const MAX_ROUNDS = 16;
-/** The order keys that a claim may scan, shared among its targets. */
+/** The ordering keys that a claim may scan, shared among its targets. */
 const SCANNED_KEYS = 256;
 /** A search at this time counts rows in backoff as due. */
 const END_OF_TIME: Instant = BigInt(Date.UTC(9999, 0)) * 1000n;
@@ -38,7 +38,15 @@ interface Options extends TargetClaimsDependencies {
   readonly exhaustive?: boolean;
 }
 
-/** Claims for receivers with targets: finders supply the candidates, the policy sets quotas, and storage fills them. */
+/**
+ * Claims for receivers with fan-out targets. Taking the oldest rows would let one target's backlog delay all others, so
+ * each claim has three steps:
+ *
+ * 1. The receiver's `TargetFinder` lists the candidates: the targets that may have due rows.
+ * 2. The policy and the limiter give each candidate a quota of rows. A target that is held (paused, suspended, at a
+ *    limit or without a slot) gets none.
+ * 3. The storage claims up to each quota.
+ */
 export class TargetClaims {
   readonly #core: Core;
   readonly #options: Options;
@@ -53,7 +61,10 @@ export class TargetClaims {
     this.#context = { core, within, exhaustive, now: ignoreBackoff ? () => END_OF_TIME : now };
   }
 
-  /** If the storage cannot claim by target, uses ordinary claims instead. A held target then holds its whole receiver. */
+  /**
+   * Adapts a plan to a schema that lacks the index on targets, by turning claims by target into ordinary ones. Those
+   * cannot skip a target, so a receiver with a held target is left out altogether.
+   */
   async supported<T extends Pick<PlannedClaim, "kind" | "receivers">>(claims: readonly T[]): Promise<readonly T[]> {
     const { pauses, within } = this.#options;
     if (!claims.some(({ kind }) => kind === "targets")) return claims;
@@ -95,7 +106,8 @@ export class TargetClaims {
     for (let round = 0; exhaustive || round < MAX_ROUNDS; round++) {
       const left = remainingAfter(size, rows);
       const { quotas, lapsed } = await this.#nextQuotas(finder, left.limit, taken);
-      // These come first, so that other targets' backlogs cannot keep their slots occupied.
+      // Rows with a lapsed lease go first. They occupy their target's global slots until they are claimed again, and
+      // other targets' backlogs could put that off indefinitely.
       const retaken = await this.#claimLapsed(finder, lapsed.slice(0, left.limit));
       if (retaken.length > 0) rows.push(...retaken);
       else if (quotas.size > 0) rows.push(...await this.#claimQuotas(finder, quotas, left));
@@ -108,7 +120,10 @@ export class TargetClaims {
     return rows.sort(byClaimOrder);
   }
 
-  /** Advances the sweep once the targets of its last step have had their turn, and asks the policy for quotas. */
+  /**
+   * Returns the quotas for the next query. If too few of the targets that the finder's sweep found are still waiting
+   * for their turn, or no candidate gets a quota, it advances the sweep to find more.
+   */
   async #nextQuotas(
     finder: TargetFinder,
     limit: number,
@@ -132,6 +147,7 @@ export class TargetClaims {
     }
   }
 
+  /** Divides `limit` rows among the targets, within their slots and limits. */
   async #allocate(
     key: string,
     targets: readonly string[],
@@ -157,6 +173,7 @@ export class TargetClaims {
     return await storage.claimOnly({ worker, receivers, ordered, only: { deliveryIds }, now: now() }, within);
   }
 
+  /** Sends the claim, and updates the candidates from its result. */
   async #claimQuotas(
     { receiver, set }: TargetFinder,
     limits: Map<string, number>,
@@ -178,6 +195,7 @@ export class TargetClaims {
       now: now(),
     }, within);
     set.onClaimed(quotas, claimed, revision, remainingAfter(size, claimed.rows).maxBytes <= 0);
+    // A target with many blocked ordering keys would keep a relay scanning, so it waits a poll after many empty scans.
     for (const target of exhaustive ? [] : claimed.next.keys()) {
       const candidate = set.candidates.get(target);
       if (candidate === undefined || candidate.emptyScans < MAX_ROUNDS) continue;
@@ -223,6 +241,7 @@ export class TargetClaims {
     return mayHoldTargets(admission, admission.stateOf(key)) || (limiter?.appliesToTargets(key) ?? false);
   }
 
+  /** Bounds the number of candidates. If a claimable one had to go, a new sweep finds it again. */
   #trim(finder: TargetFinder): void {
     if (finder.set.trim((target) => this.#waitMs(finder, target) > 0)) finder.requestSweep();
   }

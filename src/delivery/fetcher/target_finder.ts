@@ -17,20 +17,21 @@ export const RECENT_ROWS = 100;
 export const SWEEP_WINDOW = 1_000;
 /** How far a partial read looks back beyond the previous read, because rows may commit late. */
 const LOOKBACK_MS = 1_000;
-/** A slower query is followed by a pause of `COOLDOWN_RATIO` times its duration, up to a poll. */
+/** After a slower query, the next one waits `COOLDOWN_RATIO` times its duration, but at most one poll interval. */
 const SLOW_MS = 2;
 const COOLDOWN_RATIO = 10;
-/** Putting off a full read costs an extra pass of the claim loop, so it must be slower than that. */
+/** The same threshold for full reads. It is higher, because putting one off costs an extra pass of the claim loop. */
 const SLOW_READ_MS = 5;
-/** The search for rows without a target may read a whole backlog, so it gets 1% of the time, and claims wait little for it. */
+/** The search for rows without a target may read a whole backlog, so it may take only 1% of the time. */
 const UNTARGETED_COOLDOWN_RATIO = 100;
+/** How long a claim waits for that search, which then continues in the background. */
 const UNTARGETED_WAIT_MS = 20;
 
 /** What the finders of one pipeline share. */
 export interface FinderContext {
   readonly core: Core;
   readonly within: StorageTransaction | undefined;
-  /** Whether searches run to their end without pauses. */
+  /** Whether searches run to their end without cooldowns, as `deliverPending` needs. */
   readonly exhaustive: boolean;
   now(): Instant | undefined;
 }
@@ -47,18 +48,29 @@ export function lookaheadMsOf({ settings }: Core): number {
 }
 
 /**
- * Finds a receiver's targets that have due rows. It reads the rows that became due last, which are usually all of them.
- * If there are more, a sweep also visits every target, in steps between claims. Times are monotonic.
+ * Finds which of a receiver's fan-out targets have due rows, and adds them to `set`, from which `TargetClaims` claims.
+ * It has two searches:
+ *
+ * - `readRecent` reads the 100 rows that became due last. Without a backlog, those are all the due rows. A full read
+ *   looks back without limit; while that is slow, partial reads look back only a little beyond the previous read.
+ * - With a backlog, one target's rows can hide all others from that read. A sweep then visits every target in the
+ *   index, one `step` at a time between claims.
+ *
+ * All times in milliseconds are monotonic.
  */
 export class TargetFinder {
   readonly receiver: TargetedReceiver;
   readonly set: TargetSet = new TargetSet();
-  /** When the recent rows were last read, and whether the relay has not slept since. */
+  /** When the recent rows were last read. */
   readAt = -Infinity;
+  /** Whether the relay has not slept since that read, so that it can still compute its sleep from it. */
   isFresh = false;
   /** The rows of that read that are leased or not due yet. */
   upcoming: readonly RecentDelivery[] = [];
-  /** When rows beyond `upcoming` may become due. Those that it lists may all belong to held targets. */
+  /**
+   * If `upcoming` was truncated, when the rows beyond it may become due. The relay must wake then even if all the rows
+   * that it knows of belong to paused or suspended targets.
+   */
   unreadFrom = Infinity;
   /** Whether more rows are due than one read returns. */
   hasBacklog = false;
@@ -67,7 +79,7 @@ export class TargetFinder {
   #wasPartial = false;
   /** A full read passes all settled rows that Postgres has not vacuumed, so slow ones are spaced out. */
   #nextFullReadAt = -Infinity;
-  /** Null between sweeps. */
+  /** Where the sweep's next step begins. Null between sweeps. */
   #sweepCursor: string | null = null;
   #nextSweepAt = -Infinity;
   #nextStepAt = -Infinity;
@@ -118,6 +130,7 @@ export class TargetFinder {
     if (this.#wasPartial) return;
     this.#nextFullReadAt = this.#cooldownEnd(began, SLOW_READ_MS);
     if (this.hasBacklog) return;
+    // This read saw every due row, so any candidate that it did not see has none, and no sweep is needed.
     this.set.retainSince(revision);
     this.#sweepCursor = null;
   }
@@ -162,14 +175,14 @@ export class TargetFinder {
     );
     const found = targets.filter(({ target }) => !this.set.candidates.has(target) && !isHeld(target));
     this.#sweepCursor = next;
-    // A step that finds this much work pays for itself.
+    // A step that finds many new targets is worth its cost, so no cooldown follows it.
     this.#nextStepAt = found.length >= SWEEP_WINDOW / COOLDOWN_RATIO ? -Infinity : this.#cooldownEnd(began);
     for (const { target, availableAt, hasMore } of targets.toSorted((a, b) => Number(a.availableAt - b.availableAt))) {
       this.set.add(target, { availableAt, isFirst: true, isOnly: !hasMore, isSwept: true });
     }
   }
 
-  /** Rows fired before the receiver had targets are not in the index that the sweep reads. */
+  /** Looks for rows that were fired before the receiver had targets. They are not in the index that the sweep reads. */
   async #findUntargeted(): Promise<void> {
     const { core: { storage, settings, background }, now, within, exhaustive } = this.#context;
     const began = this.#monotonic;
@@ -188,6 +201,7 @@ export class TargetFinder {
     await completesWithin(logged, UNTARGETED_WAIT_MS);
   }
 
+  /** When a query that ran from `began` until now may be repeated. */
   #cooldownEnd(began: number, slowMs: number = SLOW_MS): number {
     const { core: { settings }, exhaustive } = this.#context;
     const tookMs = this.#monotonic - began;

@@ -1,31 +1,38 @@
+/**
+ * The in-memory list of a receiver's fan-out targets that may have claimable rows. `TargetFinder` adds targets, and
+ * `TargetClaims` claims for them and reports the result.
+ *
+ * For an ordered receiver, a claim scans a target's ordering keys for a head: a key's first owed delivery.
+ */
 import type { ClaimedTargets, TargetQuota } from "../../storage/targets.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** How many targets `trim` keeps. A sweep finds the others again. */
 export const MAX_CANDIDATES = 2_000;
-/** Order keys remembered per target. The scan finds any further ones. */
+/** Ordering keys remembered per target. The scan finds any further ones. */
 const MAX_HINTS = 32;
 /** A cursor stays this far behind the clock, because rows may commit late. */
 const LOOKBACK_MICROS = 1_000_000n;
 
-/** Why a target may have a claimable row. */
+/** A row that suggests that its target has something to claim. */
 export interface Sighting {
   readonly availableAt: Instant;
   /** Whether the target has no earlier claimable row. */
   readonly isFirst?: boolean;
   /** Whether it has no other row, so that a second claim would be wasted. */
   readonly isOnly?: boolean;
+  /** Whether the sweep over all targets found it. */
   readonly isSwept?: boolean;
   readonly orderKey?: string | null;
 }
 
 /** A target that may have claimable rows, and where its next claim resumes. */
 export class Candidate {
-  /** Skips settled rows, which an open snapshot keeps in a Postgres index. */
+  /** The due time from which its next claim searches. This skips settled rows that Postgres has not vacuumed yet. */
   from: Instant | undefined;
-  /** The last order key that was scanned. */
+  /** The last ordering key that was scanned. */
   after = "";
-  /** Order keys that probably have a due head. */
+  /** Ordering keys that probably have a due head. */
   hints: string[] = [];
   /** Whether hints filled the last claim. The next goes to the scan, so that busy keys do not starve the others. */
   isScanNext = false;
@@ -35,8 +42,9 @@ export class Candidate {
   emptyScans = 0;
   /** Monotonic time until which such scans are put off. */
   cooldownUntil = -Infinity;
+  /** Whether every sighting showed a single row. The target is then removed as soon as that row is claimed. */
   hasOneRow = true;
-  /** How it came to wait for its next turn. */
+  /** Why it is listed: the sweep found it, another sighting did ("hint"), or it may have rows left after a claim. */
   origin: "sweep" | "hint" | "claim" = "hint";
   /** The set's revision when it was last sighted. */
   revision = 0;
@@ -72,7 +80,10 @@ export class TargetSet {
     }
   }
 
-  /** Evicts held targets, then those that have had a turn. Returns whether it evicted one that could be claimed. */
+  /**
+   * Evicts candidates beyond `MAX_CANDIDATES`: first those that may not be claimed now, then those that have had a
+   * claim, then the rest, except those that the sweep has just found. Returns whether it evicted a claimable one.
+   */
   trim(isHeld: (target: string) => boolean): boolean {
     let hasLostWork = false;
     for (const kind of ["held", "claim", "hint"] as const) {
@@ -110,6 +121,7 @@ export class TargetSet {
       const own = byTarget.get(target) ?? [];
       const [first] = own;
       if (candidate === undefined || (isCutShort && first === undefined)) continue;
+      // A sighting during the query may be of a row that the query did not see, so the target must stay.
       const isSighted = candidate.revision > revision;
       const after = next.get(target);
       const mayHaveMore = isCutShort || own.length === limit || after !== undefined || candidate.needsRescan ||
