@@ -27,7 +27,10 @@ const log = logger(["delivery"]);
 
 /** What the runner asks of and tells the component that started an attempt. */
 export interface AttemptScheduler {
-  /** Admits an attempt again after it has waited with its slot. Returns what holds it back, if anything. */
+  /**
+   * Checks again whether an attempt may start, after it has waited for an outage to end or a batch to fill. Returns the
+   * reason if it may not, such as "paused".
+   */
   readmit(attempt: Attempt): string | undefined;
   /** Attempts that are queued, running or being recorded. */
   unfinished(): readonly Attempt[];
@@ -188,12 +191,16 @@ export class AttemptRunner implements Runner {
     else this.start(attempt);
   }
 
+  /** Notes the paused time that `giveUpAfter` excludes, and tells the rate limits that the attempt starts now. */
   #countStart(attempt: Attempt): void {
     if (attempt.receiver?.policy.giveUpAfterMs) attempt.pausedMs = this.#pauses.pausedMs(attempt.delivery);
     if (!attempt.batch) this.#limiter?.onStarted(attempt.delivery);
   }
 
-  /** A batch may have lingered, so its members are admitted again and counted from here. */
+  /**
+   * A batch may have waited for more members. Releases those that were paused or suspended in that time, and counts the
+   * others against their rate limits from now.
+   */
   async #onBatchClosed(members: ReadonlySet<Attempt>, maxWaitMs: number): Promise<void> {
     const refreshing = members.size > 0 && this.#pauses.refreshForStart();
     if (refreshing) await completesWithin(refreshing, maxWaitMs);
@@ -215,7 +222,10 @@ export class AttemptRunner implements Runner {
     return receiver!.policy.site === "task" && !this.#options.runsTasks;
   }
 
-  /** Replaces the outcome of an interruption, because a claim that was lost to a task worker was handed over. */
+  /**
+   * Sends the delivery to the task queue. The result overwrites any outcome that was set in the meantime: when a task
+   * worker takes the row over, the claim looks lost here, although the enqueue succeeded.
+   */
   async #enqueue(attempt: Attempt): Promise<void> {
     attempt.outcome = await enqueueTask(this.#core, attempt, this.#leases, this.#options.within !== undefined);
   }

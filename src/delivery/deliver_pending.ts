@@ -111,7 +111,7 @@ export interface DueRequest extends DeliveryPipelineOptions {
   readonly stop: AbortSignal | undefined;
 }
 
-/** Claims and delivers until nothing is due. */
+/** Claims and delivers until nothing is due. This is the loop behind `deliverPending` and `drainOutbox`. */
 export async function deliverDue({ core, within }: DeliveryTarget, request: DueRequest): Promise<DeliveryCounts> {
   requireInteger(request.concurrency, 1, 1000, "the option concurrency");
   const { lane, limit, once, stop } = request;
@@ -158,6 +158,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
 interface Deadline extends Disposable {
   /** Aborts at the deadline, or with the caller's signal. */
   readonly signal: AbortSignal;
+  /** Whether the receiver's recent run times suggest that another attempt would end before the deadline. */
   fits(receiverKey: string): boolean;
 }
 

@@ -50,7 +50,8 @@ export async function deliverTask(
 async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOptions): ReturnType<typeof deliverTask> {
   const { outbox, deliveryId, claimedBy, claimedAt } = message;
   const isForeign = outbox !== undefined && outbox !== core.name;
-  // While a name is being rolled out, a worker without one may be the right outbox. The claim decides.
+  // During a deploy that gives the outbox a name, a worker that has no name yet may still be the right one. It goes on,
+  // and refuses the message only if it does not find the claim.
   if (isForeign && core.name !== undefined) throw wrongOutbox(outbox);
   options.signal?.throwIfAborted();
   await core.databaseCheck.requireOnce();
@@ -65,7 +66,8 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
     return null;
   }
   const worker = workerName(options.workerId, "task-");
-  // The relay has applied the global limits.
+  // Only this process's `concurrency` is left to check: the relay applied the global limits before it enqueued the
+  // task.
   using _slot = receiver?.policy.limits === undefined ? null : await localSlotsOf(core).acquire(
     receiver,
     row!.target,
@@ -92,7 +94,10 @@ function wrongOutbox(name: string): TaskRefused {
   return new TaskRefused(`it belongs to outbox ${JSON.stringify(name)}`, advice);
 }
 
-// An incomplete claim must never run unfenced, and invalid values must not surface as retryable database errors.
+/**
+ * Validates a message from the queue. Without all of its claim's fields, a stale message could not be told from a
+ * current one. An invalid value would cause a database error, which the queue would retry in vain.
+ */
 function checkedMessage(message: TaskMessage): TaskMessage {
   const given = message as Partial<Record<keyof TaskMessage, unknown>> | null | undefined;
   if (typeof given !== "object" || given === null) throw new TaskRefused("the message is not an object");

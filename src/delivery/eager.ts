@@ -1,3 +1,11 @@
+/**
+ * Eager delivery: the process that fired an event delivers it right after the commit, without waiting for a relay. It
+ * is only a shortcut, so any row that it skips stays owed.
+ *
+ * Eager rows are claimed by event id, ahead of the queue. If a receiver has a rate or concurrency limit, a steady
+ * stream of new events could use all of it and starve older rows. So after a receiver hits a limit, eager delivery
+ * checks it for a backlog of older rows, and skips it while there is one.
+ */
 import type { Core } from "../core.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import { workerName } from "../util/worker_name.ts";
@@ -25,13 +33,15 @@ export async function claimEager(
   eventIds: readonly string[],
   receiverKeys: readonly string[],
 ): Promise<() => Promise<void>> {
-  // Only order is at risk here: rows that this role cannot see are left to the relay.
+  // The check finds a lagging id sequence, which breaks order. It also finds rows that are hidden from this role, but
+  // those are simply left to the relay, so unordered receivers need not wait for it.
   if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
     await core.databaseCheck.requireOnce();
   }
-  // Lowered first, or every commit would log the warning.
+  // Lowered here, or `clampedConcurrency` would log its warning after every commit.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);
-  // Rows that fit their limits make way for others only if a relay will deliver them.
+  // With a relay to deliver the skipped rows, backlog checks begin as soon as a limit is reached. Without one, they
+  // begin only once a row has exceeded a limit.
   const mayYield = await hasRelayForLimited(core, receiverKeys);
   const pipeline = new DeliveryPipeline(core, {
     worker: workerName("eager"),
@@ -83,14 +93,14 @@ async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<
   for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
     const { receivers = [], lanes = [], receiverCount = 0 } = JSON.parse(report);
-    // A long list of receivers is cut.
+    // A heartbeat truncates a long list of receivers. The relay's lanes then show which ones it serves.
     const served: readonly string[] = receivers.length < receiverCount ? receiversOf(core, lanes) : receivers;
     for (const key of served) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
   }
   return isRelayed();
 }
 
-/** Called when a limit is reached. Older deliveries may be waiting for it, and later ones must not keep taking it. */
+/** Makes `withoutBacklog` check the receiver for a little longer than one period of its rate limit. */
 function watchBacklog(core: Core, key: string): void {
   const { registry, clock } = core;
   const delivery = deliveryStateOf(core);

@@ -1,3 +1,7 @@
+/**
+ * Resolves the `lane` option of a relay or `deliverPending` to receivers. A lane is a named group of receivers, which
+ * lets a slow group run in a relay of its own.
+ */
 import type { Core } from "../core.ts";
 import { DEFAULT_LANE } from "../declaration/lanes.ts";
 

@@ -29,9 +29,12 @@ export interface DeliveryPipelineOptions
     Omit<SettlementBatcherOptions, "outage" | "onRetry"> {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
-  /** Claims in due order across targets. Default: only with one slot. */
+  /** Claims a receiver's oldest rows first, instead of letting its targets take turns. Default: only with one slot. */
   readonly claimsInDueOrder?: boolean;
-  /** Keeps part of a receiver's concurrency limits for its idle targets. Default: if slots are reserved, unless strict. */
+  /**
+   * Keeps part of a receiver's concurrency limits for its idle targets. Default: true if `reservedSlots` is positive,
+   * unless `claimsInDueOrder` applies.
+   */
   readonly reservesForTargets?: boolean;
   /** Runs receivers with `site: "task"` in this process instead of enqueuing them. */
   readonly runsTasks?: boolean;
@@ -49,7 +52,7 @@ export interface DeliveryPipelineOptions
 export interface AdmittedClaim extends ClaimResult {
   /** The receivers that have now reached a limit. */
   readonly atLimit: readonly string[];
-  /** Those of them of which a row did not fit. */
+  /** The receivers for which a claimed row exceeded a limit, and was released. */
   readonly overLimit: readonly string[];
 }
 
@@ -108,7 +111,7 @@ export class DeliveryPipeline implements Disposable {
     const admission = this.admission = new Admission(resolved, {
       receivers: registry.receivers,
       fairLanes,
-      // Deliveries that were not planned must not use up their receiver's turns.
+      // A pipeline that claims only by id, as eager delivery does, must not use up receivers' turns in a relay.
       rotation: options.receivers ? shared.rotation : new Rotation(),
       now: () => clock.monotonic(),
       isPaused: (key, target) => pauses.remainingMs(key, now(), target) > 0,
@@ -204,6 +207,7 @@ export class DeliveryPipeline implements Disposable {
     return await this.#admit(await this.fetcher.fetchOnly(keys, only));
   }
 
+  /** Counts claimed rows against their receivers' limits, and releases those that do not fit. */
   async #admit({ rows: claimed, sentAt }: ClaimResult): Promise<AdmittedClaim> {
     const { admission, limiter } = this;
     if (!limiter) return { rows: claimed, sentAt, atLimit: [], overLimit: [] };

@@ -77,7 +77,11 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
   return declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
 }
 
-/** Does the second half of a fire for each event, in the transaction that acknowledges the batch. */
+/**
+ * The intake's handler. The SQL function cannot know the application's declarations, so it stores only the event and
+ * one delivery to this receiver. This does the rest of what `fire` does: it validates each event, runs inline receivers
+ * and adds the other receivers' deliveries, all in the transaction that completes the batch.
+ */
 async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void> {
   const scope = await ctx.transaction() as TxScope;
   const { core } = scope;
@@ -94,6 +98,7 @@ async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void
   // The deliveries that this transaction ends, whether it accepts or refuses their events.
   const ended = new Set<string>();
   for (const [index, { event, deliveryId, predecessorId }] of members) {
+    // The predecessor is the previous delivery with the same ordering key. If it is still owed, this one must wait too.
     if (predecessorId !== undefined && !ended.has(predecessorId)) {
       ctx.fail(index, new OutOfTurn(`Delivery ${deliveryId} waits for delivery ${predecessorId}, which has its key`));
       continue;

@@ -16,23 +16,32 @@ export function deliveryStateOf(core: Core): DeliveryState {
   return state;
 }
 
-/** In-memory state that all pipelines of one outbox share. None of it needs to survive a restart. */
+/**
+ * In-memory state that all delivery pipelines of one outbox share. A pipeline lasts only as long as one relay,
+ * `deliverPending` call or eager delivery, so what must carry over between them is kept here. None of it needs to
+ * survive a restart.
+ */
 export class DeliveryState {
+  /** Which receiver's turn it is. */
   readonly rotation: Rotation = new Rotation();
+  /** Where the scans of ordering keys resume. */
   readonly keyCursor: KeyCursor = new KeyCursor();
+  /** The ordering keys whose interrupted handler is still running. */
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
+  /** Evidence of whether a failure was an outage or one delivery's fault. */
   readonly ambiguousFailures: AmbiguousFailures = new AmbiguousFailures();
   /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
   readonly eagerBacklogUntil: Map<string, number> = new Map();
   /** Monotonic time until which eager delivery counts on a relay for each receiver. */
   readonly relayedUntil: Map<string, number> = new Map();
   readonly pauses: PauseCache;
+  /** How long rows have been waiting for another release of the application. */
   readonly versionSkew: VersionSkew;
   /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string> = new Set();
   /** Receivers already warned about deferring without `giveUpAfter`. */
   readonly warnedOfDeferral: Set<string> = new Set();
-  /** How many attempts have been settled. */
+  /** How many attempts have been settled. Maintenance watches it to tell whether the outbox is idle. */
   settledAttempts = 0;
   readonly #core: Core;
   #durations: DurationEstimator | undefined;

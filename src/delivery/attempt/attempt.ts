@@ -30,7 +30,14 @@ export interface AttemptOptions {
   readonly isolate?: Isolate;
 }
 
-/** One attempt at a claimed delivery. `AttemptRunner` shows the order in which its fields are set. */
+/**
+ * One attempt at a claimed delivery. This object carries the delivery through the pipeline, and each stage fills in its
+ * own fields; `AttemptRunner` shows the order. There are three results, each following from the one before:
+ *
+ * 1. `outcome`: what happened, such as "the handler threw".
+ * 2. `settlement`: what the retry policy decides to write, such as "retry in 4 seconds".
+ * 3. `answer`: what the database said to that write, such as "applied", or "lost" if another worker has the row.
+ */
 export class Attempt {
   readonly delivery: ClaimedDelivery;
   /** Undefined when this process does not list the receiver. */
@@ -50,7 +57,7 @@ export class Attempt {
   probes: readonly Probe[] | undefined;
   /** Set while it runs, if its receiver has targets. */
   slot: TargetSlot | undefined;
-  /** See `RetryContext`. */
+  /** How often the delivery has failed in a way that could be its own fault or an outage. */
   ambiguousFailures: number | undefined;
 
   // Running
@@ -102,6 +109,7 @@ export class Attempt {
     return this.delivery.attempts + 1;
   }
 
+  /** Identifies the claim. A write to the row takes effect only if the row still has this claim. */
   get fence(): Fence {
     return this.delivery.fence;
   }
@@ -144,7 +152,10 @@ export class Attempt {
     this.isolate(() => this.context?.abort(reason));
   }
 
-  /** A queued attempt often reaches V8's old generation, where it would retain these until a full collection. */
+  /**
+   * Called when the attempt has finished. One that waited in a queue has often reached V8's old generation, where it
+   * would keep these objects alive until the next full garbage collection.
+   */
   dropReferences(): void {
     // A batch's context needs its attempts' contexts to reject late calls.
     if (this.batch !== undefined) return;
@@ -155,7 +166,7 @@ export class Attempt {
   }
 }
 
-/** Implemented and documented in `executor/receiver_transaction.ts`. */
+/** The transaction behind `ctx.transaction()`. See `executor/receiver_transaction.ts` for its members. */
 export interface AttemptTransaction {
   readonly attempts: readonly Attempt[];
   readonly opened: Promise<TxScope>;
@@ -166,7 +177,7 @@ export interface AttemptTransaction {
   abandon(): Promise<void>;
 }
 
-/** Implemented and documented in `executor/context.ts`. */
+/** The handler's `ctx`, with the members that only the pipeline uses. See `executor/context.ts`. */
 export interface AttemptContext extends DeliveryContext {
   readonly core: Core;
   readonly ambient: Ambient & { readonly transaction: AmbientTransaction };
@@ -176,7 +187,7 @@ export interface AttemptContext extends DeliveryContext {
   finish(): Promise<void>;
 }
 
-/** Implemented and documented in `executor/batch.ts`. */
+/** The attempts that share one call of a batch receiver. See `executor/batch.ts`. */
 export interface AttemptBatch {
   readonly isForming: boolean;
   readonly running: readonly Attempt[];
@@ -196,7 +207,10 @@ export function timeoutOf({ settings }: Core, receiver: Receiver | undefined): n
   return own === undefined ? settings.timeoutMs : own;
 }
 
-/** Collects the inputs of the retry decision. The backoff is the running release's, so changes apply to owed rows. */
+/**
+ * Collects the inputs of the retry decision. The backoff comes from the current declarations and not from the row, so a
+ * changed setting also applies to deliveries that were fired earlier.
+ */
 export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
   const { delivery, receiver } = attempt;
   const { settings } = core;

@@ -6,6 +6,9 @@ export type IndexField = "runningIndex" | "unfinishedIndex" | "leaseIndex" | "ti
 /**
  * A set of attempts backed by an array. With this much turnover V8 keeps replacing a `Set`'s table, and the discarded
  * tables retain finished attempts until a full garbage collection.
+ *
+ * Each member stores its own array index in the given field, and `delete` moves the last member into the gap, so both
+ * `has` and `delete` take constant time. An attempt can therefore be in only one set per field.
  */
 export class AttemptSet<Field extends IndexField, Member extends Record<Field, number> = Attempt>
   implements Iterable<Member> {

@@ -17,6 +17,7 @@ export interface HeldLease {
   renewedAt: number;
   /** Whether the row is leased for a task queue, where it waits unstarted. */
   isParked: boolean;
+  /** Its position in the renewer's `AttemptSet`. */
   leaseIndex: number;
   /** Called when another worker may hold the row. */
   onLost(): void;
@@ -26,14 +27,19 @@ export interface HeldLease {
 export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
 
 /**
- * Renews claims every third of their lease until their handlers end. Renewal runs outside handlers' transactions, so a
- * slow handler keeps its row while a crashed process loses it quickly.
+ * Keeps the claims of a relay or consumer alive. A claim is a lease: if it lapses, any worker may claim the row again.
+ * When a third of any lease has passed, one statement renews them all, and `onLost` is called for each claim that this
+ * worker no longer holds.
+ *
+ * Renewal runs outside handlers' transactions, so a slow handler keeps its row while a crashed process loses it
+ * quickly.
  */
 export class LeaseRenewer {
   readonly #send: Renew;
   readonly #outage: WriteOutage | undefined;
   readonly #held = new AttemptSet<"leaseIndex", HeldLease>("leaseIndex");
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Monotonic time for which the timer is set; Infinity if it is not set. */
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
   #failing = false;
@@ -150,7 +156,10 @@ export class LeaseRenewer {
     return true;
   }
 
-  /** Ends claims whose row this process claimed again. Renewal results are per row and would keep both alive. */
+  /**
+   * If this process has claimed a row twice, because the first lease lapsed, marks the older claim as lost. A renewal
+   * reports only row ids, so both claims would otherwise appear to be held.
+   */
   #endSuperseded(): void {
     const claims = [...this.#held];
     const latest = latestClaims(claims);

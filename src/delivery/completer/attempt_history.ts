@@ -1,3 +1,7 @@
+/**
+ * Builds the entry that a failed attempt adds to its delivery's failure history, which operators can inspect. The entry
+ * is attached to the settlement (the change to the delivery's row), so that both are written together.
+ */
 import type { Core } from "../../core.ts";
 import { errorDetail } from "../../retry/error_detail.ts";
 import { type Mask, type Masked, maskOf, storedPrivateValues, withMask } from "../../retry/private_values.ts";
@@ -5,6 +9,7 @@ import type { NewFailure } from "../../storage/failures.ts";
 import type { Settlement } from "../../storage/settlement.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
+/** The history's name for each kind of settlement that gets an entry. */
 const OUTCOMES = { retryAt: "failed", deferredUntil: "deferred", dead: "dead" } as const;
 
 /** One mask per batch, because its error may quote any member's payload. */
@@ -28,6 +33,7 @@ export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settl
   return withMask({ ...settlement, failure }, maskFor(core, attempt));
 }
 
+/** Returns a function that hides the values of the payload's `private` fields in an error's text. */
 function maskFor(core: Core, attempt: Attempt): Mask {
   const attempts = attempt.batch?.running.includes(attempt) ? attempt.batch.running : [attempt];
   if (!masks.has(attempts)) {

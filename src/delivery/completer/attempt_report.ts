@@ -1,7 +1,10 @@
 import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptOutcome, AttemptReport } from "../../util/observers.ts";
 
-/** Builds the metrics report of a completed attempt. */
+/**
+ * Describes a finished attempt for the outbox's observers, such as metrics: its outcome, how long the delivery was due
+ * before it started (its lag), and how long it ran.
+ */
 export function reportOf(attempt: Attempt): AttemptReport {
   const { claimedAt, startedAt, endedAt } = attempt;
   const { receiverKey, claimedNow, availableAt } = attempt.delivery;
@@ -28,6 +31,7 @@ const OUTCOMES = {
   released: "released",
 } as const;
 
+/** Names the settlement that the retry policy chose, unless this worker did not get to record one. */
 function outcomeOf({ outcome, answer, settlement }: Attempt): AttemptOutcome {
   if (outcome?.kind === "enqueued") return "handed_over";
   if (outcome?.kind === "lost" || answer === "lost") return "lost";

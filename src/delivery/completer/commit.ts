@@ -1,3 +1,8 @@
+/**
+ * The step after a handler has ended. It turns the attempt's outcome (what happened) into a settlement (what to write
+ * to the delivery's row). If the handler used `ctx.transaction()`, the settlement is written in that transaction, which
+ * is why such work commits exactly once. Otherwise `SettlementBatcher` writes it afterwards.
+ */
 import type { Core } from "../../core.ts";
 import { DatabaseUnreachable, NoLongerNeeded, WorkFailed } from "../../errors.ts";
 import type { TxScope } from "../../firing/transaction.ts";
@@ -37,7 +42,7 @@ export function commit(core: Core, attempt: Attempt): Promise<void> | void {
 
 /** Applies the retry policy to the attempt's outcome. */
 function decide(core: Core, attempt: Attempt): void {
-  // Collecting the policy's inputs would cost a fast drain more than the receiver does.
+  // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
   if (hasSucceeded(attempt)) return void (attempt.settlement = successSettlement(core.settings));
   const settlement = decideSettlement(attempt.outcome!, retryContextOf(core, attempt), Math.random());
   attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
@@ -51,7 +56,11 @@ async function commitInTime(core: Core, attempts: readonly Attempt[], transactio
   for (const attempt of attempts) markUnrecorded(attempt, error);
 }
 
-/** Deliveries that a batch receiver failed individually keep their own error and are recorded in the same commit. */
+/**
+ * Waits for the receiver's pending work, decides each attempt's settlement, and commits them with that work.
+ *
+ * Deliveries that a batch receiver failed individually keep their own error and are recorded in the same commit.
+ */
 async function commitAll(core: Core, attempts: readonly Attempt[], transaction?: AttemptTransaction): Promise<void> {
   let openingError: unknown;
   // The other members of a batch reach `commit` during this wait, even if the transaction is open.
@@ -74,7 +83,10 @@ async function commitAll(core: Core, attempts: readonly Attempt[], transaction?:
   }
 }
 
-/** Waits for work that the receiver left running. A veto that it caught, or an error that it did not await, fails it. */
+/**
+ * Waits for database work that the handler left running. The attempt fails, although the handler returned, if work that
+ * it did not await fails, or if it caught an error that forbids the commit, such as an inline receiver's.
+ */
 async function finishWork(attempts: readonly Attempt[], scope: TxScope | undefined): Promise<void> {
   const fail = (error: unknown): void => failSuccesses(attempts, error);
   for (const { context } of attempts) if (context!.isBusy) await context!.finish().catch(fail);
@@ -99,7 +111,7 @@ async function confirmAcknowledgement(core: Core, attempt: Attempt): Promise<voi
   }
 }
 
-/** If the receiver's work cannot be committed, writes failures instead. */
+/** Writes the settlements and commits. If the receiver's work cannot be committed, writes failures instead. */
 async function writeSettlements(core: Core, transaction: AttemptTransaction): Promise<Answer[]> {
   const { attempts } = transaction;
   try {
@@ -112,7 +124,7 @@ async function writeSettlements(core: Core, transaction: AttemptTransaction): Pr
   }
 }
 
-/** No statement of the receiver ran, so no error of the database can be its failure. */
+/** If the transaction could not be opened, none of the receiver's statements ran, so the attempt must not count. */
 function markOutageIfNotOpened(attempt: Attempt, error: unknown): void {
   if (attempt.outcome?.kind === "failed" && error instanceof DatabaseUnreachable) {
     attempt.outcome = { kind: "databaseOutage", error };
@@ -125,7 +137,8 @@ function markOutageIfNotOpened(attempt: Attempt, error: unknown): void {
  */
 function onCommitFailed(core: Core, attempt: Attempt, error: unknown): void {
   const blame = blameOf(error) ?? "either";
-  // Lapses are counted only by a claim that succeeds, which shows that the database accepts other requests.
+  // The cause may be this delivery or an outage, so the lease is left to lapse. The next claim counts that lapse
+  // against the row, and it can do so only when the database is working.
   if (blame === "either") return markUnrecorded(attempt, error);
   if (!hasChosenSettlement(attempt)) {
     attempt.outcome = { kind: blame === "outage" ? "databaseOutage" : "failed", error };

@@ -37,7 +37,11 @@ export interface CompleterOptions extends SettlementBatcherOptions {
   readonly settleNow?: Instant | undefined;
 }
 
-/** Records the settlements that no receiver's transaction carries, and reports all of them. */
+/**
+ * The last stage of the delivery pipeline. It writes each settlement (the change to a delivery's row after an attempt)
+ * that was not already committed in the receiver's own transaction. It then reports every attempt to counts, metrics,
+ * logs and hooks.
+ */
 export class Completer {
   readonly counts: DeliveryCounts = {};
   readonly batcher: SettlementBatcher;
@@ -63,6 +67,7 @@ export class Completer {
   /** Records the attempt's settlement in one statement with those of other attempts. */
   record({ fence, settlement, handOver }: Attempt): Promise<WriteResult> {
     const recording = this.batcher.settle(fence, settlement!);
+    // A hand-over whose reply was lost may have recorded this success already, which makes this write a retry.
     return handOver === "unanswered" ? recording.then((answer) => resultOfRetry(answer, settlement!)) : recording;
   }
 
@@ -80,7 +85,7 @@ export class Completer {
     if (attempt.settlement?.kind !== "succeeded" || !attempt.wasRecorded) {
       return reportFailure(this.#core, attempt, this.#logThrottle, this.#warnedOfDeferral);
     }
-    // The first success of a batch takes the work of all.
+    // A batch's members share one transaction. Emptying the list makes only the first of them run this work.
     const fired = attempt.transaction?.scope?.afterCommit.splice(0);
     if (!fired?.length) return;
     if (!this.#within) return runAfterCommit(this.#core, fired);

@@ -1,3 +1,7 @@
+/**
+ * Tells the application about an attempt that did not end in a recorded success, through the log and the receiver's
+ * `onFailure` hook. `Completer` calls it after the write, so nothing here changes the delivery.
+ */
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
@@ -117,6 +121,7 @@ function thrownBy(outcome: Outcome): unknown {
   return "error" in outcome ? outcome.error : undefined;
 }
 
+/** Warns if a `RetryAfter` was not followed as written: its delay was capped, or its `counts: false` was ignored. */
 function warnOfWait(
   { outcome, delivery }: Attempt,
   { giveUpAfterMs, maxRetryAfterMs }: RetryContext,
@@ -140,7 +145,10 @@ function warnOfWait(
   }
 }
 
-// Skips undecodable rows, which are not the receiver's failure.
+/**
+ * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips rows that could not be decoded,
+ * because those are not the receiver's failure.
+ */
 async function callOnFailure(
   { outcome, receiver, delivery, number, timeoutMs }: Attempt,
   status: "failed" | "dead",

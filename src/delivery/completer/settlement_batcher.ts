@@ -39,10 +39,12 @@ class PendingSettlement implements FencedSettlement {
 }
 
 /**
- * Writes settlements in groups. The first group is sent at the end of the event loop's turn; settlements that arrive
- * during a write form the next. Failed writes are retried: the fence makes that safe, and the result `already`
- * distinguishes this worker's earlier write from another worker's. A settlement that the database rejects permanently
- * is given up, and its lease lapses.
+ * Writes settlements, the changes to deliveries' rows after their attempts, in groups of one statement each. The first
+ * group is sent at the end of the event loop's turn; settlements that arrive during a write form the next.
+ *
+ * Failed writes are retried. That is safe because each settlement has a fence, so it applies only while this worker
+ * holds the claim, and the result `already` tells this worker's earlier write from another worker's. A settlement that
+ * the database rejects permanently is given up. Its lease then lapses, and the delivery is claimed again.
  */
 export class SettlementBatcher {
   /** The first permanent error for which a settlement was given up. */
@@ -119,6 +121,8 @@ export class SettlementBatcher {
         const answers = await this.#send(group);
         return isRetry ? answers.map((answer, i) => resultOfRetry(answer, group[i]!.settlement)) : answers;
       } catch (error) {
+        // "row": the database rejects some row, as a constraint does. "statement": it rejects every write until it is
+        // repaired, as with a missing privilege. Undefined: the error may pass by itself.
         const scope = rejectionScope(error);
         if (scope === "row" && group.length > 1) return await this.#sendEach(group);
         if (scope === "row" || scope === "statement" && awaitRepairUntil?.aborted !== false) {
@@ -158,7 +162,10 @@ export class SettlementBatcher {
   }
 }
 
-/** An owed row is deleted only after a success, so the earlier write very likely committed and its reply was lost. */
+/**
+ * Interprets the result of a write that was sent again. An owed row is deleted only after a success. So if a success
+ * finds its row gone, the earlier write very likely committed, and only its reply was lost.
+ */
 export function resultOfRetry(answer: WriteResult, settlement: Settlement): WriteResult {
   return answer === "gone" && settlement.kind === "succeeded" ? "already" : answer;
 }

@@ -12,6 +12,11 @@ type OnClose = (members: ReadonlySet<Attempt>) => Promise<void>;
 /**
  * Deliveries passed to a receiver in one call. Each has its own lease, middleware, outcome and settlement; they wait
  * for each other at the point where a single attempt would call its handler.
+ *
+ * 1. `join`: the scheduler adds attempts as it starts them.
+ * 2. `enter`: each attempt arrives after its decoding and middleware, and waits.
+ * 3. `close`: the batch is full, or its `linger` time is over. Once all members have entered, the handler runs.
+ * 4. `leave`: each attempt leaves when it has ended. The last one frees the slot that they shared.
  */
 export class Batch implements AttemptBatch {
   /** The slot that its members share, if the receiver has targets. */

@@ -6,7 +6,10 @@ import type { Attempt } from "../attempt/attempt.ts";
 
 const log = logger(["receiver"]);
 
-/** The `ctx` of a batch receiver. */
+/**
+ * The `ctx` of a batch receiver, whose handler gets several deliveries in one call. It combines the contexts of those
+ * deliveries, and collects the errors of the ones that the handler fails individually. `Batch` reads them with `end`.
+ */
 export class DurableBatchContext implements BatchContext {
   readonly #attempts: readonly Attempt[];
   readonly #failures = new Map<number, unknown>();

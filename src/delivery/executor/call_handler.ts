@@ -5,12 +5,19 @@ import type { Attempt } from "../attempt/attempt.ts";
 
 const SUCCEEDED: Outcome = Object.freeze({ kind: "succeeded" });
 
-/** Releases a member of a batch without using an attempt. Only the SQL intake uses it. */
+/**
+ * Failing a member of a batch with this error releases its claim without using an attempt. Only `sql_intake.ts` does
+ * so, for an event that must wait for an earlier one with the same ordering key.
+ */
 export class OutOfTurn extends Error {
   override readonly name = "OutOfTurn";
 }
 
-/** Calls the handler, and ends the attempt when it returns or throws, possibly at once. */
+/**
+ * Calls the receiver's handler, and sets the attempt's outcome when it returns or throws. For a synchronous handler,
+ * that happens before this function returns; otherwise the caller awaits `attempt.ended`. The handler runs in an async
+ * context that marks this delivery's event as the cause of any event that it fires.
+ */
 export function callHandler(attempt: Attempt): void {
   try {
     const result: unknown = runWithAmbient(attempt.context!.ambient, callReceiver, attempt);
@@ -28,6 +35,7 @@ function outcomeOfRejection(error: unknown): Outcome {
   return isThrown(error, OutOfTurn) ? { kind: "released", reason: error } : { kind: "failed", error };
 }
 
+/** A member of a batch waits for the batch, which calls the handler once for all of them. */
 function callReceiver(attempt: Attempt): unknown {
   const { receiver, payload, context, batch } = attempt;
   return batch ? batch.enter(attempt) : receiver!.handler(payload as never, context!);

@@ -22,7 +22,14 @@ import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver
 
 const log = logger(["receiver"]);
 
-/** The `ctx` of a durable receiver. It rejects further work once the attempt has an outcome. */
+/**
+ * The `ctx` that a durable receiver's handler gets; `DeliveryContext` documents its public members. It exposes the
+ * delivery's fields, and offers two ways to commit work together with the delivery's success: `transaction` opens a
+ * transaction on first use, and `acknowledge` writes the success into one that the application owns.
+ *
+ * Both are tracked, so that the commit can wait for calls that the handler did not await. Once the attempt has an
+ * outcome, further calls are rejected.
+ */
 export class DurableContext implements AttemptContext, FiringSource {
   readonly core: Core;
   readonly ambient: ReceiverAmbient;
@@ -123,6 +130,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     return this.ambient.cause;
   }
 
+  /** How `fire(ctx, ...)` reaches this object's internals. */
   get [inside](): FiringSource {
     return this;
   }
@@ -131,6 +139,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     return this.#track(async () => await this.#transaction().opened);
   }
 
+  /** Runs the work of `fire(ctx, ...)` in the receiver's transaction, and opens that first if needed. */
   fireIn<R>(work: (scope: TxScope) => Promise<R>, callsBack?: boolean): Promise<R> {
     return this.#track(async () => {
       const transaction = this.#transaction();

@@ -8,6 +8,9 @@ import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
 /**
+ * The step before the handler: checks that this process can run the claimed row, then parses, upgrades and validates
+ * its payload.
+ *
  * Sets the attempt's payload, or its outcome if the handler cannot run. Returns a promise only for an asynchronous
  * validator or a missing event.
  */
@@ -17,10 +20,10 @@ export function decode(core: Core, attempt: Attempt, skew: VersionSkew): void | 
   if (delivery.lapses > core.settings.maxLapses) return attempt.end({ kind: "lapsedTooOften" });
   const definition = core.registry.events.get(delivery.event.name);
   if (definition === undefined || !listensTo(receiver, definition)) {
-    // `deletedEvent` has an empty name.
+    // The storage reports an event whose row is missing with an empty name.
     if (delivery.event.name === "") return withinTimeout(attempt, markMissingEvent(core, attempt, skew));
     if (!isErased(delivery.event)) {
-      // The intake takes any event, and decodes it itself.
+      // The receiver for events that are fired from SQL accepts any name, and decodes the payload itself.
       return isIntake(receiver) ? undefined : markVersionSkew(skew, attempt, "undeclaredEvent");
     }
     return attempt.end({ kind: "removedEvent", reason: ERASED_REASON });
@@ -64,7 +67,7 @@ async function markMissingEvent(core: Core, attempt: Attempt, skew: VersionSkew)
   else attempt.end({ kind: "removedEvent", reason: DELETED_REASON });
 }
 
-// The row needs another release. The handler does not run, so no attempt is counted.
+/** Ends an attempt whose event only another release of the application knows, as during a deploy. It does not count. */
 function markVersionSkew(skew: VersionSkew, attempt: Attempt, kind: "undeclaredEvent" | "newerVersion"): void {
   attempt.end({ kind, firstSeenAgoMs: skew.observe(attempt.delivery) });
 }

@@ -1,3 +1,7 @@
+/**
+ * For a receiver with `site: "task"`, a relay does not run the handler. It sends a message that names its claim to a
+ * task queue, whose worker takes the claim over in `deliverTask`.
+ */
 import type { Core } from "../../core.ts";
 import type { TaskMessage } from "../../declaration/task.ts";
 import type { Outcome } from "../../retry/outcome.ts";

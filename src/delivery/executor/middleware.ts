@@ -6,8 +6,9 @@ import { completesWithin } from "../../util/timeout.ts";
 const log = logger(["delivery"]);
 
 /**
- * Runs an attempt inside `aroundDelivery`. The outcome is recorded inside `next`, so the middleware can prevent the
- * handler from running but cannot change the outcome afterwards.
+ * Runs an attempt inside the application's `aroundDelivery(ctx, next)` hook. The outcome is recorded inside `next`, so
+ * the middleware can prevent the handler from running but cannot change the outcome afterwards. If it returns, throws
+ * or times out without calling `next`, the attempt is recorded as failed.
  *
  * @param runAndComplete runs the handler unless the attempt has an outcome, then records the outcome
  * @param rejectDeadlock throws if the middleware holds the only write transaction, which would block recording

@@ -7,7 +7,13 @@ import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 /** Admits the members of a batch that stops accepting others. It may delay the handler by up to `maxWaitMs`. */
 type OnClosed = (members: ReadonlySet<Attempt>, maxWaitMs: number) => Promise<void>;
 
-/** A pipeline's batches that still accept deliveries. */
+/**
+ * The batches of a pipeline that still accept deliveries. The scheduler adds each attempt of a batch receiver here, and
+ * only an attempt that opens a new batch takes a slot. A batch closes when it is full, when it has waited `linger` for
+ * more members, or when its slot is needed.
+ *
+ * A receiver has one open batch, or with targets one for each `BatchGroup`, which keeps slow targets apart.
+ */
 export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
   readonly #onClosed: OnClosed;
@@ -38,7 +44,8 @@ export class OpenBatches {
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
-    // The linger and the wait for pauses are fractions of the period, so a member starts while its limit counts it.
+    // A rate limit counts a row for one period from its claim. Both waits below are capped at a fraction of that
+    // period, so that the handler starts while the row is still counted.
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
     const open = this.#open.get(key)?.batch;
     const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {

@@ -25,7 +25,14 @@ export interface ReceiverTransactionOptions {
   readonly longTransactions: Set<string>;
 }
 
-/** The transaction that commits a receiver's work with the settlements of one attempt or a whole batch. */
+/**
+ * The transaction behind `ctx.transaction()`. It commits a receiver's work together with the new status of its
+ * delivery, or of a whole batch.
+ *
+ * Opening it waits for a free connection (see `TransactionSlots`). The storage's `acknowledge` then begins a
+ * transaction and locks the delivery's row, provided that this worker still holds the claim. `completer/commit.ts` ends
+ * it with `finish` or `abandon`.
+ */
 export class ReceiverTransaction implements AttemptTransaction {
   readonly attempts: readonly Attempt[];
   /** Resolves as soon as the storage has a connection for it. Rejects if a claim was lost or an attempt interrupted. */
@@ -76,7 +83,7 @@ export class ReceiverTransaction implements AttemptTransaction {
       if (!this.#options.within && !isAnyOpen(ambient.transaction.outer)) {
         const slots = transactionSlotsOf(this.#core);
         const target = targetOf(this.#first);
-        // The slots' holders are bounded by their own timeouts.
+        // The wait needs no timeout of its own, because each handler that holds a slot has one.
         this.#releaseSlot = slots.tryAcquire(receiverKey, target) ??
           await this.#untimed(slots.wait(receiverKey, this.#first.context!.signal, target));
       }
@@ -102,8 +109,9 @@ export class ReceiverTransaction implements AttemptTransaction {
     const limits = { timeoutMs: timeoutMs ?? UNLIMITED_MS };
     this.#openedAt = performance.now();
     if (batch) return await storage.acknowledgeAll(this.attempts.map(({ fence }) => fence), limits, within);
-    // Writing the success before the work saves a row lock. But it would unblock an ordered key's next row within the
-    // transaction, and a failure then needs a rollback, after which only the lease protects the row.
+    // Writing the success before the work also locks the row, which saves locking it separately. Two cases cannot do
+    // so. For an ordered receiver, the key's next row would look claimable inside the transaction. And a failure has to
+    // roll that write back, after which only the lease protects the row, and a long transaction may have outlived it.
     const writesSuccessFirst = !receiver?.policy.ordered && !longTransactions.has(delivery.receiverKey);
     const success = writesSuccessFirst && { success: successSettlement(settings) };
     return await storage.acknowledge(delivery.fence, { ...limits, ...success }, within);

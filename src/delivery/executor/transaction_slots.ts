@@ -1,3 +1,11 @@
+/**
+ * Limits how many handlers hold a transaction at once, so that they cannot take every connection of a pool. Here a slot
+ * is the right to hold one transaction. There are three levels:
+ *
+ * - Each connection pool has one `TransactionBudget`.
+ * - Each outbox or consumer on that pool is a member of the budget, through its `TransactionSlots`.
+ * - Each receiver or topic of a member is an owner. A freed slot goes to the waiting owner that holds the fewest.
+ */
 import type { Core } from "../../core.ts";
 import { poolOf } from "../../storage/shared/pool_identity.ts";
 import { defaultReservedSlots, Share, SlotPool } from "../admission/slot_pool.ts";
@@ -14,6 +22,7 @@ interface Owner {
   readonly waiting: Map<string, Waiters>;
 }
 
+/** The handlers of one owner and target that wait for a slot, in order of arrival. */
 interface Waiters {
   readonly owner: Owner;
   readonly target: string;
@@ -22,7 +31,7 @@ interface Waiters {
 
 /** The connections of one pool that handlers may hold. They are divided as a relay's slots are. */
 export class TransactionBudget extends SlotPool {
-  /** The most that an active member asks for. */
+  /** How many slots may be kept for idle owners: the highest setting among the active members. */
   declare reserved: number;
   /** Members that run a worker, hold a slot or wait for one. */
   readonly active: Set<TransactionSlots> = new Set();
@@ -45,6 +54,7 @@ export class TransactionSlots {
   readonly #ownerCount: number;
   readonly #reserved: number;
   readonly #owners = new Map<string, Owner>();
+  /** This member's running workers, held slots and waiting handlers. It is active while there are any. */
   #uses = 0;
 
   /** While the member is active, one slot is kept for each of its `owners` that has none, up to `reserved`. */
@@ -99,6 +109,7 @@ export class TransactionSlots {
     });
   }
 
+  /** Updates `#uses`. When the member becomes active or inactive, adds or removes the reserve for its owners. */
   #countUse(change: 1 | -1): void {
     const budget = this.#budget;
     this.#uses += change;
@@ -110,7 +121,7 @@ export class TransactionSlots {
     this.#grant();
   }
 
-  /** The result also ends the use that `tryAcquire` or `wait` counted. */
+  /** Takes a slot if the owner may have one. Freeing it also ends the use that `tryAcquire` or `wait` counted. */
   #acquire(owner: Owner, target: string): Release | undefined {
     if (this.#rankOf(owner, target) === Infinity) return undefined;
     const { member, share, targets } = owner;
@@ -127,6 +138,7 @@ export class TransactionSlots {
     };
   }
 
+  /** Gives free slots to waiting handlers, lowest rank first. */
   #grant(): void {
     while (this.#budget.free > 0) {
       let next: Waiters | undefined;
@@ -137,7 +149,7 @@ export class TransactionSlots {
       }
       if (next === undefined) return;
       const release = this.#acquire(next.owner, next.target);
-      // The target has just turned slow.
+      // The target was marked as slow since it was ranked, and may no longer take the slot.
       if (release === undefined) continue;
       next.grants.shift()!(release);
       this.#budget.queue.delete(next);
@@ -146,7 +158,7 @@ export class TransactionSlots {
     }
   }
 
-  /** Infinity if no slot may be taken. */
+  /** The lowest rank gets the next slot. It grows with the slots already held, and is Infinity if none may be taken. */
   #rankOf({ share, targets }: Owner, name: string): number {
     if (targets === undefined) return this.#budget.availableTo(share) > 0 ? share.running : Infinity;
     const target = targets.peek(name);
