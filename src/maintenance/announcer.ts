@@ -5,13 +5,18 @@ import type { Announcement, Storage } from "../storage/storage.ts";
 
 const log = logger(["firing"]);
 
-/** Records which receivers this process lists, for operators and so that other relays do not orphan their rows. */
+/**
+ * Regularly records in the database which receivers this process lists. Operators see these announcements, and relays
+ * use them to tell a removed receiver from one that runs elsewhere: deliveries are marked as orphaned only if no
+ * process has announced their receiver for `orphanAfter`.
+ */
 export class Announcer {
   readonly #storage: Storage;
   readonly #announcement: Announcement;
   readonly #orphanAfterMs: number;
   readonly #clock: Clock;
   #attemptedAt = -Infinity;
+  /** When the current unbroken series of announcements began. All times are monotonic. */
   #since: number | undefined;
   #lastAt = -Infinity;
 
@@ -37,14 +42,17 @@ export class Announcer {
     this.#lastAt = now;
   }
 
-  /** How long this process has announced continuously. An outage cannot explain another's silence in that period. */
+  /**
+   * How long this process has been announcing without a break. The database was reachable for that long, so an outage
+   * cannot be the reason why another process has not announced.
+   */
   get announcingForMs(): number {
     return this.#since === undefined ? 0 : this.#lastAt - this.#since;
   }
 
   /** Announces in the background if due. Failures are only logged. */
   announceIfDue(background: Set<Promise<void>>): void {
-    // An announcement protects rows only for the grace period.
+    // An announcement protects rows only for `orphanAfter`, so it is repeated well before then.
     if (this.#clock.monotonic() - this.#attemptedAt < this.#orphanAfterMs / 3) return;
     const running = this.announce().catch((error) => {
       log.debug("could not announce the receivers ({error})", { error: errorType(error) });

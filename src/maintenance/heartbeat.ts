@@ -15,7 +15,11 @@ const REJECTED_RETRY_MS = 300_000;
 /** How long a shutdown waits for the heartbeat's removal. */
 const REMOVE_TIMEOUT_MS = 1_000;
 
-/** Stores a worker's report at intervals, and removes it on disposal. Failures are only logged. */
+/**
+ * Writes a relay's or consumer's status report to the `heartbeats` table every few seconds, so that operators can see
+ * which workers are running and what holds them up. Disposal removes the row, so one that stops being updated shows a
+ * lost worker. Failures are only logged.
+ */
 export class Heartbeat implements AsyncDisposable {
   readonly #source: Pick<Core, "storage" | "clock">;
   readonly #worker: string;

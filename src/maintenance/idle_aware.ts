@@ -3,14 +3,15 @@ import { deliveryStateOf } from "../delivery/state.ts";
 import { ALL_EVENTS } from "../storage/sql/event_log.ts";
 import type { UpkeepTask } from "./upkeep.ts";
 
-/** Runs in full after each activity. The second finds rows that were uncommitted or locked during the first. */
+/** How many full runs follow any activity. The second finds rows that were uncommitted or locked during the first. */
 const FULL_RUNS = 2;
 /** The longest time between full runs. It is under an hour, so that an hourly task always runs in full. */
 const MAX_IDLE_MS = 55 * 60_000;
 
 /**
- * Tells a task whether the outbox is idle: no process has fired an event, and this one has settled no attempt. The task
- * then need not read all scheduled rows again.
+ * Wraps a periodic maintenance task, and tells it whether the outbox is idle: over its last runs, no process has fired
+ * an event and this one has settled no attempt. The task can then skip its full run, which reads every scheduled row
+ * and would cost money on a database that meters reads.
  *
  * This misses operators' changes and other processes' deliveries, so the task also runs in full about once an hour.
  */

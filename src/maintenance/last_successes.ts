@@ -1,4 +1,7 @@
-/** Stores each receiver's last success for `quietReceivers`. */
+/**
+ * Stores the time of each receiver's last success, from which `quietReceivers` reports those that have gone quiet. The
+ * delivery rows alone cannot show it: they are pruned, and without `keepSettled` a success deletes its row at once.
+ */
 import type { Core } from "../core.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -7,12 +10,15 @@ const log = logger(["operations"]);
 /** Minimum interval between a recorder's writes per receiver, and so their maximum staleness. */
 const SUCCESS_INTERVAL_MS = 60_000;
 
-/** Derives last successes from delivery rows. After a failure, the next query just reads more rows. */
+/** Saves the last successes that the delivery rows show. If that fails, the next query just reads more rows. */
 export async function checkpointSuccesses({ storage, clock }: Core): Promise<void> {
   await storage.operations.rememberSuccesses(clock.now()).catch(logFailure);
 }
 
-/** Records successes that leave no row, at most once a minute: exact for quiet receivers, cheap for busy ones. */
+/**
+ * Returns a function to call after a success that leaves no row. It writes in the background, at most once a minute for
+ * each receiver, which is exact for quiet receivers and cheap for busy ones.
+ */
 export function successRecorder(
   { storage, clock, background }: Pick<Core, "storage" | "clock" | "background">,
 ): (receiverKey: string) => void {

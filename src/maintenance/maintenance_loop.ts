@@ -13,7 +13,11 @@ export interface RunMaintenanceOptions {
   readonly lane: LaneSelection;
 }
 
-/** The relay's second loop: announces its receivers, starts upkeep tasks, and orphans the rows of unlisted receivers. */
+/**
+ * The loop that a relay runs beside its claim loop, at least once a minute. Each round announces which receivers this
+ * process lists, starts the periodic tasks of `tasks.ts`, and claims the rows of receivers that no process lists any
+ * more. The pipeline marks those as orphaned.
+ */
 export async function runMaintenance(
   core: Core,
   pipeline: DeliveryPipeline,
@@ -28,12 +32,14 @@ export async function runMaintenance(
     watchdog.tick();
     try {
       await core.announce();
-      // A late announcement restarts the grace period of orphans, so waits neither for tasks nor long for slots.
+      // If the next announcement came late, this process would have to wait `orphanAfter` again before it may orphan
+      // rows. So the round does not await the tasks, and waits only briefly for slots.
       void upkeep.runDue();
       watchdog.extend();
       const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
       const ended = orphans?.rows.length && await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: roundMs / 2 });
       backoff.recordSuccess();
+      // A full batch suggests that more orphans are waiting.
       if (ended === batchSize) continue;
     } catch (error) {
       waitMs = backoff.recordFailure("look for orphans", error);

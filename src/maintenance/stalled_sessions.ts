@@ -5,7 +5,11 @@ import { timeoutOf } from "../delivery/attempt/attempt.ts";
 
 const log = logger(["storage"]);
 
-/** Ends database sessions that lock this outbox's deliveries for a process that stalled mid-statement. */
+/**
+ * A periodic task of the relay. A process that freezes in the middle of a statement can leave its database session
+ * holding the lock on a delivery, which no other relay can then claim. This asks the storage to end such sessions once
+ * they have outlasted their receiver's timeout.
+ */
 export async function endStalled(core: Core): Promise<void> {
   const { registry, storage } = core;
   const limits = registry.durableKeys.map((key) => {

@@ -1,3 +1,7 @@
+/**
+ * The periodic task that cleans up after events that were erased, or deleted by hand. It unblocks ordering keys that
+ * wait behind a delivery whose event is gone, and finishes incomplete erasures. `RemovedEventSweeper` does the work.
+ */
 import type { Core } from "../core.ts";
 import type { ErasureHost } from "../operations/remove/erasure_run.ts";
 import { RemovedEventSweeper } from "../operations/remove/removed_events.ts";

@@ -1,3 +1,4 @@
+/** Lists an outbox's periodic maintenance tasks, and when each may run. `Upkeep` schedules them. */
 import type { Core } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
@@ -15,7 +16,7 @@ const MAX_ROUND_MS = 60_000;
 
 /** When an outbox's task may run. */
 type Occasion =
-  /** Each round of a relay's upkeep loop. */
+  /** Each round of a relay's maintenance loop. */
   | "round"
   /** After a relay's empty claim. The task goes on beside later deliveries, so that neither starves the other. */
   | "idle"
@@ -24,16 +25,19 @@ type Occasion =
   /** The end of `runOnce`, which ignores intervals because its process may be new each time. */
   | "pass";
 
-/** The time between a relay's rounds. If an announcement grew as old as `orphanAfter`, its rows would be orphaned. */
+/**
+ * The time between the rounds of a relay's maintenance loop. Each round announces the relay's receivers, and must come
+ * well within `orphanAfter`, or other relays would take those receivers for removed and orphan their rows.
+ */
 export function roundMsOf({ settings }: Core): number {
   return Math.min(settings.orphanAfterMs / 3, MAX_ROUND_MS);
 }
 
-/** An outbox's tasks, the slowest last. Announcements are not among them, and so never wait behind one. */
+/** The tasks for one occasion, the slowest last. Announcing is not a task, so that it never waits behind a slow one. */
 export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: number) => void = () => {}): UpkeepTask[] {
   const { settings, registry } = core;
   const pruneCursors: PruneCursors = new Map();
-  // Half, so that a timer that fires early skips no round.
+  // These tasks should run in every round. With a whole round as their interval, an early timer would skip one.
   const everyMs = roundMsOf(core) / 2;
   const tasks: (UpkeepTask & { readonly on: readonly Occasion[] })[] = [
     // If this query fails, the next announcement logs the reason.

@@ -7,19 +7,26 @@ const STOP_TIMEOUT_MS = 5_000;
 
 /** A task that is repeated beside deliveries. */
 export interface UpkeepTask {
-  /** Completes "could not ...". */
+  /** A verb phrase such as "prune", which is logged as "could not prune". */
   readonly name: string;
   /** The least time between two starts, even after a failure, which may mean that the database is overloaded. */
   readonly everyMs: number;
   /** Whether the first run waits for an interval too, so that a restart loop does not repeat it. */
   readonly isDelayed?: boolean;
-  /** Long work ends early when the signal aborts. Short work does not, so that a brief run of a relay includes it. */
+  /**
+   * Does the work. A long task should stop when the signal aborts. A short one should ignore the signal, so that it
+   * completes even in a relay that runs only briefly.
+   */
   readonly run: (signal: AbortSignal) => Promise<unknown>;
 }
 
-/** Runs tasks when they are due. It has no timer: its owner calls `runDue` when that suits it. */
+/**
+ * Schedules the periodic maintenance tasks of an outbox or consumer, such as pruning. It has no timer: its owner calls
+ * `runDue` at a convenient moment, and each task runs if its interval has passed.
+ */
 export class Upkeep implements AsyncDisposable {
   readonly #clock: Clock;
+  /** Monotonic time of each task's next run; Infinity while it is running. */
   readonly #dueAt: Map<UpkeepTask, number>;
   readonly #rounds = new Set<Promise<void>>();
   readonly #ended = new AbortController();

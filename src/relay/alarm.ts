@@ -1,7 +1,10 @@
 import { setImmediate } from "node:timers";
 import type { Clock } from "../util/clock.ts";
 
-/** An interruptible sleep. Ringing while awake makes the next sleep return immediately. */
+/**
+ * The claim loop's interruptible sleep. Anything that may have made a row claimable rings it. Ringing while the loop is
+ * awake makes the next sleep return immediately, so a wake-up that arrives during a claim is not lost.
+ */
 export class Alarm {
   readonly #clock: Clock;
   #woken = false;

@@ -28,17 +28,27 @@ const log = logger(["relay"]);
 
 /** How long a claim's rows may wait for slots before the loop goes on to claim for other receivers. */
 const SLOW_CLAIM_MS = 50;
-/** How long the loop waits for a key that is never handed over, before it claims anyway. */
+/** How long the loop waits for an ordered delivery to finish and unblock its key, before it claims anyway. */
 const SETTLEMENT_WAIT_MS = 20;
 /** How long all receivers may be too busy for more rows before the relay logs a warning. */
 const SATURATION_WARNING_MS = 30_000;
 /** How long a claim waits for the database check, whose pool the application may have filled. */
 const CHECK_TIMEOUT_MS = 2_000;
 
-/** What became of a claim's rows while the loop waited: all started promptly, not promptly, or some were released. */
+/**
+ * What became of a claim's rows: all started ("prompt"), some still waited for a slot after `SLOW_CLAIM_MS` ("slow"),
+ * or some were given back unstarted ("released").
+ */
 type StartResult = "prompt" | "slow" | "released";
 
-/** The relay's main loop: claims rows while the pipeline has capacity, and sleeps when nothing is due. */
+/**
+ * The relay's main loop. Each pass waits until some receiver can take rows, claims them, and submits them to the
+ * delivery pipeline without waiting for their handlers. After an empty claim, it sleeps until a row is due, a
+ * notification arrives or the poll interval ends. After an error, it backs off and tries again.
+ *
+ * While claims come back full and their rows start promptly, the loop claims ahead: it sends the next claim while the
+ * previous rows are still queued, so that the database and the handlers work at the same time.
+ */
 export class ClaimLoop {
   readonly pipeline: DeliveryPipeline;
   readonly monitor: StallMonitor;
@@ -53,12 +63,13 @@ export class ClaimLoop {
   readonly #errorBackoff: ErrorBackoff;
   /** Whether the loop may claim for some receivers or targets while rows of others wait for slots. */
   readonly #mayOverlap: boolean;
-  /** The progress of the previous claim. */
+  /** Resolves when the loop has waited long enough for the previous claim's rows to start. */
   #previous: Promise<StartResult> = Promise.resolve("prompt");
   /** Whether handlers keep up, so that the next claim is sent while the previous one is being delivered. */
   #claimsAhead = false;
   /** Why the latest pass failed, until a claim succeeds. */
   #claimError: unknown;
+  /** The end of the write outage for which a wake-up is already arranged. */
   #awaitedRecovery: Promise<void> | undefined;
 
   constructor(core: Core, options: ResolvedRunRelayOptions, watchdog: LoopWatchdog) {
@@ -154,7 +165,7 @@ export class ClaimLoop {
           this.#sizer.reset();
           this.#claimsAhead = false;
           const isPermanent = rejectionScope(error) !== undefined || this.#fatalFault !== undefined;
-          // A write that is being retried shows by itself when the database is back.
+          // A failing write's error is not copied here, because the pipeline clears it as soon as that write succeeds.
           this.#claimError = error === outage.error ? undefined : error;
           if (outage.over !== this.#awaitedRecovery) {
             void (this.#awaitedRecovery = outage.over)?.then(() => this.#alarm.ring());
@@ -185,7 +196,10 @@ export class ClaimLoop {
     return this.#fatalFault ? new Error(this.#fatalFault.what) : this.pipeline.outage.error;
   }
 
-  /** An outage may have been a move to a logical replica, whose sequences would reorder keys. */
+  /**
+   * Checks the database again after an outage. It may have failed over to a logical replica, whose id sequence lags
+   * behind. New deliveries would then get lower ids than older ones of their ordering key, and overtake them.
+   */
   async #recheckDatabase(): Promise<void> {
     const { registry, databaseCheck } = this.#core;
     if (registry.orderedKeys.length === 0 && !databaseCheck.fatal) return;
@@ -201,6 +215,7 @@ export class ClaimLoop {
     const wasOutage = this.#errorBackoff.recordSuccess();
     if (wasOutage) this.#cursors.onOutageOver();
     try {
+      // A request that failed may still have leased rows to this worker. Free them now, before their leases lapse.
       if (wasOutage || pipeline.handOver.mayHaveLostClaims) {
         await pipeline.releaseLostClaims(claim.rows);
       }
@@ -211,13 +226,14 @@ export class ClaimLoop {
     return claim;
   }
 
+  /** Passes the rows to the pipeline, and decides whether to claim ahead and how long the next pass waits for them. */
   #submit(claim: ClaimResult, size: number, previous: StartResult): void {
     const { pipeline } = this;
     const { rows } = claim;
     if (rows.length > 0) this.#pollBackoff.reset();
     this.#claimsAhead = rows.length >= size && previous === "prompt" && rows.every(({ lapses }) => lapses === 0);
     const hasCrashSuspect = rows.some((row) => pipeline.scheduler.isSuspect(row));
-    // A suspect waits until nothing else runs, however long that takes.
+    // A row that may have crashed a process waits until nothing else runs, so the loop may be silent for any time.
     if (hasCrashSuspect) this.#watchdog.tick(Infinity);
     const began = this.#core.clock.monotonic();
     const submitted = pipeline.submit(claim, {
@@ -279,7 +295,10 @@ export class ClaimLoop {
   }
 }
 
-/** Drivers buffer short statements until the event loop turns, which synchronous handlers would delay. */
+/**
+ * Resolves once the next claim has had time to leave the process. Drivers buffer short statements until the event loop
+ * turns, so synchronous handlers that started sooner would hold the claim back.
+ */
 async function nextClaimSent(): Promise<void> {
   for (let i = 0; i < 2; i++) await new Promise<void>((resolve) => setImmediate(resolve));
 }

@@ -1,11 +1,15 @@
 /** A grown claim holds about as many rows as the relay starts in this time, so that none waits long in its queue. */
 const CLAIM_SPAN_MS = 50;
-/** A single fast claim may only have filled idle slots. */
+/** The most that one claim can multiply the size by. Its rows may have started quickly only because slots were idle. */
 const MAX_GROWTH = 4;
 /** A claim's byte limit counts only payloads, but long targets also take memory and room in a server's reply. */
 const MAX_TARGET_CHARACTERS = 1_000_000;
 
-/** Sizes a relay's claims from its delivery rate. Larger claims spread each query's fixed cost over more rows. */
+/**
+ * Sizes a relay's claims from its delivery rate. Larger claims spread each query's fixed cost over more rows.
+ *
+ * For example, if 100 rows started within 25 ms, the next claim takes 200, which should start within `CLAIM_SPAN_MS`.
+ */
 export class ClaimSizer {
   /** The most rows that the next claim may take. */
   size: number;
@@ -23,7 +27,8 @@ export class ClaimSizer {
    * @param unfinished how many attempts are queued, running or being recorded
    */
   onStarted(rows: readonly { readonly target: string }[], started: number, ms: number, unfinished: number): void {
-    // Outcomes are written in groups of the maximum size, so they catch up only while claims are smaller.
+    // The writing of outcomes has fallen behind. One write holds no more rows than the largest claim, so it can catch
+    // up only while claims are smaller.
     if (unfinished > 3 * this.#max) return this.reset();
     const characters = rows.reduce((sum, { target }) => sum + target.length, 1);
     const growth = Math.min(MAX_GROWTH, MAX_TARGET_CHARACTERS / characters, CLAIM_SPAN_MS / ms);

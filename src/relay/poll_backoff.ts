@@ -1,7 +1,11 @@
 // A due row is briefly unclaimable while another relay claims it.
 const SHORTEST_SLEEP_MS = 10;
 
-/** Computes the sleep after an empty claim. While a due row stays locked, the sleep doubles up to the poll interval. */
+/**
+ * Computes how long a relay sleeps after an empty claim: until the next row is due, but at most one poll interval. If a
+ * row is due already, another transaction has probably locked it. So that the relay does not spin, it then sleeps 10
+ * ms, 20 ms, 40 ms and so on, up to the poll interval.
+ */
 export class PollBackoff {
   readonly #pollMs: number;
   #backoffMs = SHORTEST_SLEEP_MS;

@@ -112,7 +112,8 @@ async function runLoops(
     maintenance = supervise(watchdog, runMaintenance(core, loop.pipeline, { ...options, signal }, watchdog));
     // Precedes the first claim, so that a failure leaves no leases.
     await untilAborted((async () => await onReady())(), options.signal);
-    // Eager attempts leave a backlog its share of their limits only once they have seen a relay's heartbeat.
+    // Eager delivery leaves part of a receiver's limits to older rows once it sees a relay's heartbeat, so the first
+    // one is written at once.
     if ([...core.registry.receivers.values()].some(({ policy }) => policy.eager && policy.limits)) {
       void heartbeat.beat();
     }

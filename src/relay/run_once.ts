@@ -33,9 +33,11 @@ export interface RunOnceOptions {
 }
 
 /**
- * Runs one delivery and maintenance pass, for deployments without a relay. The last fifth of the deadline, at most 5
- * seconds, is reserved for maintenance. Started work can overrun the deadline, up to the receiver's or storage's
- * timeout. Closing the outbox waits for the pass. Concurrent passes claim different rows.
+ * Delivers what is due and then runs maintenance, once, for deployments that have a scheduler instead of a relay.
+ *
+ * Deliveries stop starting before the deadline, to leave a fifth of it, at most 5 seconds, for maintenance. With a
+ * deadline of 20 seconds, they start only during the first 16. Started work can overrun the deadline, up to the
+ * receiver's or storage's timeout. Closing the outbox waits for the pass. Concurrent passes claim different rows.
  */
 export function runOnce(outbox: Outbox, options: RunOnceOptions): Promise<RunOnceResult> {
   const core = coreOf(outbox, "deliver what is pending");
@@ -68,7 +70,8 @@ async function runPass(
     const stop = signal ? AbortSignal.any([signal, ends.signal]) : ends.signal;
     let pruned = 0;
     for (const task of tasksOf(core, "pass", (events) => pruned = events)) await task.run(stop);
-    // Comes last: it grows with the erased events, and only pruning reduces those.
+    // This scan takes longer the more erased events there are. It comes last, so that it cannot use up the time for
+    // pruning, which is what removes them.
     if (sweeperOf(core).hasUnchecked) await sweepRemovedEvents(core, "all", stop);
     const dueMs = await nextDue(core);
     const durations = deliveryStateOf(core).trackDurations();

@@ -10,8 +10,9 @@ import { onStop } from "./signals.ts";
 type Run = (outbox: Outbox, options: RunRelayOptions) => Promise<DeliveryCounts>;
 
 /**
- * Runs a relay for each outbox, and adds up their counts. One that cannot start keeps trying, so that its database
- * stops no other. An error after the start, such as that of `onReady`, stops them all.
+ * Implements `runRelay({ eu, us })`: runs a relay for each outbox, and adds up their counts. A relay that cannot start
+ * keeps trying, so that one unreachable database does not stop the others. An error after the start, such as that of
+ * `onReady`, stops them all.
  */
 export async function runSeveral(
   outboxes: readonly Outbox[],
@@ -32,6 +33,7 @@ export async function runSeveral(
   return sumCounts(await Promise.all(relays));
 }
 
+/** Runs one relay, and retries with backoff until it has started. The readiness probe reports the error meanwhile. */
 async function keepStarting(
   core: Core,
   { signal, passes, onReady }: ReturnType<typeof resolveRunRelayOptions>,
@@ -43,7 +45,8 @@ async function keepStarting(
   using _readiness = core.liveness.watch(() => startError);
   for (let pass = 1; !signal.aborted; pass++) {
     try {
-      // The relay's own check would delay a stop until an unresponsive database times out.
+      // Tests the connection in a way that a stop can interrupt. The relay's own first query cannot be interrupted, so
+      // an unresponsive database would delay the stop until it times out.
       if (await untilAborted(core.storage.pendingMigrations(), signal) === undefined) break;
       return await run(() => {
         hasStarted = true;

@@ -26,6 +26,8 @@ export class RelayStopped extends Error {
 /**
  * Waits for the relay to finish, and releases attempts still running after the grace period. The period starts at the
  * stop signal, because on a single-writer database a receiver's open transaction keeps the loops from ending.
+ *
+ * Without a grace period, it waits for as long as the handlers and the database take.
  */
 export async function shutDown(
   core: Core,

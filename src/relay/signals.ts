@@ -1,3 +1,8 @@
+/**
+ * Graceful shutdown on SIGTERM and SIGINT. An application's own handler often calls `process.exit`, which would cut
+ * running deliveries short. So this module suspends those handlers: it unregisters them, and restores them when the
+ * work has stopped.
+ */
 import { constants } from "node:os";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -61,7 +66,7 @@ export function onStop(stop: () => void, beforeExit: (signal: string) => void = 
  * If a signal stopped the work, they are called afterwards, for example to flush telemetry. Requires {@link onStop}.
  */
 export async function deferHandlers(work: () => Promise<void>): Promise<void> {
-  // The event precedes the addition of the listener.
+  // "newListener" is emitted before the listener is added, so it can be removed only a microtask later.
   const suspendNew = () => queueMicrotask(() => handlers.forEach(suspendOthers));
   process.on("newListener", suspendNew);
   const { off, removeListener } = process;
@@ -78,7 +83,10 @@ export async function deferHandlers(work: () => Promise<void>): Promise<void> {
   });
 }
 
-/** Lets `process.off` remove a suspended handler too. No event reports the attempt, since it is not registered. */
+/**
+ * Wraps `process.off`, so that a handler that the application removes while it is suspended is not restored later. The
+ * "removeListener" event cannot show this, because it is emitted only for a registered handler.
+ */
 function removingSuspended(remove: typeof process.off): (event: Signal, listener: NodeJS.SignalsListener) => unknown {
   return (event, listener) => {
     const suspended = handlers.find(({ signal }) => signal === event)?.suspended ?? [];

@@ -38,14 +38,20 @@ export interface StallMonitorOptions {
 interface Watch {
   readonly id: string;
   readonly since: number;
-  /** The delivery that no rule has held in the latest samples. It may belong to another target than the oldest. */
+  /** The delivery whose wait no rule explains, and since when. It may belong to another target than the oldest. */
   unheld: { readonly availableAt: Instant; readonly since: number } | undefined;
   lastSuccess?: bigint | undefined;
 }
 
 /**
- * Finds receivers whose due deliveries do not start. So that it also catches a scheduler bug, it reads due rows from the
- * database without the fetcher's cursors, and accepts a lack of slots only if running attempts account for it.
+ * Builds the status report for a relay's heartbeat, and finds receivers whose due deliveries do not start.
+ *
+ * Each sample reads the oldest due delivery of every receiver that has started nothing since the last sample. If it is
+ * the same delivery as last time, `diagnose` looks for a rule that holds it, such as a pause or a limit. A wait that no
+ * rule explains for `STALLED_AFTER_MS` is reported as a stall.
+ *
+ * So that it also catches a scheduler bug, it reads due rows from the database without the fetcher's cursors, and
+ * accepts a lack of slots only if running attempts account for it.
  */
 export class StallMonitor {
   readonly #core: Core;
@@ -159,6 +165,7 @@ export class StallMonitor {
     });
   }
 
+  /** Returns why the receiver waits: a rule, or "stalled". Undefined if there is nothing to report yet. */
   async #explain(oldest: OldestDelivery, watch: Watch): Promise<ReceiverWait | undefined> {
     const { clock, settings, registry } = this.#core;
     const { receiverKey } = oldest;
@@ -179,7 +186,10 @@ export class StallMonitor {
     return isStalled ? { receiverKey, target, reason: "stalled", forMs } : undefined;
   }
 
-  /** With ordering keys, the oldest due row can stay the same while other workers make progress. */
+  /**
+   * Whether other workers are delivering for this ordered receiver. Its oldest due row may be blocked by its key, and
+   * so stay the same although other keys make progress.
+   */
   async #isServedElsewhere({ receiverKey: key, isQueued }: OldestDelivery, watch: Watch): Promise<boolean> {
     const { storage, clock, registry } = this.#core;
     if (isQueued || !registry.orderedKeys.includes(key)) return false;

@@ -11,7 +11,8 @@ const log = logger(["relay"]);
 const STARTUP_MS = 15_000;
 
 /**
- * Warns once about each lane that neither this relay nor another serves. Never rejects.
+ * Warns once, shortly after a relay starts, about each lane (a named group of receivers) that no running relay serves.
+ * A relay serves only the default lane unless told otherwise, so such deliveries could wait unnoticed. Never rejects.
  *
  * @param stopped aborts when the relay is told to stop, which ends the wait without a check
  * @param ended aborts when the relay ends for any reason, such as its last pass

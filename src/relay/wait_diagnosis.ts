@@ -1,3 +1,7 @@
+/**
+ * Explains why a receiver's due deliveries are not starting, for `StallMonitor`. A hold is a rule that legitimately
+ * keeps a delivery waiting, such as a pause, a limit or a lack of slots. A delivery that waits without one is stalled.
+ */
 import type { Core } from "../core.ts";
 import { type Hold, holdOf, releaseReasonOf } from "../delivery/admission/policy.ts";
 import type { Attempt } from "../delivery/attempt/attempt.ts";
@@ -46,6 +50,7 @@ export async function diagnose(
   await pipeline.pauses.refreshForStart();
   const holdFor = holdsOf(pipeline, key);
   const reached = (await reachedLimits(core, [key], clock.now())).get(key);
+  // First the rules that hold the whole receiver, for which the empty target stands.
   const commonHold = holdFor("");
   const common = commonHold === "paused" || commonHold === "suspended" ? commonHold : reached?.limit ?? commonHold;
   const oldest = { target, availableAt, reason: common, mayBeLocked: !isQueued && row.leasedUntil !== null };
@@ -54,11 +59,11 @@ export async function diagnose(
   const isLimited = (await limitedTargets(core, key, [target], clock.now())).size > 0;
   let found: Diagnosis = { ...oldest, reason: holdFor(target, isLimited) };
   if ((!found.reason && ordered.length === 0) || !await storage.targets.isIndexed()) return found;
-  // A held target must not hide a starved one.
+  // The oldest delivery's target may be held for a good reason while another target starves, so check them all.
   for await (const due of dueTargets(core, key, clock.now())) {
     const other = { ...due, reason: holdFor(due.target, due.isLimited), mayBeLocked: true };
     if (ordered.length > 0) {
-      // It is unknown whose key is due, so any held target explains the wait.
+      // Some ordering key is claimable, but its target is unknown, so any held target may explain the wait.
       if (found.reason || other.reason) return found.reason ? found : other;
     } else if (!other.reason && (found.reason || other.availableAt < found.availableAt)) {
       found = other;
@@ -67,7 +72,10 @@ export async function diagnose(
   return found;
 }
 
-/** Returns a function from a target to its hold. A lack of slots counts only if running attempts account for it. */
+/**
+ * Returns a function from a target to its hold. The policy's report of a lack of slots is believed only if running
+ * attempts account for it, so that a leaked slot shows up as a stall.
+ */
 function holdsOf(
   pipeline: DeliveryPipeline,
   key: string,

@@ -1,3 +1,4 @@
+/** The delays before a failed delivery or consumed message is tried again. Callers supply the random numbers. */
 import { failureCauseOf } from "../util/failure_policy.ts";
 
 /** Exponential backoff parameters, in milliseconds. */
@@ -8,7 +9,9 @@ export interface BackoffPolicy {
   readonly capMs: number;
 }
 
-/** The maximum delay after this attempt, doubling from the base up to the cap. */
+/**
+ * The maximum delay after this attempt. With a base of 2 s and a cap of 10 s, attempts 1 to 4 give 2, 4, 8 and 10 s.
+ */
 export function ceilingMs(backoff: BackoffPolicy, attempt: number): number {
   // Infinity from a huge exponent is capped like any other value.
   return Math.min(backoff.baseMs * 2 ** (attempt - 1), backoff.capMs);
@@ -26,11 +29,12 @@ export function backoffMs(backoff: BackoffPolicy, attempt: number, random: numbe
 const MAX_OUTAGE_WAIT_MS = 45_000;
 
 /**
- * The delay after the database has failed an attempt that does not count. It grows with the work's age, because each
- * retry runs the handler again, but stays short enough to resume within a minute.
+ * The delay after a database outage has failed an attempt. Such attempts are not counted, so the delay grows with
+ * `ageMs`, the time that the work has been waiting, instead. It grows because each retry runs the handler again, but
+ * stays short enough for work to resume within a minute of the outage's end.
  */
 export function outageWaitMs({ baseMs, capMs }: BackoffPolicy, ageMs: number, random: number, error: unknown): number {
-  // Only a working server reports this, and finding out has already taken most of that minute.
+  // A lost session is detected by asking a server that works again, and that has already taken most of the minute.
   if (failureCauseOf(error) === "sessionGone") return 0;
   return random * Math.min(Math.max(baseMs, ageMs), capMs, MAX_OUTAGE_WAIT_MS);
 }

@@ -1,3 +1,4 @@
+/** The errors that a handler throws to choose what happens to its delivery. `decide_settlement.ts` interprets them. */
 import { BrokerUnavailable, TopicUnavailable } from "../errors.ts";
 import { type Duration, millisecondsOf } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";

@@ -1,9 +1,14 @@
 /** One lapse usually means that the process died for an unrelated reason, such as a deploy. */
 const SUSPECT_LAPSES = 2;
 
-/** Whether a row's claim has lapsed so often that it may be what crashes the process, and must run alone. */
+/**
+ * Whether a row may be what crashes the process, and must therefore run alone. A lapse is a claim that expired without
+ * an outcome, and a row with more than `maxLapses` is dead. A crash lapses every row that the process held, so running
+ * suspects alone keeps one bad row from taking the others with it.
+ */
 export function isCrashSuspect(lapses: number, maxLapses: number): boolean {
-  // An innocent row must keep a lapse to spare. Beyond `maxLapses`, no handler runs.
+  // With a low `maxLapses`, isolation begins at the first lapse, so that an innocent row runs alone before it has used
+  // them all up. Beyond `maxLapses`, no handler runs, so there is nothing to isolate.
   const threshold = maxLapses > SUSPECT_LAPSES ? SUSPECT_LAPSES : 1;
   return lapses >= threshold && lapses <= maxLapses;
 }

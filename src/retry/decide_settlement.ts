@@ -1,3 +1,12 @@
+/**
+ * The retry policy, as pure functions. It turns an outcome (how an attempt ended) into a settlement (what to write to
+ * the delivery's row), which the storage then applies. There are three kinds of failure:
+ *
+ * - The delivery's own. It uses an attempt and is retried with backoff, until `maxAttempts` makes it dead.
+ * - An outage of the destination. The delivery is deferred: it is retried without using an attempt, until
+ *   `giveUpAfter`.
+ * - An ambiguous one, such as a broker's timeout. It is treated as an outage unless `resolveAmbiguity` finds otherwise.
+ */
 import { NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
 import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
@@ -20,6 +29,7 @@ export interface RetryContext {
   /** Number of the attempt that ran, from 1. */
   readonly attempt: number;
   readonly maxAttempts: number;
+  /** How many of the row's claims expired without an outcome. */
   readonly lapses: number;
   /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
   readonly ambiguousFailures?: number | undefined;
@@ -47,6 +57,9 @@ export function successSettlement({ keepSettled }: Pick<RetryContext, "keepSettl
 }
 
 const CONFLICT_WAIT_MS = { from: 50, to: 500 };
+/**
+ * Up to this attempt, a deadlock or serialization failure is retried after `CONFLICT_WAIT_MS` instead of the backoff.
+ */
 const CONFLICTS_IN_A_ROW = 3;
 const MAX_TOPIC_WAIT_MS = 150_000;
 /** Jitter may double it, and work must resume within a minute of an outage's end. */
@@ -157,7 +170,10 @@ export function blameForHandlerError(error: unknown, context: RetryContext): Bla
   return cause ? blameFor(cause) : isBrokerOutage(error) ? "outage" : "delivery";
 }
 
-/** An ambiguous failure at a destination that accepts others. Hooks take `BrokerUnavailable` to mean an outage. */
+/**
+ * Replaces the error of an ambiguous failure once the destination is known to accept other deliveries. The original
+ * `BrokerUnavailable` would tell the application's hooks that there is an outage.
+ */
 class NotAccepted extends Error {
   override readonly name = "NotAccepted";
   /** Whether it uses an attempt. */
@@ -180,7 +196,8 @@ export interface Evidence {
 }
 
 /**
- * Returns the error to record for a failure that could be the delivery's own or an outage.
+ * Decides an ambiguous failure. Returns `NotAccepted` if the evidence shows that it is the delivery's own, and
+ * otherwise the original error, which is treated as an outage.
  *
  * @param setsMaxAttempts whether the publisher's own options limit its attempts
  */
@@ -190,15 +207,17 @@ export function resolveAmbiguity(
   evidence: Evidence,
   setsMaxAttempts: boolean,
 ): unknown {
-  // The evidence also fits one failed node of a cluster, which must lose no events by default. And the success of an
-  // ordinary receiver may have sent nothing.
+  // One failed node of a cluster also fails some deliveries and accepts others, and by default that must lose no
+  // events. So a delivery is blamed only if `giveUpAfter` is set. It must also be a publisher's, because another
+  // receiver can succeed without contacting the destination.
   if (context.giveUpAfterMs === undefined || !context.publishes) return error;
   const { hasAcceptedOthers, isIntermittent } = evidence;
   // An earlier counted attempt shows that the destination was not down throughout `giveUpAfter`.
   const isOwn = isOverdue(context) ? hasAcceptedOthers || context.attempt > 1 : hasAcceptedOthers && !isIntermittent;
   if (!isOwn) return error;
-  // A partial outage looks the same, so it must not exhaust a default limit. The first attempt counts all the same,
-  // because the check above needs it after a restart.
+  // This may still be a partial outage, so it uses up `maxAttempts` only if the publisher set that option itself. The
+  // first attempt counts anyway, unless it is the only one: that stores the finding in the row, where the check of
+  // `attempt > 1` above sees it after a restart.
   const counts = setsMaxAttempts || (context.attempt === 1 && context.maxAttempts > 1);
   return new NotAccepted(describeCause(unavailabilityOf(error, context)!), error, counts);
 }
@@ -213,12 +232,15 @@ function isOverdue({ owedForMs, giveUpAfterMs = Infinity }: RetryContext): boole
   return owedForMs >= giveUpAfterMs;
 }
 
-// Only attempts that have counted lengthen the wait beyond the limit.
+/** Ambiguous failures back off for at most 25 seconds before jitter; counted attempts follow the full backoff. */
 function ambiguousWaitMs({ backoff, attempt, ambiguousFailures = 1 }: RetryContext): number {
   return Math.max(ceilingMs(backoff, attempt), Math.min(ceilingMs(backoff, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS));
 }
 
-// Claims cannot skip a topic, so older rows wait longer. Otherwise a large backlog would be rewritten continuously.
+/**
+ * The delay when one topic of a broker is unavailable: a tenth of the row's age, within bounds. Claims cannot skip a
+ * topic, so with a fixed delay a large backlog would be claimed and rewritten continuously.
+ */
 function topicWaitMs({ backoff, owedForMs }: RetryContext): number {
   return Math.max(backoff.baseMs, Math.min(owedForMs / 10, backoff.capMs, MAX_TOPIC_WAIT_MS));
 }
@@ -270,6 +292,7 @@ function isConflict(error: unknown): boolean {
   }
 }
 
+/** Postpones a row that only another release can run. After `orphanAfter` without that release, the row is dead. */
 function settleVersionSkew(firstSeenAgoMs: number, { orphanAfterMs }: RetryContext, process: string): Settlement {
   if (firstSeenAgoMs < orphanAfterMs) {
     return { kind: "postponed", delayMs: Math.min(VERSION_SKEW_RETRY_MS, orphanAfterMs - firstSeenAgoMs) };

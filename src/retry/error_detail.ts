@@ -1,3 +1,7 @@
+/**
+ * Converts whatever a handler threw into plain data for the failure history and the log. An error's members are the
+ * `errors` of an `AggregateError`.
+ */
 import type { ErrorDetail } from "../storage/failures.ts";
 import { isError, isInstance } from "../util/realm.ts";
 

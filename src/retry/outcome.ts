@@ -1,12 +1,16 @@
 /**
- * How an attempt ended, before the retry policy is applied.
+ * How an attempt ended, before the retry policy is applied. `decideSettlement` turns it into a change to the row.
  *
+ * - `undecodable`: the payload could not be parsed, upgraded or validated.
+ * - `unknownReceiver`: this process does not list the receiver as a durable one.
+ * - `lapsedTooOften`: more than `maxLapses` claims expired without an outcome, so the handler was not run again.
  * - `lost`: another worker holds the row and will record its own outcome.
  * - `unrecorded`: the connection failed, so it is unknown whether the work committed.
  * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `firstSeenAgoMs`.
  * - `removedEvent`: the event was erased, or deleted by hand.
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
- * - `enqueued`: the row was enqueued, and the task worker records the outcome.
+ * - `enqueued`: the row was sent to the task queue, whose worker records the outcome.
+ * - `notEnqueued`: it could not be sent there, and will be claimed again.
  * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
  */
 export type Outcome =

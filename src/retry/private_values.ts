@@ -1,4 +1,8 @@
-/** Masks the values of an event's private fields in an error, before it is stored or logged. */
+/**
+ * Masks the values of an event's private fields in an error, before it is stored or logged. If an event declares
+ * `email` as private, the address in "No mailbox ann@example.com" is replaced with the `REDACTED` marker.
+ * `privateValuesOf` collects the values from the payload, `maskOf` builds the replacer, and `withMask` applies it.
+ */
 import { applyUpgrade } from "../declaration/codec.ts";
 import type { AnyEventDefinition } from "../declaration/event.ts";
 import type { Json } from "../declaration/json.ts";
@@ -52,6 +56,7 @@ export function storedPrivateValues(
   }
 }
 
+/** Compares a value with its redacted copy, and returns the strings and numbers that the copy hides. */
 function hiddenIn(value: unknown, redacted: unknown): string[] {
   if (value === redacted) return [];
   if (typeof value !== "object" || value === null) return typeof value === "boolean" ? [] : [String(value ?? "")];
@@ -84,6 +89,7 @@ function replaceAll(text: string, needles: readonly string[]): string {
   return result + text.slice(from);
 }
 
+/** Where the text has the whole needle, or its beginning followed by an ellipsis or the end of a line. */
 function matchesOf(needle: string, text: string): [start: number, end: number][] {
   const prefix = needle.slice(0, MIN_PREFIX_LENGTH);
   const matches: [number, number][] = [];

@@ -11,8 +11,10 @@ interface Sighting {
 }
 
 /**
- * Measures how long rows that only another release can run have gone unhandled. A row's age cannot show that: a newer
- * relay may have been retrying it since yesterday.
+ * During a rolling deploy, an old relay may claim a row whose event or version only the new release knows. It postpones
+ * the row, and marks it dead if no other release has handled it for `orphanAfter`. This class measures that time.
+ *
+ * The row's age would be the wrong measure: a newer relay may have been retrying it since yesterday.
  */
 export class VersionSkew {
   readonly #clock: Clock;

@@ -1,12 +1,19 @@
-// `AsyncLocalStorage.enterWith` changes the context for the rest of the synchronous call stack, including its callers.
-// Without these boundaries, one callback's value would reach whatever the library starts next. `AsyncLocalStorage.run`
-// is no such boundary: on Bun and Node it restores only its own store.
+/**
+ * Runs an application's callbacks so that the `AsyncLocalStorage` values of one, such as a tenant, reach no other.
+ *
+ * `AsyncLocalStorage.enterWith` changes the context for the rest of the synchronous call stack, including its callers.
+ * Without a boundary, one callback's value would reach whatever the library starts next. `AsyncLocalStorage.run` is no
+ * such boundary: on Bun and Node it restores only its own store.
+ */
 import { AsyncResource } from "node:async_hooks";
 
 /** Calls `work` in a fixed async context. Values that it enters reach neither the caller nor later calls. */
 export type Isolate = <R, Arguments extends unknown[]>(work: (...args: Arguments) => R, ...args: Arguments) => R;
 
-/** Node 22 stores entered values on the resource itself. Deno and Bun never do, and a second scope slows a drain. */
+/**
+ * Node 22 stores entered values on the `AsyncResource` itself, so each call needs a new one. Deno and Bun do not, and
+ * there the extra resource would only slow deliveries down.
+ */
 const isResourceReusable = "Deno" in globalThis || "Bun" in globalThis;
 
 /** Captures the current async context for any number of isolated calls. */

@@ -1,3 +1,4 @@
+/** Tracks work that no caller awaits, in a set of promises, so that closing an outbox can wait for it. */
 import { AsyncLocalStorage } from "node:async_hooks";
 
 type Background = Set<Promise<void>>;

@@ -1,6 +1,6 @@
 import type { Clock } from "./clock.ts";
 
-/** How long to cooldown after a query. */
+/** How long to wait after a query before it may run again. */
 export interface CooldownRule {
   /** The cooldown lasts this many times as long as the query took, within `minMs` and `maxMs`. */
   readonly ratio: number;
@@ -10,7 +10,12 @@ export interface CooldownRule {
   readonly slowMs?: number;
 }
 
-/** Spaces out a repeated query, so that it takes a bounded share of the database's time however slow it is. */
+/**
+ * Spaces out a repeated query, so that it takes a bounded share of the database's time however slow it is.
+ *
+ * For example, with a `ratio` of 20, a query that took 50 ms may run again a second later. `run` does not enforce this:
+ * callers check `isOver` first.
+ */
 export class Cooldown {
   readonly #clock: Pick<Clock, "monotonic">;
   readonly #rule: CooldownRule;
@@ -31,7 +36,7 @@ export class Cooldown {
     return Math.max(0, this.#endsAt - this.#clock.monotonic());
   }
 
-  /** Runs the query, and then cooldowns, even if it failed. */
+  /** Runs the query, and then starts the cooldown, even if the query failed. */
   async run<T>(query: () => Promise<T>): Promise<T> {
     const { ratio, minMs = 0, maxMs = Infinity, slowMs = 0 } = this.#rule;
     const began = this.#clock.monotonic();

@@ -6,7 +6,10 @@ const MAX_DELAY_MS = 15_000;
 // Most failures are brief, so retry soon even if the poll interval is long.
 const MAX_FIRST_DELAY_MS = 1_000;
 
-/** Backoff for a loop during a database outage. Delays double up to 15 s, with at most one warning per second. */
+/**
+ * Computes how long a relay's loop waits after a failed query, and logs the failure and the recovery. Delays double up
+ * to 15 s, with at most one warning per second.
+ */
 export class ErrorBackoff {
   readonly #firstWaitMs: number;
   readonly #logThrottle = new LogThrottle();

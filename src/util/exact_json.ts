@@ -1,5 +1,11 @@
+/**
+ * Protects long numbers in JSON that SQL or another service produced. `JSON.parse` would silently turn the id in
+ * `{"id":9007199254740993}` into 9007199254740992, so the text is first rewritten to `{"id":"9007199254740993"}`.
+ */
+
 // A double holds any 15 digits unless the exponent is extreme, so most documents need no second pass.
 const MAY_ROUND = /\d[\d.]{15}|\d[eE][+-]?\d{3,}(?![\w"-])/;
+/** An escape sequence, a quote or a number: enough to find the numbers that are outside strings. */
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const MAX_FLOAT_DIGITS = 17;
 
@@ -32,7 +38,10 @@ export function quoteInexactNumbers(
   });
 }
 
-// An integer with all its digits written out may be an id, even as 9007199254740993.0 or 9.007199254740993e15.
+/**
+ * Whether the number is a quantity that may be rounded. An integer with all its digits written out may be an id, even
+ * as 9007199254740993.0 or 9.007199254740993e15, so it is not.
+ */
 function isRoundable(literal: string): boolean {
   if (!Number.isFinite(Number(literal))) return false;
   const [, whole = "", fraction = "", exponent = "0"] = /(\d+)(?:\.(\d+))?(?:e(.+))?/i.exec(literal)!;
@@ -40,6 +49,7 @@ function isRoundable(literal: string): boolean {
   return places < 0 || (places > 0 && /[1-9]/.test((whole + fraction).slice(-places)));
 }
 
+/** Whether the integer looks like a double that was printed without its exponent, such as 1e30 written out in full. */
 function hasDigitsOfFloat(integer: string): boolean {
   const value = Number(integer);
   // It may also be an id, so it must print unchanged. From 1e21, JavaScript prints an exponent.
@@ -48,6 +58,7 @@ function hasDigitsOfFloat(integer: string): boolean {
   return digits.length <= MAX_FLOAT_DIGITS && digits === significantDigits(value.toPrecision(digits.length));
 }
 
+/** Whether parsing the literal as a JavaScript number loses nothing. */
 function fitsDouble(literal: string, fromDoubles: boolean): boolean {
   const value = Number(literal);
   if (!Number.isFinite(value)) return false;

@@ -1,6 +1,11 @@
+/**
+ * The in-memory state behind the health probes. An outbox has one `Liveness`, which has a `RelayLiveness` for each
+ * relay, which has a `LoopWatchdog` for each of its loops. The liveness probe checks that the loops keep ticking and
+ * does not query the database, so a database outage does not get the process restarted.
+ */
 import type { Clock } from "./clock.ts";
 
-/** Tracks whether one loop is making progress. */
+/** Detects a stuck loop. The loop calls `tick` in each pass, and says how long it expects to be silent. */
 export class LoopWatchdog {
   readonly name: string;
   /** The receivers whose due deliveries the loop fails to start. */
@@ -26,7 +31,7 @@ export class LoopWatchdog {
     this.#liveness.count(this.name);
   }
 
-  /** Records progress within a pass. */
+  /** Records progress within a pass, without counting a tick. */
   extend(): void {
     this.#tickedAt = this.#liveness.clock.monotonic();
   }
@@ -57,7 +62,7 @@ export class LoopWatchdog {
   }
 }
 
-/** The ticks of one running or crashed relay. */
+/** The watchdogs of one running or crashed relay. */
 export class RelayLiveness {
   readonly #liveness: Liveness;
   readonly #stop: AbortSignal;
@@ -93,7 +98,7 @@ export class RelayLiveness {
 /** Relay state that health probes read without querying the database. A process without relays counts as alive. */
 export class Liveness {
   readonly clock: Clock;
-  /** Whether this process has fired events or run a consumer. Otherwise it may be on a replica by design. */
+  /** Whether this process has fired events or run a consumer. If not, a read-only database may be intended. */
   isWriter = false;
   /** The running consumers that cannot receive from their brokers, by worker. */
   readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();

@@ -1,6 +1,7 @@
 /**
- * Reports guards that cannot work because a driver lacks a private member. Any release of a driver may rename one, and
- * the guard would otherwise switch off unnoticed.
+ * A guard is a safety check that owed adds to a driver, and some guards depend on the driver's private members. Any
+ * release of the driver may rename one, which would switch the guard off unnoticed. This module reports such lost
+ * guards in the log and in `owed check`.
  */
 import { logger } from "./log.ts";
 

@@ -1,3 +1,8 @@
+/**
+ * The hooks through which firing, delivery and consumers report to metrics, without importing the code that collects
+ * them.
+ */
+
 /** An attempt's outcome, as reported to observers. */
 export type AttemptOutcome =
   | "succeeded"

@@ -1,3 +1,4 @@
+/** Runs many timeouts on one native timer. */
 import { clearTimeout, setTimeout } from "node:timers";
 import type { Timers } from "./clock.ts";
 import { SlotList } from "./slot_list.ts";

@@ -1,6 +1,7 @@
 /**
- * A collection of short-lived items that reuses array slots. A `Set` with high turnover retains deleted items for a
- * long time; see "Memory" in docs/internals/delivery.md.
+ * An unordered collection of short-lived items, kept in an array whose free slots are reused. It replaces a `Set` on
+ * hot paths: with high turnover, V8 keeps replacing a set's table, and the discarded tables keep deleted items alive
+ * until a full garbage collection.
  */
 export class SlotList<Item extends object> implements Iterable<Item> {
   readonly #items: (Item | undefined)[] = [];

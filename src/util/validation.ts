@@ -1,3 +1,5 @@
+/** Run-time checks of the arguments of public functions, with error messages in one form: "Cannot run a relay: ...". */
+
 /** Throws unless `options` is an object with only `allowed` keys. `action` completes "Cannot ...". */
 export function rejectUnknownOptions(options: unknown, allowed: readonly string[], action: string): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {

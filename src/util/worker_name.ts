@@ -1,3 +1,6 @@
+/**
+ * Names the worker that holds a claim, such as `web-1:4242#9f1c2ab0`. The name is stored in each row that it claims.
+ */
 import { hostname } from "node:os";
 import process from "node:process";
 

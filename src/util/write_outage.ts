@@ -13,8 +13,11 @@ export interface WriteRetry {
 }
 
 /**
- * Tracks the writes of one relay or consumer that the database keeps failing. While there is one, the worker is not
- * ready. If it is an outcome or a renewal, the worker also starts nothing, or it would repeat work that it still holds.
+ * Tracks whether the database is failing the writes of one relay or consumer. Each writer, such as the lease renewer,
+ * calls `report` after a failure and `clear` when it has caught up. The outage lasts until all have cleared it.
+ *
+ * The readiness probe fails during that time. If outcomes or renewals are failing, the worker also awaits `over` before
+ * it starts anything, or it could claim its own lapsed rows and repeat their work.
  */
 export class WriteOutage {
   /** Aborts when the worker is asked to stop. Undefined for a single call, such as `deliverPending`. */
