@@ -7,6 +7,13 @@ import assert from "node:assert/strict";
  */
 const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   appendOne: { "": { given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false } },
+  claimOfOne: { "": { depth: 1 } },
+  claim: {
+    "": { receiverCount: 1, depth: 1, backoff: "respected" },
+    "IgnoringBackoff": { receiverCount: 1, depth: 1, backoff: "ignored" },
+  },
+  claimOfMany: { "": { depth: 1 } },
+  claimTargets: { "": { depth: 1, backoff: "ignored" } },
   prunable: { ".succeeded": "succeeded", ".settled": "settled", ".own": "own", ".ordinary": "ordinary" },
   settleMessage: { "": "dead" },
 };

@@ -1,9 +1,10 @@
 import type { Instant } from "../../util/instant.ts";
-import { JSON_DELIVERIES, type OneEvent, oneEvent } from "../shared/one_event.ts";
+import { oneEvent } from "../shared/one_event.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Appended } from "../storage.ts";
-import type { Parameter, Prepare } from "./drivers/client.ts";
-import { stampOrNull } from "./rows.ts";
+import type { Prepare } from "./drivers/client.ts";
+import { appendOneArguments } from "./statements/append_one.ts";
+import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 import type { PostgresTransaction } from "./transaction.ts";
 
@@ -24,35 +25,41 @@ export async function append<Tx>(
   prepare: Prepare,
 ): Promise<Appended> {
   if (events.length === 0) return { duplicates: NO_DUPLICATES };
-  const at = stampOrNull(now);
   const mark = tx.mark(prepare);
-  const [only] = events;
-  if (events.length === 1 && only !== undefined && only.dedupeKey === null) {
-    const { shape, values } = oneEvent(only, deliveries, { hasNow: at !== null, hasMark: mark !== null });
-    const parameters = parametersOf(only, values, deliveries, at, mark, shape);
+  // Only the result can show that the application's transaction had ended, or that a dedupe key exists.
+  const needsResult = mark !== null || events.some(({ dedupeKey }) => dedupeKey !== null);
+
+  const [event] = events;
+  if (events.length === 1 && event?.dedupeKey === null) {
+    const { shape } = oneEvent(event, deliveries, {
+      hasNow: now !== undefined && now !== null,
+      hasMark: mark !== null,
+    });
     const statement = statements.appendOne(shape);
-    if (mark === null) await tx.send(statement, parameters, prepare);
+    const parameters = statement.bind(appendOneArguments(shape, event, { deliveries, now, mark }));
+    if (!needsResult) await tx.send(statement, parameters, prepare);
     else if ((await tx.joined.run(statement, parameters, prepare)).length > 0) throw transactionEndedError();
     return { duplicates: NO_DUPLICATES };
   }
-  const parameters = [JSON.stringify(sortByDedupeKey(events).map(rowOf)), deliveriesJson(deliveries), at, mark];
-  if (mark === null && events.every(({ dedupeKey }) => dedupeKey === null)) {
-    await tx.send(statements.append, parameters, prepare);
+
+  const args = { events: sortByDedupeKey(events), deliveries, now, mark };
+  if (!needsResult) {
+    await tx.send(statements.append, statements.append.bind(args), prepare);
     return { duplicates: NO_DUPLICATES };
   }
-  const taken = await tx.joined.run(statements.append, parameters, prepare);
-  if (taken.length === 0) return { duplicates: NO_DUPLICATES };
-  if (taken[0]?.[3] === "false") throw transactionEndedError();
-  const wanted = JSON.stringify(taken.map(([id, name, key]) => ({ id, name, key })));
-  const found = await tx.joined.run(statements.duplicates, [wanted], prepare);
-  const duplicates = new Map(found.map(([id, existing]) => [String(id), String(existing)]));
-  // The conflicting event may have been pruned between the two statements; insert those again.
-  const neither = new Set(taken.map(([id]) => String(id)).filter((id) => !duplicates.has(id)));
-  if (neither.size === 0) return { duplicates };
-  const again = events.filter(({ id }) => neither.has(id));
-  const owed = deliveries.filter(({ eventId }) => neither.has(eventId));
-  const { duplicates: more } = await append(tx, statements, again, owed, now, prepare);
-  return { duplicates: new Map([...duplicates, ...more]) };
+  const skipped = await query(runOn(tx.joined, prepare), statements.append, args);
+  if (skipped.length === 0) return { duplicates: NO_DUPLICATES };
+  if (skipped.some(({ isTransactionOpen }) => !isTransactionOpen)) throw transactionEndedError();
+  const found = await query(runOn(tx.joined, prepare), statements.duplicates, { skipped });
+  const duplicates = new Map(found.map(({ skippedId, existingId }) => [skippedId, existingId]));
+
+  // The event that held a dedupe key may have been pruned between the two statements. Then the key is free again.
+  const retryIds = new Set(skipped.map(({ id }) => id).filter((id) => !duplicates.has(id)));
+  if (retryIds.size === 0) return { duplicates };
+  const retryEvents = events.filter(({ id }) => retryIds.has(id));
+  const retryDeliveries = deliveries.filter(({ eventId }) => retryIds.has(eventId));
+  const retried = await append(tx, statements, retryEvents, retryDeliveries, now, prepare);
+  return { duplicates: new Map([...duplicates, ...retried.duplicates]) };
 }
 
 function transactionEndedError(): TypeError {
@@ -67,59 +74,4 @@ function sortByDedupeKey(events: readonly NewEvent[]): NewEvent[] {
   return events.map((event) => ({ event, rank: rank(event) }))
     .sort((a, b) => a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : 0)
     .map(({ event }) => event);
-}
-
-function parametersOf(
-  { id, name, version, payload }: NewEvent,
-  values: ReturnType<typeof oneEvent>["values"],
-  deliveries: readonly NewDelivery[],
-  at: string | null,
-  mark: string | null,
-  { deliveryCount, isOrdered }: OneEvent,
-): Parameter[] {
-  const parameters: Parameter[] = [id, name, version, payload];
-  for (const value of values) parameters.push(typeof value === "bigint" ? stampOrNull(value) : value);
-  if (at !== null) parameters.push(at);
-  if (mark !== null) parameters.push(mark);
-  if (deliveryCount === JSON_DELIVERIES) return [...parameters, deliveriesJson(deliveries)];
-  for (const { receiverKey, maxAttempts, orderKey } of deliveries) {
-    parameters.push(receiverKey, maxAttempts);
-    if (isOrdered) parameters.push(orderKey);
-  }
-  return parameters;
-}
-
-function rowOf(event: NewEvent): Record<string, Parameter> {
-  return {
-    id: event.id,
-    name: event.name,
-    version: event.version,
-    key: event.key,
-    topic: event.topic,
-    payload: event.payload,
-    occurred_at: stampOrNull(event.occurredAt),
-    actor: event.actor,
-    actor_label: event.actorLabel,
-    scope: event.scope,
-    correlation_id: event.correlationId,
-    causation_id: event.causationId,
-    trace: event.trace,
-    dedupe_key: event.dedupeKey,
-    suppressed_reason: event.suppressedReason,
-    retention_seconds: event.retentionSeconds,
-    delete_when: event.deleteWhen,
-  };
-}
-
-/** Encodes deliveries for `append` and `reopen`. Omits nulls, since most have no due time or ordering key. */
-export function deliveriesJson(deliveries: readonly NewDelivery[]): string {
-  return JSON.stringify(deliveries.map((delivery) => ({
-    e: delivery.eventId,
-    k: delivery.receiverKey,
-    t: delivery.target,
-    m: delivery.maxAttempts,
-    o: delivery.orderKey ?? undefined,
-    d: stampOrNull(delivery.dueAt) ?? undefined,
-    w: delivery.dueInMs ?? undefined,
-  })));
 }

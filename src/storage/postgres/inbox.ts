@@ -18,7 +18,7 @@ import type { Connections } from "./connection/connections.ts";
 import { storable } from "./connection/encoding.ts";
 import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { PostgresRunner } from "./runner.ts";
-import { fenceParameters, ifHeld } from "./settle.ts";
+import { fenceParameters, ifHeld } from "./positional.ts";
 import type { Statements } from "./statements/statements.ts";
 import { RESTORE_ROLE, switchRole } from "./statements/fragments.ts";
 import { asPostgres } from "./transaction.ts";

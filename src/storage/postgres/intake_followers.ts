@@ -2,7 +2,7 @@ import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../intake.ts
 import type { ClaimOrderedRequest } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claimed.ts";
-import { claimedFrom, leasesOf } from "./claim.ts";
+import { claimedFrom, leasesOf } from "./positional.ts";
 import type { Run } from "./drivers/client.ts";
 import { stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";

@@ -17,7 +17,7 @@ import type { Choice } from "../sql/prune.ts";
 import { jsonOrNull } from "../sql/rows.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
-import type { Session } from "./drivers/client.ts";
+import type { Run, Session } from "./drivers/client.ts";
 import { channelOf } from "./identifiers.ts";
 import { inspect, receivesNotifications } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
@@ -31,7 +31,7 @@ import type { Statements } from "./statements/statements.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
 import { runWrite, withSettings } from "./run_transaction.ts";
 import { ownClaims } from "../shared/claimed.ts";
-import { renewalsOf } from "./settle.ts";
+import { query, runOn } from "./statements/statement.ts";
 import type { FailureRecord } from "../failures.ts";
 
 /** Administrative queries and commands on Postgres. */
@@ -51,20 +51,20 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   }
 
   async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
-    const ids = JSON.stringify(joined.flatMap(({ id }) => id ?? []));
-    const rows = await this.#connections.onRelayPool("find ended transactions", this.#statements.endedTransactions, [
-      ids,
-    ]);
-    const ended = new Set(rows.map(([id]) => id));
+    const transactionIds = joined.flatMap(({ id }) => id ?? []);
+    const run: Run = (...args) => this.#connections.onRelayPool("find ended transactions", ...args);
+    const ended = new Set(
+      (await query(run, this.#statements.endedTransactions, { transactionIds })).map(({ id }) => id),
+    );
     return joined.filter(({ id }) => id === undefined || ended.has(id));
   }
 
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
-    const { databaseId } = this.#statements;
-    const [row] = within === undefined
-      ? await this.#connections.onRelayPool("identify the database", databaseId, [])
-      : await asPostgres(within).joined.run(databaseId, [], this.#connections.prepare);
-    return row && String(row[0]);
+    const run: Run = within === undefined
+      ? (...args) => this.#connections.onRelayPool("identify the database", ...args)
+      : runOn(asPostgres(within).joined, this.#connections.prepare);
+    const [database] = await query(run, this.#statements.databaseId, {});
+    return database?.id;
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
@@ -171,5 +171,5 @@ export async function renewOwnClaims(
   now: Instant | undefined,
 ): Promise<void> {
   const own = ownClaims(tx.acknowledges);
-  if (own.length > 0) await tx.joined.run(renew, [renewalsOf(own), stampOrNull(now)], false);
+  if (own.length > 0) await query(runOn(tx.joined, false), renew, { renewals: own, now });
 }

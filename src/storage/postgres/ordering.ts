@@ -9,7 +9,7 @@ import { isDeliveryId } from "../shared/keys.ts";
 import { isForgotten } from "../shared/settle.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
-import { claimedFrom, leasesOf, quotaParameters } from "./claim.ts";
+import { claimedFrom, leasesOf, quotaParameters } from "./positional.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import type { Statements } from "./statements/statements.ts";
 

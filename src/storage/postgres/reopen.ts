@@ -2,7 +2,7 @@ import type { Instant } from "../../util/instant.ts";
 import type { AcceptedEvent } from "../intake.ts";
 import type { NewDelivery } from "../records.ts";
 import type { Reopened } from "../storage.ts";
-import { deliveriesJson } from "./append.ts";
+import { deliveriesJson } from "./positional.ts";
 import type { Session, Statement } from "./drivers/client.ts";
 import { stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";

@@ -13,7 +13,7 @@ import {
   stepsOf,
 } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
-import { deliveriesJson } from "./append.ts";
+import { deliveriesJson } from "./positional.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
 import { boundSelect, postgresDialect } from "./dialect.ts";

@@ -1,12 +1,12 @@
+/** Chooses the statements that record outcomes, and retries them; the SQL is in `statements/settle.ts`. */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { byClaim, columnsOf, delayStartOf, isForgotten, oncePerRow } from "../shared/settle.ts";
-import type { Renewal } from "../storage.ts";
-import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
+import type { Answer, FencedSettlement } from "../settlement.ts";
+import { delayStartOf, isForgotten, oncePerRow } from "../shared/settle.ts";
+import type { Run } from "./drivers/client.ts";
 import { storable } from "./connection/encoding.ts";
 import { isStatementError } from "./drivers/errors.ts";
-import { stamp, stampOrNull } from "./rows.ts";
+import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /** Delays between retries of locked rows; a concurrent claim locks rows briefly while checking them. */
@@ -77,15 +77,15 @@ export function settleLocked(
   run: Run,
   statements: Statements,
   settlements: readonly FencedSettlement[],
-): ReturnType<Run> {
+): Promise<unknown> {
   if (!areUniformSuccesses(settlements)) {
-    return run(statements.settleBatch, settlementParameters(settlements, delayStartOf(settlements)));
+    return query(run, statements.settleBatch, { settlements, now: delayStartOf(settlements) });
   }
   const fences = settlements.map(({ fence }) => fence);
   const isKept = !isForgotten(settlements[0]!);
   return fences.length === 1
-    ? run(isKept ? statements.succeedWithin : statements.forgetWithin, fenceParameters(fences[0]!))
-    : run(isKept ? statements.succeedBatch : statements.forgetBatch, batchParameters(fences));
+    ? query(run, isKept ? statements.succeedWithin : statements.forgetWithin, fences[0]!)
+    : query(run, isKept ? statements.succeedBatch : statements.forgetBatch, { fences, count: fences.length });
 }
 
 /** Adapts the settlements' error texts to the database's encoding. */
@@ -102,32 +102,33 @@ export async function storableSettlements(
 export async function settleTogether(
   run: Run,
   statements: Statements,
-  statement: Statement,
+  statement: Statements["settle" | "settleWithin"],
   settlements: readonly FencedSettlement[],
   now: Instant | undefined,
 ): Promise<Answer[]> {
   return await inRounds(await storableSettlements(run, statements, settlements), async (round) => {
-    const missed = await run(statement, settlementParameters(round, now));
-    return await resultsOf(run, statements.classify, round, missed);
+    const missed = await query(run, statement, { settlements: round, now });
+    return await answersFor(run, statements, round, missed);
   });
 }
 
 /** Records successes. Either all or none of them must be destined for `history`. */
 async function succeedTogether(
   run: Run,
-  { succeed, forgetSucceeded, classify }: Statements,
+  statements: Statements,
   settlements: readonly FencedSettlement[],
   now: Instant | undefined,
 ): Promise<Answer[]> {
   return await inRounds(settlements, async (round) => {
-    const claims = claimsOf(round.map(({ fence }) => fence));
+    const fences = round.map(({ fence }) => fence);
     const missed = round.some(isForgotten)
-      ? await run(forgetSucceeded, [claims])
-      : await run(succeed, [claims, stampOrNull(now)]);
-    return await resultsOf(run, classify, round, missed);
+      ? await query(run, statements.forgetSucceeded, { fences })
+      : await query(run, statements.succeed, { fences, now });
+    return await answersFor(run, statements, round, missed);
   });
 }
 
+/** Records settlements so that no statement gets one row twice; see `oncePerRow`. */
 async function inRounds(
   settlements: readonly FencedSettlement[],
   record: (round: readonly FencedSettlement[]) => Promise<Answer[]>,
@@ -141,79 +142,16 @@ async function inRounds(
   return settlements.map((settlement) => results.get(settlement)!);
 }
 
-/** Fences as `succeed` reads them. */
-function claimsOf(fences: readonly Fence[]): string {
-  const claims = byClaim(fences);
-  return JSON.stringify(claims.map(({ claimedBy, claimedAt, ids }) => ({ w: claimedBy, c: stamp(claimedAt), i: ids })));
-}
-
-/** Classifies each settlement, given the ids that were not recorded. */
-async function resultsOf(
+/** Answers "applied" for each settlement, except for those that were missed: the database says why. */
+async function answersFor(
   run: Run,
-  classify: Statement,
+  { classify }: Statements,
   settlements: readonly FencedSettlement[],
-  missed: readonly Row[],
+  missed: readonly { readonly missedId: string }[],
 ): Promise<Answer[]> {
   if (missed.length === 0) return settlements.map(() => "applied");
-  const ids = new Set(missed.map(([id]) => String(id)));
-  const left = settlements.filter(({ fence }) => ids.has(fence.id));
-  const classified = await run(classify, [JSON.stringify(left.map(rowOf))]);
-  const results = new Map(classified.map(([id, result]) => [String(id), result as Answer]));
-  return settlements.map(({ fence }) => results.get(fence.id) ?? "applied");
-}
-
-/** Renewals as `renew` reads them. */
-export function renewalsOf(renewals: readonly Renewal[]): string {
-  return JSON.stringify(
-    renewals.map(({ fence, leaseMs, parked }) => ({ ...fenceOf(fence), ms: leaseMs, p: parked ?? false })),
-  );
-}
-
-/** Settlements as the statements take them. */
-function settlementParameters(
-  settlements: readonly FencedSettlement[],
-  now: Instant | undefined,
-): Parameter[] {
-  return [JSON.stringify(settlements.map(rowOf)), stampOrNull(now)];
-}
-
-/** The fences of a batch, and how many there are. */
-export function batchParameters(fences: readonly Fence[]): Parameter[] {
-  return [claimsOf(fences), fences.length];
-}
-
-/** A fence as three parameters. */
-export function fenceParameters(fence: Fence): Parameter[] {
-  return [fence.id, fence.claimedBy, stamp(fence.claimedAt)];
-}
-
-/** The other columns of a statement that begins with `allHeld`, or undefined if a claim was lost. */
-export function ifHeld([row]: readonly Row[]): Row | undefined {
-  const [allHeld, ...columns] = row!;
-  return allHeld === "true" ? columns : undefined;
-}
-
-function fenceOf({ id, claimedBy, claimedAt }: Fence): { i: string; w: string; c: string } {
-  return { i: id, w: claimedBy, c: stamp(claimedAt) };
-}
-
-/** Omits nulls: nearly all settlements are successes, which need few fields. */
-function rowOf({ fence, settlement }: FencedSettlement): Record<string, unknown> {
-  const { status, attempts, delayMs, dueAt, error, completes } = columnsOf(settlement);
-  return {
-    ...fenceOf(fence),
-    st: status ?? undefined,
-    n: attempts,
-    ms: delayMs ?? undefined,
-    du: stampOrNull(dueAt) ?? undefined,
-    err: wellFormed(error) ?? undefined,
-    f: completes,
-    x: isForgotten({ settlement }) || undefined,
-    h: "failure" in settlement ? settlement.failure : undefined,
-  };
-}
-
-/** Removes characters that Postgres rejects, so that an error text cannot prevent recording the outcome. */
-function wellFormed(error: string | null): string | null {
-  return error === null ? null : error.replaceAll("\0", "").toWellFormed();
+  const missedIds = new Set(missed.map(({ missedId }) => missedId));
+  const fences = settlements.map(({ fence }) => fence).filter(({ id }) => missedIds.has(id));
+  const answers = new Map((await query(run, classify, { fences })).map(({ id, answer }) => [id, answer]));
+  return settlements.map(({ fence }) => answers.get(fence.id) ?? "applied");
 }

@@ -28,18 +28,11 @@ import type {
 import { databaseError } from "../shared/errors.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
-import { acknowledge, type AcknowledgementHost } from "./acknowledgement.ts";
-import { AcknowledgementPlans } from "./acknowledgement_plans.ts";
+import { acknowledge } from "./acknowledgement/open.ts";
+import { AcknowledgementPlans } from "./acknowledgement/plans.ts";
+import type { AcknowledgementHost } from "./acknowledgement/strategy.ts";
 import { append } from "./append.ts";
-import {
-  type BoundStatement,
-  claimedFrom,
-  claimOf,
-  claimOnlyOf,
-  claimTargetsOf,
-  positionsOf,
-  takeOf,
-} from "./claim.ts";
+import { type Claim, claimOf, claimOnlyOf, claimTargetsOf, takeOf } from "./claim.ts";
 import type { Run } from "./drivers/client.ts";
 import { joined } from "./drivers/detect.ts";
 import { type Connections, sessionOf } from "./connection/connections.ts";
@@ -58,7 +51,9 @@ import { acceptEvents, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
 import { instant, stampOrNull } from "./rows.ts";
 import { PostgresRunner } from "./runner.ts";
-import { renewalsOf, settle, settleTogether } from "./settle.ts";
+import { positionsOf } from "./positional.ts";
+import { settle, settleTogether } from "./settle.ts";
+import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 import { errorType, logger } from "../../util/log.ts";
@@ -150,9 +145,9 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     if (keys.length === 0) return;
     const { joined } = asPostgres(tx);
     const { prepare } = this.#connections;
-    const parameters = [JSON.stringify(keys), this.#channel, asPostgres(tx).mark(prepare)];
+    const mark = asPostgres(tx).mark(prepare);
     try {
-      await joined.run(this.#statements.serialize, parameters, prepare);
+      await query(runOn(joined, prepare), this.#statements.serialize, { keys, namespace: this.#channel, mark });
     } catch (error) {
       throw await this.#runner.translateError("serialize the keys", error, false);
     }
@@ -160,7 +155,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
     if (eventIds.length === 0) return;
-    await asPostgres(tx).joined.run(this.#statements.retract, [JSON.stringify(eventIds)], this.#connections.prepare);
+    await query(runOn(asPostgres(tx).joined, this.#connections.prepare), this.#statements.retract, { eventIds });
   }
 
   async acceptEvents(
@@ -235,14 +230,13 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>> {
     if (renewals.length === 0) return new Set();
-    const parameters = [renewalsOf(latestClaims(renewals)), stampOrNull(now)];
-    const rows = await this.#runner.relay("renew leases")(this.#statements.renew, parameters);
-    return new Set(rows.map(([id]) => String(id)));
+    const run = this.#runner.relay("renew leases");
+    const renewed = await query(run, this.#statements.renew, { renewals: latestClaims(renewals), now });
+    return new Set(renewed.map(({ id }) => id));
   }
 
   async endStalled(afterMs: Readonly<Record<string, number>>): Promise<number> {
-    const parameters = [JSON.stringify(afterMs)];
-    return (await this.#runner.relay("find stalled sessions")(this.#statements.endStalled, parameters)).length;
+    return (await query(this.#runner.relay("find stalled sessions"), this.#statements.endStalled, { afterMs })).length;
   }
 
   async nextDue(
@@ -365,13 +359,13 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   async #claimed(
-    bound: BoundStatement | null,
-    { worker, now }: Pick<ClaimRequest, "worker" | "now">,
+    claim: Claim | null,
+    { now }: Pick<ClaimRequest, "now">,
     within: StorageTransaction | undefined,
   ): Promise<ClaimedDelivery[]> {
-    if (bound === null) return [];
+    if (claim === null) return [];
     const run = await this.#claiming(within, now, "asynchronous");
-    return claimedFrom(await run(bound.statement, bound.parameters), worker);
+    return await claim(run);
   }
 
   /**

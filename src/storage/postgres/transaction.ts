@@ -6,6 +6,7 @@ import { refuseForeignHelpers } from "./drivers/postgresjs/foreign_helpers.ts";
 import { isPostgresJsTransaction } from "./drivers/postgresjs/adapter.ts";
 import type { EndWatch } from "./connection/transaction_watch.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
+import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /**
@@ -70,8 +71,8 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     if (!this.#mark.isSet) {
       this.#mark.isSet = !this.#joined.marksEachUse;
       const { token, transaction } = this.#mark;
-      this.joined.run(this.#statements.markJoined, [token], prepare)
-        .then(([row]) => transaction.id ??= row?.[0]?.toString())
+      query(runOn(this.joined, prepare), this.#statements.markJoined, { mark: token })
+        .then(([row]) => transaction.id ??= row?.transactionId ?? undefined)
         // If this fails, so does the next statement.
         .catch(() => {});
     }
@@ -102,7 +103,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   async isStillOpen(): Promise<boolean> {
     const watch = this.#mark?.watch;
     if (watch?.hasEnded) return false;
-    const rows = await this.joined.run(this.#statements.isJoined, [this.mark(false)], false);
+    const rows = await query(runOn(this.joined, false), this.#statements.isJoined, { mark: this.mark(false) });
     // Prefer the watch: rolling back the savepoint that set the mark removes it from a transaction that is still open.
     return watch?.seesEveryEnd ? !watch.hasEnded : rows.length > 0;
   }

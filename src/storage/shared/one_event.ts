@@ -69,3 +69,8 @@ export function oneEvent(
 function isDueAtOnce({ target, dueAt, dueInMs }: NewDelivery): boolean {
   return target === "" && dueAt === null && dueInMs === null;
 }
+
+/** The optional fields that have a value in events of this shape, with their columns. */
+export function optionalColumnsOf({ given }: OneEvent): { field: typeof SPARSE[number][0]; column: string }[] {
+  return SPARSE.filter((_, bit) => given & 1 << bit).map(([field, column]) => ({ field, column }));
+}

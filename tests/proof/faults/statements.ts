@@ -1,3 +1,4 @@
+import { acknowledgeStatements as acknowledgeOnPostgres } from "../../../src/storage/postgres/statements/acknowledge.ts";
 import { claimStatements as claimOnPostgres } from "../../../src/storage/postgres/statements/claim.ts";
 import { orderedStatements as orderedOnPostgres } from "../../../src/storage/postgres/statements/claim_ordered.ts";
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
@@ -34,7 +35,7 @@ export function knownStatements(kind: Kind): KnownStatements {
   const texts = new Map(allTextsOf(all));
   // If several names share one text, the last name wins.
   const byText = new Map([...texts].map(([name, text]) => [text, name]));
-  const cached = kind === "Postgres" ? settleOnPostgres(schemaOf("owed"), 1) : {};
+  const cached = kind === "Postgres" ? acknowledgeOnPostgres('"owed"', 1) : {};
   const variants = allTextsOf(cached);
   const ofMethods = methods.flatMap(allTextsOf);
   return {
@@ -59,15 +60,15 @@ function onPostgres(): [object, object[]] {
   return [
     { ...statementsOf("owed"), takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
     [
-      fireOnPostgres,
-      claimOnPostgres,
-      orderedOnPostgres,
-      settleOnPostgres,
-      reopenOnPostgres,
-      pruneOnPostgres,
-      inboxOnPostgres,
-    ]
-      .map((of) => of(schema)),
+      fireOnPostgres(schema.owed),
+      claimOnPostgres(schema.owed),
+      orderedOnPostgres(schema),
+      settleOnPostgres(schema.owed),
+      acknowledgeOnPostgres(schema.owed),
+      reopenOnPostgres(schema),
+      pruneOnPostgres(schema),
+      inboxOnPostgres(schema),
+    ],
   ];
 }
 

@@ -303,8 +303,8 @@ export const mysqlMutants: readonly Mutant[] = [
     ["MySQL: a pause's write checks the version", " and version = ${expected}", "", "two later writes of a pause"],
     [
       "MySQL: an expired heartbeat is rechecked when it is deleted",
-      "${expired} and ${isExpired}",
-      "${expired}",
+      "${expired.worker} and ${isExpired}",
+      "${expired.worker}",
       "an expired worker",
     ],
   ]),

@@ -284,11 +284,11 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/core/storage/libsql_conformance.test.ts",
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/acknowledgement.ts", "tests/postgres/storage/pg_conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/acknowledgement/open.ts", "tests/postgres/storage/pg_conformance.test.ts", [
     [
       "Postgres: a lost claim opens no transaction",
-      "    if (row !== undefined) {\n      plans.observe(row);\n      return new Open",
-      "    if (row !== null) {\n      return new Open",
+      "if (result?.areAllLocked) return",
+      "if (result) return",
       "with pg acknowledge ",
     ],
   ]),
@@ -333,8 +333,8 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/append.ts", "tests/postgres/storage/pruning.slow.test.ts", [
     [
       "Postgres: a fire is retried if its dedupe key is freed",
-      "if (neither.size === 0) return",
-      "if (neither.size >= 0) return",
+      "if (retryIds.size === 0) return",
+      "if (retryIds.size >= 0) return",
       "dedupe key",
     ],
   ]),

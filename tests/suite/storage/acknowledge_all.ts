@@ -42,6 +42,15 @@ export const acknowledgeAllCases: Cases = {
     assert.deepEqual(await given.notes(), ["work"]);
   },
 
+  "a success leaves the other deliveries of its claim owed, alone or in a batch": async (given) => {
+    await given.fireMany(4);
+    const claimed = await given.claim({ limit: 4 });
+    await given.settled(claimed[0]!, succeeded);
+    const batch = await open(given, claimed.slice(1, 3));
+    assert.deepEqual(await batch.finishAll([succeeded, succeeded]), ["applied", "applied"]);
+    assert.deepEqual(await ends(given), ["succeeded 1", "succeeded 1", "succeeded 1", "pending 0"]);
+  },
+
   "item failures are recorded in the same commit": async (given) => {
     const { batch } = await opened(given, 4);
     await given.note(batch.tx.client, "work");

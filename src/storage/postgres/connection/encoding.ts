@@ -1,4 +1,5 @@
 import type { Run } from "../drivers/client.ts";
+import { query } from "../statements/statement.ts";
 import type { Statements } from "../statements/statements.ts";
 
 /**
@@ -12,8 +13,8 @@ export async function storable<Outcome extends object>(
 ): Promise<readonly Outcome[]> {
   const plain = outcomes.map(inAscii);
   if (plain.every((outcome, index) => outcome === outcomes[index])) return outcomes;
-  const [row] = await run(encoding, []);
-  return row![0] === "UTF8" ? outcomes : plain;
+  const [row] = await query(run, encoding, {});
+  return row!.encoding === "UTF8" ? outcomes : plain;
 }
 
 function inAscii<Outcome extends object>(outcome: Outcome): Outcome {

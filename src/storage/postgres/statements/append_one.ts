@@ -1,87 +1,152 @@
-import { JSON_DELIVERIES, type OneEvent, sparseOf } from "../../shared/one_event.ts";
-import type { Statement } from "../drivers/client.ts";
-import { DELIVERY_FIELDS, dueOf, isMarked, type Schema } from "./fragments.ts";
+/**
+ * The statement for the common `fire()`: one event without a dedupe key. It is generated for the event's shape, so that
+ * it names only the columns that have a value. For one receiver, in a transaction of ours, it reads:
+ *
+ * ```sql
+ * with inserted_event as (
+ *   insert into owed.events (id, name, version, payload, occurred_at, recorded_at) values (...)
+ * ),
+ * inserted_deliveries as (
+ *   insert into owed.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since) values (...)
+ * )
+ * select 1 where false
+ * ```
+ */
+import type { NewDelivery, NewEvent } from "../../records.ts";
+import { JSON_DELIVERIES, type OneEvent, optionalColumnsOf } from "../../shared/one_event.ts";
+import type { Now } from "../../sql/queries/query.ts";
+import { optional, type ParameterSql } from "../../sql/statement.ts";
+import { digestOf, dueTimeOf, NEW_DELIVERIES, newDeliveriesIn } from "./fragments/deliveries.ts";
+import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
+import * as parameter from "./parameter.ts";
+import { type PostgresStatement, statement } from "./statement.ts";
 
-/** The types of columns that hold no text. */
-const TYPES: Readonly<Record<string, string>> = {
-  occurred_at: "timestamptz",
-  scope: "json",
-  trace: "json",
-  retention_seconds: "bigint",
+/** The event's fields, and its deliveries both as a list and one by one. A statement binds only those that it uses. */
+interface Arguments extends Omit<NewEvent, "dedupeKey"> {
+  readonly now: Now;
+  readonly mark: string | null;
+  readonly deliveries: readonly NewDelivery[];
+  [receiverKey: `receiverKey${number}`]: string;
+  [maxAttempts: `maxAttempts${number}`]: number;
+  [orderKey: `orderKey${number}`]: string | null;
+}
+
+/** The SQL of a row's values, by column. */
+type Values = Record<string, string>;
+
+const PARAMETERS = {
+  id: parameter.uuid,
+  name: parameter.text,
+  version: parameter.integer,
+  payload: parameter.jsonText,
+  key: optional(parameter.text),
+  topic: optional(parameter.text),
+  occurredAt: optional(parameter.timestamp),
+  actor: optional(parameter.text),
+  actorLabel: optional(parameter.text),
+  scope: optional(parameter.jsonText),
+  correlationId: optional(parameter.text),
+  causationId: optional(parameter.text),
+  trace: optional(parameter.jsonText),
+  suppressedReason: optional(parameter.text),
+  retentionSeconds: optional(parameter.bigint),
+  deleteWhen: optional(parameter.text),
+  now: optional(parameter.timestamp),
+  mark: MARK,
+  deliveries: NEW_DELIVERIES,
 };
 
-/**
- * Inserts one event of the given shape. Parameters: id, name, version, payload; the optional columns present; now;
- * mark; then each delivery's receiver, max attempts and ordering key. Returns a row only if the mark did not match.
- */
-export function appendOne({ owed, once }: Schema, shape: OneEvent): Statement {
-  const { given, hasNow, hasMark, deliveryCount, isOrdered } = shape;
-  return once("append_one", [given, Number(hasNow), Number(hasMark), deliveryCount, Number(isOrdered)], () => {
-    let last = 4;
-    const next = (type: string) => `$${++last}::text::${type}`;
-    const sparse = sparseOf(shape).map((column) => [column, next(TYPES[column] ?? "text")] as const);
-    const now = hasNow ? next("timestamptz") : "statement_timestamp()";
-    const marked = hasMark ? isMarked(++last) : null;
-    const event = new Map([
-      ["id", "$1::text::uuid"],
-      ["name", "$2::text"],
-      ["version", "$3::int"],
-      ["payload", "$4::text::json"],
-      ["occurred_at", now],
-      ["recorded_at", now],
-      ...sparse,
-    ]);
-    const rows = deliveryCount === JSON_DELIVERIES
-      ? deliveriesFromJson(++last, now)
-      : deliveriesFromValues(deliveryCount, isOrdered, next, now);
-    // VALUES is cheaper to parse and plan than SELECT, but takes no condition.
-    const source = marked ? `select ${[...event.values()]}` : `values (${[...event.values()]})`;
-    const insertEvent = `
-insert into ${owed}.events (${[...event.keys()]}) ${source}${marked ? ` where ${marked}` : ""}`;
-    if (deliveryCount === 0 && marked === null) return insertEvent;
-    const insertDeliveries = `
-insert into ${owed}.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since${rows.columns})
-${marked ? `${rows.select} where exists (select from i)` : rows.values ?? rows.select}`;
-    // Both inserts are CTEs so that `events` is locked before `deliveries`, the order that DDL uses. The main
-    // statement's table would be locked before those of its CTEs.
-    return `with i as (${insertEvent}${marked ? " returning 1" : ""})${
-      deliveryCount === 0 ? "" : `, d as (${insertDeliveries})`
-    }
-select 1 where ${marked ? "not exists (select from i)" : "false"}`;
+/** Builds the statement for a shape. It returns a row only if it wrote nothing, because the transaction had ended. */
+export function appendOne(owed: string, shape: OneEvent): PostgresStatement<Arguments> {
+  const parameters = { ...PARAMETERS };
+  for (let index = 0; index < shape.deliveryCount; index++) {
+    Object.assign(parameters, {
+      [`receiverKey${index}`]: parameter.text,
+      [`maxAttempts${index}`]: parameter.integer,
+      [`orderKey${index}`]: optional(parameter.text),
+    });
+  }
+  return statement<Arguments>({
+    name: "append_one",
+    parameters,
+    sql: (given) => appendSql(owed, shape, shape.hasNow ? given : { ...given, now: "statement_timestamp()" }),
   });
 }
 
-interface DeliveryRows {
-  /** Columns beyond those that every delivery has. */
-  readonly columns: string;
-  readonly select: string;
-  /** The same rows as a VALUES list, if they can be written as one. */
-  readonly values?: string;
+/** The arguments of the statement for this shape. */
+export function appendOneArguments(
+  shape: OneEvent,
+  event: NewEvent,
+  { deliveries, now, mark }: Pick<Arguments, "deliveries" | "now" | "mark">,
+): Arguments {
+  const args: Arguments = { deliveries, now, mark, ...event };
+  for (let index = 0; index < shape.deliveryCount; index++) {
+    const { receiverKey, maxAttempts, orderKey } = deliveries[index]!;
+    args[`receiverKey${index}`] = receiverKey;
+    args[`maxAttempts${index}`] = maxAttempts;
+    args[`orderKey${index}`] = orderKey;
+  }
+  return args;
 }
 
-// Ids determine queue order; both VALUES and JSON preserve the input order.
-function deliveriesFromValues(
-  count: number,
-  isOrdered: boolean,
-  next: (type: string) => string,
-  now: string,
-): DeliveryRows {
-  const row = () => ["$1::text::uuid", next("text"), next("int"), now, now, ...isOrdered ? [next("text")] : []];
-  const rows = Array.from({ length: count }, row);
-  const values = `values ${rows.map((row) => `(${row})`)}`;
-  return {
-    columns: isOrdered ? ", order_key" : "",
-    select: count === 1 ? `select ${rows[0]}` : `select * from (${values}) d`,
-    values,
-  };
+// Both inserts are CTEs so that `events` is locked before `deliveries`, the order that migrations use. The table of the
+// main statement would be locked before those of its CTEs.
+function appendSql(owed: string, shape: OneEvent, parameters: ParameterSql<Arguments>): string {
+  const { id, name, version, payload, now, mark } = parameters;
+  const event: Values = { id, name, version, payload, occurred_at: now, recorded_at: now };
+  for (const { field, column } of optionalColumnsOf(shape)) event[column] = parameters[field];
+
+  if (!shape.hasMark) {
+    const insertEvent = insertRows(`${owed}.events`, [event]);
+    if (shape.deliveryCount === 0) return insertEvent;
+    return `
+      with inserted_event as (${insertEvent}),
+      inserted_deliveries as (${insertDeliveries(owed, shape, parameters)})
+      select 1 where false`;
+  }
+
+  const isEventInserted = "exists (select from inserted_event)";
+  const inserts = [
+    `inserted_event as (${insertRows(`${owed}.events`, [event], isInMarkedTransaction(mark))} returning 1)`,
+  ];
+  if (shape.deliveryCount !== 0) {
+    inserts.push(`inserted_deliveries as (${insertDeliveries(owed, shape, parameters, isEventInserted)})`);
+  }
+  return `with ${inserts.join(", ")} select 1 where not ${isEventInserted}`;
 }
 
-function deliveriesFromJson(parameter: number, now: string): DeliveryRows {
-  const due = dueOf("d", now);
-  return {
-    columns: ", target, target_digest, order_key, due_at",
-    select: `select $1::text::uuid, d.k, d.m, greatest(${due}, ${now}), ${now}, d.t,
-  case when d.t <> '' then sha256(convert_to(d.t, 'UTF8')) end, d.o, ${due}
-from json_to_recordset($${parameter}::text::json) d(${DELIVERY_FIELDS})`,
-  };
+// Ids decide the order of delivery. Both forms assign them in the order of the input.
+function insertDeliveries(owed: string, shape: OneEvent, parameters: ParameterSql<Arguments>, onlyIf?: string): string {
+  const { id, now, deliveries } = parameters;
+  if (shape.deliveryCount === JSON_DELIVERIES) {
+    return `
+      insert into ${owed}.deliveries (
+        event_id, receiver_key, target, target_digest, max_attempts, order_key,
+        due_at, available_at, owed_since
+      )
+      select
+        ${id}, receiver_key, target, ${digestOf("target")}, max_attempts, order_key,
+        ${dueTimeOf("delivery", now)}, greatest(${dueTimeOf("delivery", now)}, ${now}), ${now}
+      from ${newDeliveriesIn(deliveries)} delivery
+      where ${onlyIf ?? "true"}`;
+  }
+  const rows = Array.from({ length: shape.deliveryCount }, (_, index): Values => ({
+    event_id: id,
+    receiver_key: parameters[`receiverKey${index}`]!,
+    max_attempts: parameters[`maxAttempts${index}`]!,
+    available_at: now,
+    owed_since: now,
+    ...shape.isOrdered && { order_key: parameters[`orderKey${index}`]! },
+  }));
+  return insertRows(`${owed}.deliveries`, rows, onlyIf);
+}
+
+/** Inserts rows in the form that is cheapest to parse and plan. That is VALUES, but VALUES takes no condition. */
+function insertRows(table: string, rows: readonly Values[], onlyIf?: string): string {
+  const insert = `insert into ${table} (${Object.keys(rows[0]!).join(", ")})`;
+  const lists = rows.map((row) => Object.values(row).join(", "));
+  const values = `values ${lists.map((list) => `(${list})`).join(", ")}`;
+  if (onlyIf === undefined) return `${insert} ${values}`;
+  if (rows.length === 1) return `${insert} select ${lists[0]} where ${onlyIf}`;
+  return `${insert} select * from (${values}) new_rows where ${onlyIf}`;
 }

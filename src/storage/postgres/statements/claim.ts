@@ -1,212 +1,357 @@
+/**
+ * The statements with which a relay claims the deliveries of unordered receivers. Start with `claimOfOne`. The relay
+ * sends ordered receivers to `claim_ordered.ts`. Terms are in docs/architecture.md, columns in docs/reference/tables.md.
+ *
+ * A claim locks due rows that have no live lease, writes a lease and a new fence to them, and returns them with their
+ * events. It commits at once, so its locks are brief; afterwards the lease keeps other relays away. See
+ * `fragments/leases.ts` for fences, `settle.ts` for outcomes, and `fragments/planner.ts` for the idioms.
+ *
+ * Two concurrent claims cannot take the same row. If the first has not committed, the second skips the locked row. If
+ * it has, Postgres rechecks the second's conditions on the new row version, whose lease is live. That is at READ
+ * COMMITTED; at a stricter level the second claim would fail instead.
+ */
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { variants } from "../../sql/statement.ts";
+import { claimable, type Due, dueBy, isDue, oldestClaimable } from "./claim_candidates.ts";
+import { claimColumns, eventOf, eventOncePerClaim } from "./fragments/claimed.ts";
+import { cursorArraysIn, CURSORS, cursorsIn, firstCursorIn } from "./fragments/cursors.ts";
 import {
-  arraysIn,
-  claimed,
-  clock,
-  fence,
-  isAbsent,
-  isLapsed,
-  isOfReceiver,
-  LOW_ROW_ESTIMATE,
-  ofQuota,
-  QUOTAS,
-  receiverIn,
-  receiversIn,
-  type Schema,
-  withinBytes,
-} from "./fragments.ts";
+  FENCE_PARAMETERS,
+  hasNoLiveLease,
+  isHeldByClaim,
+  isParked,
+  leaseEnd,
+  LEASES,
+  newClaim,
+} from "./fragments/leases.ts";
+import { ctidsWithinBytes } from "./fragments/payload_bytes.ts";
+import { isNullWithoutIndex, LOW_ROW_ESTIMATE, withoutIndex } from "./fragments/planner.ts";
+import { forTarget, QUOTAS, quotasIn } from "./fragments/quotas.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
-/** How much deeper a claim for many receivers scans when concurrent claims have locked its first candidates. */
+/** How much further a claim for many receivers looks when concurrent claims have locked its first candidates. */
 const CONTENDED_DEPTH_FACTOR = 8;
 
-/** Builds a schema's statements for claims. */
-export function claimStatements({ owed, named, once }: Schema) {
-  // One condition covers new, released and lapsed rows.
-  const free = (now: string): string => `(d.leased_until is null or d.leased_until <= ${now})`;
+const LEASE_PARAMETERS = { worker: parameter.text, leases: LEASES, now: parameter.clock };
 
-  const leaseEnd = (now: string, receiver: string): string =>
-    `${now} + ((select $5::text::jsonb) ->> ${receiver})::float8 * interval '1 millisecond'`;
+const CLAIM_PARAMETERS = {
+  cursors: parameter.flushed(CURSORS),
+  ...LEASE_PARAMETERS,
+  limit: parameter.integer,
+  maxBytes: parameter.float,
+  /** Only deliveries that have been due for this long are claimed. */
+  dueForMs: parameter.duration,
+};
 
-  /**
-   * Leases the rows of CTE `c`. Writes only lease columns, so the update is heap-only. Updating by ctid saves an index
-   * lookup per row; a row changed since this statement's snapshot is skipped and found by the next claim.
-   */
-  const lease = (now: string, by: "id" | "ctid", ofMany: boolean, rows = "array(select at from c)"): string => `
-u as (
-  update ${owed}.deliveries d set
-    claimed_by = $2::text, claimed_at = greatest(${now}, d.claimed_at + interval '1 microsecond'),
-    ${REQUIRE_FAILURES_COLUMN},
-    leased_until = ${ofMany ? leaseEnd(now, "d.receiver_key") : `(select ${leaseEnd(now, ofOne[0])})`},
-    lapses = d.lapses + ${isLapsed}::int
-  where d.${by} = any(${rows})
-  returning d.*)${claimed(owed, now, ofMany)}`;
-
-  // $1 JSON [{k: receiver, at, id: position}], $2 worker, $3 limit, $4 now, $5 JSON {receiver: lease in ms},
-  // $6 due for, in ms, $7 byte limit.
-  const ofReceivers = arraysIn(1);
-  const receivers = receiversIn(1);
-  const ofOne = receiverIn(1);
-
-  /** One receiver's claimable rows from its cursor on, in index order. */
-  const claimable = (due: string, key: string, at: string, id: string, depth: number | string): string => `
-    select d.id, d.event_id, d.available_at, d.ctid as at from ${owed}.deliveries d
-    where d.receiver_key = ${key} and d.completed_at is null and ${due} and ${free(clock(4))}
-      and (d.available_at, d.id) >= (${at}, ${id})
-    order by d.available_at, d.id limit ${depth}`;
-
-  /**
-   * The rows of CTE `c` that fit the byte limit. Skips the running total when all payloads are stored small. ORDER BY
-   * and LIMIT keep the planner on the index.
-   */
-  const fitting = `case when (
-    select bool_or(
-      pg_column_compression(e.payload) is not null or pg_column_size(e.payload) > (select $7::text::float8 / $3::int))
-    from (
-      select payload from ${owed}.events where id = any(array(select event_id from c)) order by id ${LOW_ROW_ESTIMATE}) e)
-  then array(select at from (${withinBytes(owed, "table c", 7)}) x) else array(select at from c) end`;
-
-  /** Locks the rows of `heads` in order, and rechecks them against concurrent claims. */
-  const locked = (heads: string, due: string): string => `
-c as materialized (
-  select x.at, heads.event_id from ${heads} heads
-  cross join lateral (
-    select d.ctid as at from ${owed}.deliveries d
-    where d.ctid = heads.at and d.completed_at is null and ${due} and ${free(clock(4))}
-    limit 1 for no key update skip locked) x
-  limit $3::int),${lease(clock(4), "ctid", true, fitting)}`;
-
-  const claimOf = (due: string) => (count: number, depth: number): string => {
-    const at = (name: string, index: number): string => `(select ${name}[${index + 1}] from k)`;
-    const arms = Array.from(
-      { length: count },
-      (_, i) => `(${claimable(due, at("k", i), at("at", i), at("id", i), depth)})`,
-    );
-    return `
-with k as materialized (select ${ofReceivers.map(([name, of]) => `${of} ${name}`).join(", ")}),
-${locked(`(select * from (${arms.join(" union all ")}) arms order by available_at, id)`, due)}`;
-  };
-
-  const dueBy = `(select ${clock(4)} - $6::float8 * interval '1 millisecond')`;
-  const due = `d.available_at <= ${dueBy}`;
-  // Includes failed rows still in backoff, but never rows scheduled for later.
-  const dueOrFailed = `(${due} or (d.status = 'failed' and (d.due_at is null or d.due_at <= ${clock(4)})))`;
-
-  /**
-   * The `count` oldest claimable rows, at most `depth` per receiver, given each receiver's first row in CTE `firsts`.
-   * No row after the `count`-th of any sample can qualify, so each pass bounds the index ranges of the next. The first
-   * reads equally from each receiver, which suffices when they alternate. The second reads most from the oldest, which
-   * gives a close bound when they have runs. The third reads the rest.
-   */
-  const oldest = (count: number, depth: number): string => {
-    /** Adds up to `quota` rows for each row of CTE `sample` with a `rest`: the number its receiver may still add. */
-    const extended = (sample: string, quota: string): string => {
-      const lastAt = `coalesce((select available_at from ${sample} offset ${count - 1}), ${dueBy})`;
-      const lastId = `(select id from ${sample} offset ${count - 1})`;
-      const next = (rows: number): string =>
-        claimable(`d.available_at <= ${lastAt}`, "r.k", "r.available_at", "r.id + 1", rows);
-      // The id bound is checked on the next row only. In the index condition it would not end the scan, which would
-      // pass every row that is due at the same instant. The constant limit keeps estimates from growing with the table.
-      return `
-  select id, event_id, available_at, at, k, 0 as rest from ${sample}
-  union all
-  select x.* from (select *, least(rest, ${quota}) as quota from ${sample} where rest > 0 ${LOW_ROW_ESTIMATE}) r
-  cross join lateral (
-    select *, r.k, case when row_number() over () = r.quota then r.rest - r.quota else 0 end
-    from (select * from (${next(depth)}) n limit r.quota) n
-    where ${lastId} is null or (select (p.available_at, p.id) <= (${lastAt}, ${lastId}) from (${next(1)}) p)) x
-  order by available_at, id limit ${count}`;
-    };
-    return `
-  with ranked as materialized (select *, ${depth - 1} as rest from firsts limit ${count}),
-  even as materialized (${extended("ranked", `${count} / count(*) over ()`)}),
-  skewed as materialized (${extended("even", `${count} / row_number() over ()`)})
-  ${extended("skewed", "rest")}`;
-  };
-
-  const claimNamed = (by: string, due: string): string => {
-    const now = clock(4);
-    return `
-with c as materialized (
-  select x.at
-  from ${receivers}
-  cross join lateral (
-    select d.id as at from ${owed}.deliveries d
-    where d.${by} = any(array(select v::${
-      by === "id" ? "bigint" : "uuid"
-    } from json_array_elements_text($3::text::json) v))
-      and ${isOfReceiver("k.k", by)} and ${isAbsent("d.completed_at")} and ${due} and ${free(now)}
-    order by d.available_at, d.id for no key update skip locked) x),${lease(now, "id", true)}`;
-  };
-
+/**
+ * Builds the statements for claims. `owed` is the schema's quoted name.
+ *
+ * `depth` is the most rows that one index scan returns: the claim's limit, rounded up. It is a literal, because the
+ * planner chooses the index only if it can see that few rows are wanted. So each depth has its own prepared statement.
+ */
+export function claimStatements(owed: string) {
   return {
-    // Claims in order across receivers: one index scan each, merged lazily, then locked up to the limit. Locking before
-    // the merge would lock unclaimed rows. Rows locked by another relay are skipped. Each scan's LIMIT keeps the
-    // planner on the index. It is `depth`, as a literal so that the planner can use it.
-    claim: (count: number, depth: number) => once("claim", [count, depth], () => claimOf(due)(count, depth)),
-
-    claimIgnoringBackoff: (count: number, depth: number) =>
-      once("claim_ignoring_backoff", [count, depth], () => claimOf(dueOrFailed)(count, depth)),
-
-    // With one receiver the scan itself locks. This is on an idle relay's latency path, so it parses its parameters in
-    // the cheapest way.
-    claimOfOne: (depth: number) =>
-      once("claim_of_one", [depth], () => `
-with c as materialized (
-  select x.at, x.event_id from (${claimable(due, ...ofOne, depth)} for no key update skip locked) x
-  limit $3::int),${lease(clock(4), "ctid", false, fitting)}`),
-
-    // With many receivers, sorting candidates is cheaper than planning a branch for each. The deeper scan runs only
-    // if the first was full and still did not fill the claim.
-    claimOfMany: (depth: number) =>
-      once("claim_of_many", [depth], () => `
-with firsts as materialized (
-  select x.*, k.k
-  from (select * from json_to_recordset($1::text::json) k(k text, at timestamptz, id bigint) ${LOW_ROW_ESTIMATE}) k
-  cross join lateral (${claimable(due, "k.k", "coalesce(k.at, '-infinity')", "coalesce(k.id, 0)", 1)}) x
-  order by x.available_at, x.id),
-shallow as materialized (${oldest(depth, depth)}),
-heads as materialized (
-  table shallow
-  union all
-  (select * from (${oldest(depth * CONTENDED_DEPTH_FACTOR, depth)}) deep
-   where (select count(*) from shallow) = ${depth} offset ${depth})),
-${locked("heads", due)}`),
-
-    // $1 JSON [{k: receiver, q: quotas}], $3 the sum of the quotas. Rows are locked as they are read, up to each quota.
-    claimTargets: (depth: number, ignoreBackoff: boolean) =>
-      once("claim_targets", [depth, Number(ignoreBackoff)], () => `
-with c as materialized (
-  select x.* from ${QUOTAS} cross join lateral (${
-        ofQuota(`(select ${ofOne[0]})`, (isOwed) => `
-      select d.ctid as at, d.event_id from ${owed}.deliveries d
-      where ${isOwed} and d.available_at >= q.at and ${ignoreBackoff ? dueOrFailed : due} and ${free(clock(4))}
-      order by d.available_at, d.id limit ${depth} for no key update skip locked`)
-      }
-    limit q.n) x),${lease(clock(4), "ctid", true, fitting)}`),
-
-    // $3 JSON of delivery ids. A pending one may be taken before it is due.
-    claimDeliveries: named(
-      "claim_deliveries",
-      claimNamed("id", `(d.status = 'pending' or d.available_at <= ${clock(4)})`),
+    /**
+     * Claims one receiver's oldest due deliveries. Locks them as the scan reads them, and never waits for a lock. The
+     * update misses a row that changed after this statement began, which leaves it for the next claim.
+     */
+    claimOfOne: variants(({ depth }: { depth: number }) =>
+      statement({
+        name: "claim_of_one",
+        parameters: CLAIM_PARAMETERS,
+        sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
+          const cursor = firstCursorIn(cursors);
+          // The subquery computes it once, not for each row.
+          const leasedUntil = `(select ${leaseEnd(cursor.key, { leases, now })})`;
+          return `
+            with locked as materialized (
+              select ctid, event_id
+              from (
+                select delivery.ctid, delivery.event_id
+                from ${owed}.deliveries delivery
+                where delivery.receiver_key = ${cursor.key}
+                  and delivery.completed_at is null
+                  and delivery.available_at <= ${dueBy(now, dueForMs)}
+                  and ${hasNoLiveLease("delivery", now)}
+                  and (delivery.available_at, delivery.id) >= (${cursor.availableAt}, ${cursor.id})
+                order by delivery.available_at, delivery.id
+                limit ${depth}
+                for no key update skip locked
+              ) oldest
+              limit ${limit}
+            ),
+            claimed as (
+              update ${owed}.deliveries delivery
+              set ${newClaim("delivery", { worker, now, leasedUntil })}
+              where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+              returning delivery.*
+            )
+            select ${columns}
+            from claimed
+            left join lateral (${eventOf(owed, "claimed")}) event on true`;
+        },
+        columns: ({ now }) => claimColumns("claimed", "event", now),
+      })
     ),
 
-    // $3 JSON of event ids.
-    claimEvents: named("claim_events", claimNamed("event_id", `d.available_at <= ${clock(4)}`)),
-
-    // $1 id, $2 claimed by, $3 claimed at, $4 worker, $5 lease in ms, $6 now. Waits for a renewal or a duplicate task
-    // message that holds the row, then rechecks the fence, so only one taker wins. Unparks the row, so that it counts
-    // as lapsed if this worker dies.
-    take: named(
-      "take",
-      `
-with u as (
-  update ${owed}.deliveries d set
-    claimed_by = $4::text, claimed_at = greatest(${clock(6)}, d.claimed_at + interval '1 microsecond'),
-    ${REQUIRE_FAILURES_COLUMN},
-    leased_until = ${clock(6)} + $5::float8 * interval '1 millisecond',
-    available_at = case when d.available_at = d.leased_until then ${clock(6)} else d.available_at end
-  where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}
-  returning d.*)${claimed(owed, clock(6))}`,
+    /**
+     * Claims the oldest due deliveries of several receivers. Each receiver has its own index scan, and Postgres merges
+     * them lazily. Rows are locked only after the merge, or the scans would lock rows that this claim does not take.
+     */
+    claim: variants((
+      { receiverCount, depth, backoff }: { receiverCount: number; depth: number; backoff: Due["backoff"] },
+    ) =>
+      statement({
+        name: "claim",
+        parameters: CLAIM_PARAMETERS,
+        sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
+          const due: Due = { by: dueBy(now, dueForMs), now, backoff };
+          const arrays = cursorArraysIn(cursors);
+          const scans = Array.from({ length: receiverCount }, (_, index) => {
+            const cursor = {
+              key: `(select keys[${index + 1}] from cursors)`,
+              availableAt: `(select times[${index + 1}] from cursors)`,
+              id: `(select ids[${index + 1}] from cursors)`,
+            };
+            return `(${claimable(owed, { cursor, due, limit: depth })})`;
+          });
+          const leasedUntil = leaseEnd("delivery.receiver_key", { leases, now });
+          return `
+            with cursors as materialized (
+              select ${arrays.key} as keys, ${arrays.availableAt} as times, ${arrays.id} as ids
+            ),
+            locked as materialized (
+              select still_claimable.ctid, candidate.event_id
+              from (
+                select *
+                from (${scans.join(" union all ")}) scans
+                order by available_at, id
+              ) candidate
+              cross join lateral (${lockIfClaimable(owed, "candidate.ctid", due)}) still_claimable
+              limit ${limit}
+            ),
+            claimed as (
+              update ${owed}.deliveries delivery
+              set ${newClaim("delivery", { worker, now, leasedUntil })}
+              where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+              returning delivery.*
+            )
+            select ${columns}
+            from claimed
+            left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
+        },
+        columns: ({ now }) => claimColumns("claimed", "event", now),
+      })
     ),
+
+    /** Like `claim`, for so many receivers that planning a scan for each would take longer than sorting candidates. */
+    claimOfMany: variants(({ depth }: { depth: number }) =>
+      statement({
+        name: "claim_of_many",
+        parameters: CLAIM_PARAMETERS,
+        sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
+          const due: Due = { by: dueBy(now, dueForMs), now, backoff: "respected" };
+          const cursor = {
+            key: "receiver.key",
+            availableAt: "coalesce(receiver.available_at, '-infinity')",
+            id: "coalesce(receiver.id, 0)",
+          };
+          const oldest = (count: number): string =>
+            oldestClaimable(owed, { firstRows: "first_rows", count, perReceiver: depth, due });
+          const leasedUntil = leaseEnd("delivery.receiver_key", { leases, now });
+          return `
+            with first_rows as materialized (
+              select first_row.*, receiver.key as receiver_key
+              from (
+                select *
+                from json_to_recordset(${cursors}) as receiver(key text, available_at timestamptz, id bigint)
+                ${LOW_ROW_ESTIMATE}
+              ) receiver
+              cross join lateral (${claimable(owed, { cursor, due, limit: 1 })}) first_row
+              order by first_row.available_at, first_row.id
+            ),
+            shallow_search as materialized (${oldest(depth)}),
+            candidates as materialized (
+              select * from shallow_search
+              union all
+              -- A CTE is read lazily, so this runs only if too few of the rows above could be locked.
+              (
+                select *
+                from (${oldest(depth * CONTENDED_DEPTH_FACTOR)}) deep_search
+                where (select count(*) from shallow_search) = ${depth}
+                offset ${depth}
+              )
+            ),
+            locked as materialized (
+              select still_claimable.ctid, candidate.event_id
+              from candidates candidate
+              cross join lateral (${lockIfClaimable(owed, "candidate.ctid", due)}) still_claimable
+              limit ${limit}
+            ),
+            claimed as (
+              update ${owed}.deliveries delivery
+              set ${newClaim("delivery", { worker, now, leasedUntil })}
+              where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+              returning delivery.*
+            )
+            select ${columns}
+            from claimed
+            left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
+        },
+        columns: ({ now }) => claimColumns("claimed", "event", now),
+      })
+    ),
+
+    /**
+     * Claims the oldest due deliveries of some of a receiver's fan-out targets, up to each target's quota. Locks them as
+     * the scans read them, and skips locked rows. `limit` is the sum of the quotas.
+     */
+    claimTargets: variants(({ depth, backoff }: { depth: number; backoff: Due["backoff"] }) =>
+      statement({
+        name: "claim_targets",
+        parameters: {
+          receiverKey: parameter.text,
+          quotas: QUOTAS,
+          ...LEASE_PARAMETERS,
+          limit: parameter.integer,
+          maxBytes: parameter.float,
+        },
+        sql: ({ receiverKey, quotas, worker, leases, now, limit, maxBytes }, columns) => {
+          // The subqueries hide the values from the planner, so that skewed statistics cannot change its choice.
+          const target = { delivery: "delivery", receiverKey: `(select ${receiverKey})`, digest: "quota.digest" };
+          const due: Due = { by: `(select ${now})`, now, backoff };
+          const lockOldest = (isOwedToTarget: string): string => `
+            select delivery.ctid, delivery.event_id
+            from ${owed}.deliveries delivery
+            where ${isOwedToTarget}
+              and delivery.available_at >= quota.available_from
+              and ${isDue("delivery", due)}
+              and ${hasNoLiveLease("delivery", now)}
+            order by delivery.available_at, delivery.id
+            limit ${depth}
+            for no key update skip locked`;
+          const leasedUntil = leaseEnd("delivery.receiver_key", { leases, now });
+          return `
+            with locked as materialized (
+              select oldest.ctid, oldest.event_id
+              from ${quotasIn(quotas)} quota
+              cross join lateral (${forTarget(target, lockOldest)} limit quota.max_rows) oldest
+            ),
+            claimed as (
+              update ${owed}.deliveries delivery
+              set ${newClaim("delivery", { worker, now, leasedUntil })}
+              where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+              returning delivery.*
+            )
+            select ${columns}
+            from claimed
+            left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
+        },
+        columns: ({ now }) => claimColumns("claimed", "event", now),
+      })
+    ),
+
+    /** Claims the listed deliveries of these receivers, and skips locked ones. A pending one need not be due yet. */
+    claimDeliveries: statement({
+      name: "claim_deliveries",
+      parameters: { receivers: CURSORS, ids: parameter.array("bigint"), ...LEASE_PARAMETERS },
+      sql: ({ receivers, ids, worker, leases, now }, columns) => `
+        with locked as materialized (
+          select listed.id
+          from ${cursorsIn(receivers)} receiver(key)
+          cross join lateral (
+            select delivery.id
+            from ${owed}.deliveries delivery
+            where delivery.id = any(${ids})
+              and ${withoutIndex("delivery.receiver_key")} = receiver.key
+              and ${isNullWithoutIndex("delivery.completed_at")}
+              and (delivery.status = 'pending' or delivery.available_at <= ${now})
+              and ${hasNoLiveLease("delivery", now)}
+            order by delivery.available_at, delivery.id
+            for no key update skip locked
+          ) listed
+        ),
+        claimed as (
+          update ${owed}.deliveries delivery
+          set ${newClaim("delivery", { worker, now, leasedUntil: leaseEnd("delivery.receiver_key", { leases, now }) })}
+          where delivery.id = any(array(select id from locked))
+          returning delivery.*
+        )
+        select ${columns}
+        from claimed
+        left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`,
+      columns: ({ now }) => claimColumns("claimed", "event", now),
+    }),
+
+    /** Claims the due deliveries of the listed events to these receivers, and skips locked ones. */
+    claimEvents: statement({
+      name: "claim_events",
+      parameters: { receivers: CURSORS, ids: parameter.array("uuid"), ...LEASE_PARAMETERS },
+      sql: ({ receivers, ids, worker, leases, now }, columns) => `
+        with locked as materialized (
+          select of_events.id
+          from ${cursorsIn(receivers)} receiver(key)
+          cross join lateral (
+            select delivery.id
+            from ${owed}.deliveries delivery
+            where delivery.event_id = any(${ids})
+              and delivery.receiver_key = receiver.key
+              and ${isNullWithoutIndex("delivery.completed_at")}
+              and delivery.available_at <= ${now}
+              and ${hasNoLiveLease("delivery", now)}
+            order by delivery.available_at, delivery.id
+            for no key update skip locked
+          ) of_events
+        ),
+        claimed as (
+          update ${owed}.deliveries delivery
+          set ${newClaim("delivery", { worker, now, leasedUntil: leaseEnd("delivery.receiver_key", { leases, now }) })}
+          where delivery.id = any(array(select id from locked))
+          returning delivery.*
+        )
+        select ${columns}
+        from claimed
+        left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`,
+      columns: ({ now }) => claimColumns("claimed", "event", now),
+    }),
+
+    /**
+     * Moves a claim from the relay that put the delivery in a task queue to the worker that received the task. Waits
+     * for the row's lock and then rechecks the fence, so if the queue sends the task twice, only one worker gets it.
+     */
+    take: statement({
+      name: "take",
+      parameters: { ...FENCE_PARAMETERS, worker: parameter.text, leaseMs: parameter.duration, now: parameter.clock },
+      sql: ({ worker, leaseMs, now, ...fence }, columns) => `
+        with claimed as (
+          update ${owed}.deliveries delivery
+          set claimed_by = ${worker},
+            claimed_at = greatest(${now}, delivery.claimed_at + interval '1 microsecond'),
+            leased_until = ${now} + ${leaseMs},
+            -- The row is no longer parked, so the next claim counts a lapse if this worker dies.
+            available_at = case when ${isParked("delivery")} then ${now} else delivery.available_at end,
+            ${REQUIRE_FAILURES_COLUMN}
+          where ${isHeldByClaim("delivery", fence)}
+          returning delivery.*
+        )
+        select ${columns}
+        from claimed
+        left join lateral (${eventOf(owed, "claimed")}) event on true`,
+      columns: ({ now }) => claimColumns("claimed", "event", now),
+    }),
   };
+}
+
+/** Locks a candidate and selects its `ctid`, unless another transaction has locked or claimed it since it was read. */
+function lockIfClaimable(owed: string, ctid: string, due: Due): string {
+  return `
+    select delivery.ctid
+    from ${owed}.deliveries delivery
+    where delivery.ctid = ${ctid}
+      and delivery.completed_at is null
+      and ${isDue("delivery", due)}
+      and ${hasNoLiveLease("delivery", due.now)}
+    limit 1
+    for no key update skip locked`;
 }

@@ -1,6 +1,6 @@
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { encodeInstant } from "../rows.ts";
-import { HISTORY_COLUMNS } from "./settle.ts";
+import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import {
   claimed,
   clock,

@@ -9,7 +9,7 @@ import type { Instant } from "../../../util/instant.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Parameter } from "../drivers/client.ts";
-import { stamp, stampOrNull } from "../rows.ts";
+import { padToFlush, stamp, stampOrNull } from "../rows.ts";
 
 /** A parameter whose argument is a `T`. */
 export type Type<T> = ParameterType<T, Parameter>;
@@ -56,7 +56,12 @@ export function jsonMap<T>(toJson: (argument: T) => unknown = (argument) => argu
 export function array(elementType: "text" | "bigint" | "uuid"): Type<List> {
   return {
     sql: (placeholder) =>
-      `array(select element::${elementType} from json_array_elements_text(${placeholder}::text::json) element)`,
+      `array(select element.value::${elementType} from json_array_elements_text(${placeholder}::text::json) element)`,
     encode: (list) => JSON.stringify(list),
   };
+}
+
+/** A JSON parameter that is padded with spaces, so that the driver sends its statement at once; see `padToFlush`. */
+export function flushed<T>(type: Type<T>): Type<T> {
+  return { sql: type.sql, encode: (argument) => padToFlush(String(type.encode(argument))) };
 }

@@ -69,13 +69,29 @@ export function prepared(name: string, text: string): Statement {
   return { name: `owed_${name}_${digest(text).slice(0, 16)}`, text };
 }
 
-/** Runs a statement and decodes its rows. Calls `run` synchronously, so the caller can pipeline another behind it. */
-export async function query<Arguments, Row>(
+/**
+ * Runs a statement and decodes its rows. It is sent before this returns, or else this throws, so the caller can safely
+ * pipeline COMMIT behind it.
+ */
+export function query<Arguments, Row>(
   run: Run,
   statement: PostgresStatement<Arguments, Row>,
   args: NoInfer<Arguments>,
 ): Promise<Row[]> {
-  return statement.decode(await run(statement, statement.bind(args)));
+  return run(statement, statement.bind(args)).then(statement.decode);
+}
+
+/** Like `query`, for rows with payloads. Empties the driver's result, which postgres.js retains long after it is read. */
+export async function queryPayloads<Arguments, Row>(
+  run: Run,
+  statement: PostgresStatement<Arguments, Row>,
+  args: NoInfer<Arguments>,
+): Promise<Row[]> {
+  const result = await run(statement, statement.bind(args)) as unknown[][];
+  const rows = statement.decode(result);
+  for (const values of result) values.length = 0;
+  result.length = 0;
+  return rows;
 }
 
 /** Runs statements on a pool or in a transaction. */

@@ -2,6 +2,7 @@ import { perMigrationTable } from "../../shared/migrations.ts";
 import type { QuerySql } from "../../sql/runner.ts";
 import { padToFlush } from "../rows.ts";
 import type { Statement } from "../drivers/client.ts";
+import { acknowledgeStatements } from "./acknowledge.ts";
 import { claimStatements } from "./claim.ts";
 import { orderedStatements } from "./claim_ordered.ts";
 import { failureStatements } from "./failures.ts";
@@ -42,14 +43,15 @@ export function statementsOf(name: string) {
   const { owed, named } = schema;
   const channel = literal(channelOf(name));
   return {
-    ...fireStatements(schema),
-    ...claimStatements(schema),
+    ...fireStatements(owed),
+    ...claimStatements(owed),
     ...orderedStatements(schema),
     ...limitStatements(schema),
     ...relayStatements(owed),
     ...targetStatements(schema),
     ...backlogStatements(schema),
-    ...settleStatements(schema),
+    ...settleStatements(owed),
+    ...acknowledgeStatements(owed),
     ...failureStatements(schema),
     ...reopenStatements(schema),
     ...operationStatements(schema),

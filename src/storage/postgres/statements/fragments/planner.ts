@@ -1,0 +1,36 @@
+/**
+ * Ways to write SQL that keep the planner on the intended index. Our tables swing between nearly empty and very large,
+ * so their statistics are often wrong, and on a client that the application shares we cannot change planner settings.
+ *
+ * Statements also use four common idioms:
+ *
+ * - `cross join lateral (... limit 1)`, or `offset 0`, forces one index lookup for each outer row. A plain join could
+ *   become a hash join, which reads the whole table.
+ * - `id = any(array(select ...))` computes the ids first and then looks them up, for the same reason.
+ * - `as materialized` runs a CTE once, and keeps the planner from merging it into the query that reads it.
+ * - `ctid` is a row version's physical address. Finding a row again by it saves an index lookup.
+ */
+
+/**
+ * A limit that is not meant to be reached. The planner cannot see its value, and so cuts its row estimate to a tenth. A
+ * high estimate would cause table scans, or a slow JIT compilation on every run.
+ */
+export const LOW_ROW_ESTIMATE = "limit (select 1000000)";
+
+/**
+ * `timestamp is null`, written so that it matches no partial index. Use it for rows that are found by id or event.
+ * Scanning a partial index looks cheapest on a small table, and the cached plan would persist as the table grows.
+ */
+export function isNullWithoutIndex(timestamp: string): string {
+  return `coalesce(${timestamp}, 'infinity') = 'infinity'`;
+}
+
+/** A text column, written so that no index on it can be chosen over the primary key. */
+export function withoutIndex(column: string): string {
+  return `${column} || ''`;
+}
+
+/** `column = value` for a join, written so that it is one index lookup for each value, never a hash or merge join. */
+export function equalsByIndex(column: string, value: string): string {
+  return `${column} = any(array[${value}])`;
+}

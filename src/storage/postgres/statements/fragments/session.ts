@@ -1,0 +1,106 @@
+/** SQL about transactions and sessions: their identity, role, timeouts and advisory locks. */
+import { type ColumnsOf, nullable, text } from "../../../sql/columns.ts";
+import { optional } from "../../../sql/statement.ts";
+import type { Statement } from "../../drivers/client.ts";
+import { literal } from "../../identifiers.ts";
+import * as parameter from "../parameter.ts";
+
+/** The mark of a transaction that the application opened and we joined. Null in a transaction that we opened. */
+export const MARK: parameter.Type<string | null> = optional(parameter.text);
+
+/**
+ * Whether this statement runs in the transaction that `markJoined` gave this mark. Always true for a null mark.
+ *
+ * If the application does not await `fire()`, our statement can arrive after its transaction has ended, and would store
+ * an event for a change that was rolled back. It must then do nothing. It must not raise either, because that would
+ * abort whichever transaction uses the connection next.
+ */
+export function isInMarkedTransaction(mark: string): string {
+  // A mark is the process's UUID (36 characters) and a counter. A transaction that is joined several times keeps its
+  // first mark, which is lower than the later ones. A later transaction has a higher mark, or none.
+  const stored = `current_setting('owed.joined', true) collate "C"`;
+  return `coalesce(${stored} between left(${mark}, 36) and ${mark}, ${mark} is null)`;
+}
+
+/**
+ * Switches to the transaction's initial role. The handler may have set a role, for row-level security, that cannot
+ * access our tables. Has no parameters, which saves a round trip when unprepared.
+ */
+export function switchRole(role: string): Statement {
+  const saveRole = "set_config('owed.role', current_setting('role'), true)";
+  return { name: "owed_take_role", text: `select ${saveRole}, set_config('role', ${literal(role)}, true)` };
+}
+
+/** Restores the handler's role, so that deferred triggers do not run with extra privileges at COMMIT. */
+export const RESTORE_ROLE: Statement = {
+  name: "owed_give_role_back",
+  text: "select set_config('role', current_setting('owed.role'), true)",
+};
+
+/** The timeouts of a transaction, as Postgres prints them, such as `30s`. */
+export interface Timeouts {
+  readonly idleTimeout: string;
+  /** Null before Postgres 17. */
+  readonly transactionTimeout: string | null;
+  readonly statementTimeout: string;
+}
+
+/** Milliseconds for `setTimeouts`. At least 1, because 0 would turn the timeouts off. */
+export const TIMEOUT_MS: parameter.Type<number> = {
+  sql: parameter.text.sql,
+  encode: (ms) => String(Math.max(1, Math.ceil(ms))),
+};
+
+/** Result columns that limit this transaction's idle time and statements, and report the timeouts that then apply. */
+export function setTimeouts(timeoutMs: string): ColumnsOf<Timeouts> {
+  return {
+    idleTimeout: text(lowerTimeout("idle_in_transaction_session_timeout", timeoutMs)),
+    transactionTimeout: nullable(text("current_setting('transaction_timeout', true)")),
+    statementTimeout: text(lowerTimeout("statement_timeout", timeoutMs)),
+  };
+}
+
+/** Limits this transaction's idle time, after which the server ends the session and frees its locks. */
+export function idleLimit(ms: number): string {
+  return lowerTimeout("idle_in_transaction_session_timeout", `'${ms}'`);
+}
+
+/** Limits each later statement of this transaction. */
+export function statementLimit(ms: number): string {
+  return lowerTimeout("statement_timeout", `'${ms}'`);
+}
+
+/** Sets a timeout for this transaction, unless a shorter one is set (0 means none). `ms` is a text expression. */
+function lowerTimeout(setting: string, ms: string): string {
+  const current = `current_setting('${setting}')`;
+  const isShorter = `${current}::interval > interval '0'
+    and ${current}::interval < ${ms}::float8 * interval '1 millisecond'`;
+  return `set_config('${setting}', case when ${isShorter} then ${current} else ${ms} end, true)`;
+}
+
+/**
+ * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe and
+ * Bind neither the idle nor the statement timeout applies, so a frozen process would hold its locks forever.
+ */
+export function stalledSessions(longerThan: string): string {
+  return `
+    select activity.pid, clock_timestamp() - activity.query_start as silent_for
+    from pg_stat_activity activity
+    where activity.datname = current_database()
+      and activity.state = 'active'
+      and activity.wait_event = 'ClientRead'
+      and clock_timestamp() - activity.query_start > ${longerThan}
+      -- COPY waits for its data in the same state.
+      and not exists (select from pg_stat_progress_copy copying where copying.pid = activity.pid)`;
+}
+
+/**
+ * A condition that locks one key of a table until the transaction ends, and is false if another transaction has that
+ * lock. An INSERT has no SKIP LOCKED, so without this it would wait for an uncommitted row with the same key.
+ *
+ * @param table the table's name with its schema, because all schemas of a database share its advisory locks
+ * @param key a text expression
+ */
+export function tryLockKey(table: string, key: string): string {
+  return `pg_try_advisory_xact_lock(hashtextextended(${literal(`${table} `)} || ${key}, 0))`;
+}
