@@ -1,55 +1,147 @@
-/** Where each shared query runs. */
+/**
+ * The pool, timeout and error handling of each query that the backends share. `PostgresRunner` applies them.
+ *
+ * The relay pools are small and kept for short statements, so they stay free while receivers fill the work pool.
+ */
 import type { Queries } from "../sql/queries/all.ts";
 import type { ReadRoute } from "../sql/runner.ts";
+import type { CommitMode } from "./connection/relay_pools.ts";
 
-// deno-fmt-ignore
-const ROUTES = {
-  /** The relay pools. Like the next, it reports missing migrations. */
-  relay: [
-    "findEvents", "strangers", "giveOrder", "releaseUnknown",
-    "readLimits", "writeLimits", "writeTargetLimits", "hasPauses", "writePause",
-    "hasTargetIndexes", "recentTargets", "sweepTargets",
-  ],
-  /** The work pool, with the short deadline. */
-  brief: ["announce", "countClaimed", "predecessor"],
-  /** The same with the short deadline, for writes that relays and consumers wait for. */
-  quick: ["rememberSuccess", "announceConsumer"],
-  /** The relay pools, which hung receivers cannot fill. */
-  poll: ["nextMessage"],
-  /** The same, without waiting for the commit to be durable. */
-  heartbeat: ["writeHeartbeat", "removeHeartbeat"],
-  /** A message's transaction, if there is one, or else `quick`. */
-  inMessage: ["outrankMessage", "settleMessage"],
-  beforeHandler: ["holdMessage", "rankMessage"],
-  /**
-   * A transaction with the planner settings of this name, like the next two. With stale statistics, the planner would
-   * sort or scan a whole table for one page. A query of several statements must take one of these routes.
-   */
-  byIndexes: [
-    "prunable", "countPrunable", "sampleQueues", "sampleChain", "sampleActivity",
-    "erasedEvents", "effectsOfErased", "countErasure", "eraseEvents", "finishErasure", "eraseMessages", "eraseRanks",
-    "strandedInOrder", "cancelStranded", "strandedEvents", "pruneStranded",
-  ],
-  byRanges: ["lastSuccesses"],
-  byHashing: ["sampleOutcomes"],
-} satisfies Record<string, (keyof Queries)[]>;
+/** How a query runs. */
+export type Route = RelayPoolRoute | WorkPoolRoute | OwnTransactionRoute;
+
+/** How a query runs if its caller passes a transaction, which then takes the place of the route's pool. */
+export type InTransaction =
+  | "unprepared"
+  /** Throws for an ORM's transaction, because the ORM would change the form of the rows. */
+  | "unprepared, not through an ORM"
+  /** In a consumer's transaction, where it may be prepared; see `PostgresRunner.inMessage`. */
+  | "with a message"
+  /** The same, and a rejected write counts as an outage; see `PostgresRunner.beforeHandler`. */
+  | "before a message's handler";
+
+interface SingleStatementRoute {
+  /** Whether a missing table or column on the pool becomes `MigrationsMissing`, if any migration is pending. */
+  readonly reportsMissingMigrations?: true;
+  /** Absent if the query always uses its pool. */
+  readonly inTransaction?: InTransaction;
+}
+
+/** One statement on a relay pool, which always has the short timeout. */
+export interface RelayPoolRoute extends SingleStatementRoute {
+  readonly pool: "relay";
+  readonly commit: CommitMode;
+}
+
+/** One statement on the work pool. */
+export interface WorkPoolRoute extends SingleStatementRoute {
+  readonly pool: "work";
+  /** By default, 40 or 400 seconds. */
+  readonly timeout: "short" | "long";
+}
 
 /**
- * A pool, deadline and error translation. `work` is the caller's transaction, or the work pool's long deadline.
- * `background` is the same, and reports missing migrations.
+ * A new transaction on the work pool, with the long timeout. It first changes the planner's settings, because with stale
+ * statistics the planner would sort or scan a whole table for one page of rows. A query of several statements must take
+ * such a route, since no other makes them atomic.
  */
-export type Route = keyof typeof ROUTES | "background" | "work";
+interface OwnTransactionRoute {
+  readonly pool: "work";
+  /** The name of the statement that changes the settings. */
+  readonly plannerSettings: "byIndexes" | "byRanges" | "byHashing";
+}
 
-const BY_QUERY = new Map(
-  Object.entries(ROUTES).flatMap(([route, names]) => names.map((name): [string, Route] => [name, route as Route])),
+/** For queries that are not listed below, most of which an operator runs. */
+const DEFAULT_ROUTE: Route = { pool: "work", timeout: "long", inTransaction: "unprepared" };
+
+/** For queries that must not wait for a receiver to free a connection, such as those between a relay's claims. */
+const RELAY_ROUTE: Route = {
+  pool: "relay",
+  commit: "synchronous",
+  reportsMissingMigrations: true,
+  inTransaction: "unprepared, not through an ORM",
+};
+
+// deno-fmt-ignore
+const QUERY_ROUTES: readonly { readonly route: Route; readonly queries: readonly (keyof Queries)[] }[] = [
+  {
+    route: RELAY_ROUTE,
+    queries: [
+      "findEvents", "strangers", "giveOrder", "releaseUnknown",
+      "readLimits", "writeLimits", "writeTargetLimits", "hasPauses", "writePause",
+      "hasTargetIndexes", "recentTargets", "sweepTargets",
+    ],
+  },
+  {
+    route: { pool: "relay", commit: "synchronous" },
+    queries: ["nextMessage"],
+  },
+  {
+    // A heartbeat need not survive a crash of the server.
+    route: { pool: "relay", commit: "asynchronous" },
+    queries: ["writeHeartbeat", "removeHeartbeat"],
+  },
+  {
+    route: { pool: "work", timeout: "short", reportsMissingMigrations: true },
+    queries: ["announce", "countClaimed", "predecessor"],
+  },
+  {
+    // Relays and consumers wait for these writes.
+    route: { pool: "work", timeout: "short", inTransaction: "unprepared" },
+    queries: ["rememberSuccess", "announceConsumer"],
+  },
+  {
+    route: { pool: "work", timeout: "short", inTransaction: "with a message" },
+    queries: ["outrankMessage", "settleMessage"],
+  },
+  {
+    route: { pool: "work", timeout: "long", inTransaction: "before a message's handler" },
+    queries: ["holdMessage", "rankMessage"],
+  },
+  {
+    route: { pool: "work", plannerSettings: "byIndexes" },
+    queries: [
+      "prunable", "countPrunable", "sampleQueues", "sampleChain", "sampleActivity",
+      "erasedEvents", "effectsOfErased", "countErasure", "eraseEvents", "finishErasure", "eraseMessages", "eraseRanks",
+      "strandedInOrder", "cancelStranded", "strandedEvents", "pruneStranded",
+    ],
+  },
+  {
+    route: { pool: "work", plannerSettings: "byRanges" },
+    queries: ["lastSuccesses"],
+  },
+  {
+    route: { pool: "work", plannerSettings: "byHashing" },
+    queries: ["sampleOutcomes"],
+  },
+];
+
+/** A `Reader`'s statements have no names. Each reader says instead who waits for it. */
+const READ_ROUTES: Readonly<Record<ReadRoute, Route>> = {
+  relay: RELAY_ROUTE,
+  lookup: RELAY_ROUTE,
+  poll: { pool: "relay", commit: "synchronous" },
+  status: { pool: "work", timeout: "short", reportsMissingMigrations: true },
+  background: {
+    pool: "work",
+    timeout: "long",
+    reportsMissingMigrations: true,
+    inTransaction: "unprepared, not through an ORM",
+  },
+  byIndexes: { pool: "work", plannerSettings: "byIndexes" },
+  work: DEFAULT_ROUTE,
+};
+
+const ROUTE_BY_QUERY: ReadonlyMap<keyof Queries, Route> = new Map(
+  QUERY_ROUTES.flatMap(({ route, queries }) => queries.map((name) => [name, route] as const)),
 );
 
 /** Returns the route of a query. */
 export function routeOf(name: keyof Queries): Route {
-  return BY_QUERY.get(name) ?? "work";
+  return ROUTE_BY_QUERY.get(name) ?? DEFAULT_ROUTE;
 }
 
-/** Returns the route of a shared read. */
-export function routeOfRead(route: ReadRoute): Route {
-  return route === "lookup" ? "relay" : route === "status" ? "brief" : route;
+/** Returns the route of a `Reader`'s statement. */
+export function routeOfRead(read: ReadRoute): Route {
+  return READ_ROUTES[read];
 }

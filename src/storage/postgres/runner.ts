@@ -19,7 +19,14 @@ import type { CommitMode } from "./connection/relay_pools.ts";
 import { boundSelect, postgresDialect } from "./dialect.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import { causeOf, isMissingSchema } from "./drivers/errors.ts";
-import { type Route, routeOf, routeOfRead } from "./routes.ts";
+import {
+  type InTransaction,
+  type RelayPoolRoute,
+  type Route,
+  routeOf,
+  routeOfRead,
+  type WorkPoolRoute,
+} from "./routes.ts";
 import { instant, stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";
 import { type Schema, schemaOf } from "./statements/fragments.ts";
@@ -93,10 +100,10 @@ export class PostgresRunner implements Runner {
   }
 
   /** Runs statements on the work pool, because they may be slow and must not occupy the relay pools. */
-  background(what: string, deadlineMs: number = this.connections.longTimeoutMs): Run {
+  background(what: string): Run {
     return this.#translating(
       what,
-      (statement, values) => this.connections.onWorkPool(what, statement, values, deadlineMs),
+      (statement, values) => this.connections.onWorkPool(what, statement, values, this.connections.longTimeoutMs),
     );
   }
 
@@ -129,6 +136,7 @@ export class PostgresRunner implements Runner {
     return missing ?? (own ? this.connections.translateError(what, error) : error);
   }
 
+  /** Makes `run` also report missing migrations. `Connections` translates only outages. */
   #translating(what: string, run: Run): Run {
     return async (statement, parameters) => {
       try {
@@ -168,35 +176,43 @@ export class PostgresRunner implements Runner {
     });
   }
 
+  /** Calls `work` with a function that runs statements as the route says. */
   async #via<R>(
     route: Route,
     what: string,
     within: StorageTransaction | undefined,
     work: (run: Run) => Promise<R>,
   ): Promise<R> {
-    if (route === "byIndexes" || route === "byRanges" || route === "byHashing") {
-      return await withSettings(this.connections, this.statements[route], what, work);
+    if ("plannerSettings" in route) {
+      return await withSettings(this.connections, this.statements[route.plannerSettings], what, work);
     }
-    return await work(this.#runOn(route, what, within));
+    if (within !== undefined && route.inTransaction !== undefined) {
+      return await work(this.#inTransaction(route.inTransaction, what, within));
+    }
+    const run = this.#onPool(route, what);
+    return await work(route.reportsMissingMigrations ? this.#translating(what, run) : run);
   }
 
-  #runOn(route: Route, what: string, within: StorageTransaction | undefined): Run {
+  #onPool(route: RelayPoolRoute | WorkPoolRoute, what: string): Run {
     const { connections } = this;
-    if (route === "relay" || route === "background" && within) return this.relay(what, within);
-    if (route === "background") return this.background(what);
-    if (route === "brief") return this.background(what, connections.deadlineMs);
-    if (route === "poll" || route === "heartbeat") {
-      const commit = route === "poll" ? "synchronous" : "asynchronous";
-      return (statement, parameters) => connections.onRelayPool(what, statement, parameters, commit);
+    if (route.pool === "relay") {
+      return (statement, parameters) => connections.onRelayPool(what, statement, parameters, route.commit);
     }
-    if (within === undefined) {
-      const deadlineMs = route === "quick" || route === "inMessage"
-        ? connections.deadlineMs
-        : connections.longTimeoutMs;
-      return (statement, parameters) => connections.onWorkPool(what, statement, parameters, deadlineMs);
+    const timeoutMs = route.timeout === "short" ? connections.deadlineMs : connections.longTimeoutMs;
+    return (statement, parameters) => connections.onWorkPool(what, statement, parameters, timeoutMs);
+  }
+
+  #inTransaction(how: InTransaction, what: string, within: StorageTransaction): Run {
+    switch (how) {
+      case "unprepared":
+        return (statement, parameters) => asPostgres(within).joined.run(statement, parameters, false);
+      case "unprepared, not through an ORM":
+        return this.relay(what, within);
+      case "with a message":
+        return this.inMessage(within);
+      case "before a message's handler":
+        return this.beforeHandler(within);
     }
-    if (route === "beforeHandler" || route === "inMessage") return this[route](within);
-    return (statement, parameters) => asPostgres(within).joined.run(statement, parameters, false);
   }
 
   /** The server rejects surplus parameters, and some drivers a number where the statement expects text. */
