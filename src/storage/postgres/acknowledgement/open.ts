@@ -1,8 +1,8 @@
 /**
  * Opens an acknowledgement: the transaction in which a handler's writes commit together with its delivery's success.
  *
- * It uses `SuccessFirst`, the faster strategy, for one delivery with a live lease in a transaction of ours. Everything
- * else uses `LockFirst`: batches, expired leases, and deliveries that run inside the application's transaction.
+ * It uses `SuccessFirst`, the faster strategy, if the caller supplies the success in advance, as it does for a single
+ * unordered delivery. It uses `LockFirst` for the rest, for an expired lease, and inside the application's transaction.
  */
 import { sharedTimers } from "../../../util/shared_timer.ts";
 import { completesWithin } from "../../../util/timeout.ts";

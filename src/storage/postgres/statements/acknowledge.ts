@@ -2,7 +2,7 @@
  * The statements of an acknowledgement: the transaction in which a handler's own writes commit together with its
  * delivery's success. There are two strategies; see `../acknowledgement/open.ts`.
  *
- * - Success first, for one delivery with a live lease: `succeedAhead`, the handler's work, COMMIT.
+ * - Success first, for one unordered delivery with a live lease: `succeedAhead`, the handler's work, COMMIT.
  * - Lock first, for the rest: `openAcknowledgement`, the handler's work in a savepoint, `succeedWithin`, COMMIT. If the
  *   handler fails, its savepoint is rolled back and `settleWithin` records the failure. In a transaction that the
  *   application opened, `lockFence` takes the place of `openAcknowledgement`.
