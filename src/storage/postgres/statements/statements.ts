@@ -17,6 +17,7 @@ import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
+import { blockedKeyStatements } from "./blocked_keys.ts";
 import { pruneStatements } from "./prune.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
@@ -54,6 +55,7 @@ export function statementsOf(name: string) {
     ...acknowledgeStatements(owed),
     ...failureStatements(schema),
     ...reopenStatements(schema),
+    ...blockedKeyStatements(schema),
     ...operationStatements(schema),
     ...sampleStatements(schema),
     ...queryStatements(schema),

@@ -22,6 +22,7 @@ import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
+import { blockedKeyStatements } from "./blocked_keys.ts";
 import { pruneStatements } from "./prune.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
@@ -48,6 +49,7 @@ export function statementsFor(names: Names) {
     ...settleStatements(tables),
     ...failureStatements(tables),
     ...reopenStatements(tables),
+    ...blockedKeyStatements(tables),
     ...operationStatements(tables),
     ...sampleStatements(tables),
     ...queryStatements(tables),
