@@ -142,7 +142,7 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("releaseUnknown"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/fragments.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/fragments/deliveries.ts`, SUITE, [
     [
       "SQLite: reopening a row invalidates its last claim",
       "owed_since = ${now}, claimed_by = null,",

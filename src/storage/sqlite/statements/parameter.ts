@@ -1,9 +1,10 @@
 /** The types of SQLite statements' parameters. Times and durations are integers of microseconds. */
 import type { Instant } from "../../../util/instant.ts";
+import { isDeliveryId } from "../../shared/keys.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Value } from "../drivers/client.ts";
-import { CLOCK } from "./fragments.ts";
+import { CLOCK } from "./fragments/time.ts";
 
 /** A parameter whose argument is a `T`. */
 export type Type<T> = ParameterType<T, Value>;
@@ -46,3 +47,6 @@ export function json<T>(toJson: (argument: T) => unknown = (argument) => argumen
 
 /** A JSON array of strings, as in `id in (select value from json_each(${ids}))`. */
 export const list: Type<List> = json();
+
+/** Like `list`, for row ids, which become exact JSON integers. Invalid ids match no row and are left out. */
+export const ids: Type<readonly string[]> = encodedBy((all) => `[${all.filter(isDeliveryId).map(BigInt).join(",")}]`);
