@@ -121,11 +121,11 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
 
   async giveOrder(receivers: readonly string[]): Promise<number> {
     if (receivers.length === 0) return 0;
-    return (await this.#runner.on("order deliveries").values("giveOrder", receivers, ORDERED_ROWS)).length;
+    return (await this.#runner.on("order deliveries").run("giveOrder", { receivers, limit: ORDERED_ROWS })).length;
   }
 
   async releaseUnknown(worker: string, held: readonly string[]): Promise<number> {
-    return (await this.#runner.on("release claims").values("releaseUnknown", worker, validIds(held))).length;
+    return (await this.#runner.on("release claims").run("releaseUnknown", { worker, heldIds: validIds(held) })).length;
   }
 
   async strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]> {

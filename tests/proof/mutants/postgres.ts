@@ -296,17 +296,17 @@ export const postgresMutants: readonly Mutant[] = [
       "tests/postgres/storage/stalled.test.ts",
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/queries.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/settle.ts`, SUITE, [
     [
       "Postgres: enqueued tasks are not released",
-      "    and d.available_at <= d.claimed_at\n",
+      "and delivery.available_at <= delivery.claimed_at",
       "",
       cases("releaseUnknown"),
     ],
     [
       "Postgres: a worker releases only its own claims",
-      "and d.claimed_by = $1::text\n",
-      "and $1::text is not null\n",
+      "and delivery.claimed_by = ${worker}",
+      "",
       cases("releaseUnknown"),
     ],
     [

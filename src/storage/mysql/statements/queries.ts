@@ -57,7 +57,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
       }),
 
     // Must compute the same key as `orderKeyOf`.
-    async giveOrder(session, keys, limit) {
+    async giveOrder(session, { receivers: keys, limit }) {
       const lacksOrder = raw("d.phase = 'owed' and d.order_key is null");
       const found = await session.query(sql`select ${columns("d.id")} from ${queue}
         where ${lacksOrder} and d.receiver_key in (${keys}) limit ${limit}`);
@@ -76,10 +76,10 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
     },
 
     // A parked row's queue position is after its claim.
-    async releaseUnknown(session, worker, held) {
+    async releaseUnknown(session, { worker, heldIds }) {
       const isClaimed = sql`d.phase = 'owed' and d.claimed_by = ${worker} and d.leased_until is not null
         and d.available_at <= d.claimed_at`;
-      const isHeld = new Set(held);
+      const isHeld = new Set(heldIds);
       const found = await session.query(sql`select ${columns("d.id")} from ${queue} where ${isClaimed}`);
       const unknown = found.map(([id]) => id!).filter((id) => !isHeld.has(id));
       if (unknown.length === 0) return [];

@@ -9,12 +9,14 @@ import {
   isOfReceiver,
   LOW_ROW_ESTIMATE,
   ofQuota,
-  probe,
   QUOTAS,
   type Schema,
   tryLockKey,
   withinBytes,
 } from "./fragments.ts";
+import { equalsByIndex } from "./fragments/planner.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
 /** Every claim considers rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE = "interval '10 seconds'";
@@ -354,19 +356,39 @@ from r cross join lateral (
    limit 1)) y`,
     ),
 
-    // $1 JSON of receivers, $2 limit. Backfills the ordering key, as firing computes it, on rows written by a process
-    // in which the receiver was not ordered. Leased rows also get `running_key`.
-    giveOrder: named(
-      "give_order",
-      `
-with c as materialized (
-  select x.id, x.key from unnest(array(select json_array_elements_text($1::text::json))) k(k) cross join lateral (
-    select d.id, coalesce((select e.key from ${owed}.events e where e.id = d.event_id), d.event_id::text)
-      || coalesce('#' || encode(d.target_digest, 'hex'), '') as key
-    from ${owed}.deliveries d where d.receiver_key = k.k and d.completed_at is null and d.order_key is null
-    order by d.receiver_key, d.available_at, d.id limit $2::int for no key update skip locked) x ${LOW_ROW_ESTIMATE})
-update ${owed}.deliveries d set order_key = c.key, running_key = case when d.leased_until is not null then c.key end
-from c where ${probe("c.id")} returning 1`,
-    ),
+    /**
+     * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Skips locked rows. A leased row also gets
+     * a `running_key`, so that claims see it as started.
+     */
+    giveOrder: statement({
+      name: "give_order",
+      parameters: { receivers: parameter.array("text"), limit: parameter.integer },
+      sql: ({ receivers, limit }) => `
+        with locked as materialized (
+          select unordered.id, unordered.new_key
+          from unnest(${receivers}) receiver(key)
+          cross join lateral (
+            select delivery.id,
+              coalesce(
+                (select event.key from ${owed}.events event where event.id = delivery.event_id),
+                delivery.event_id::text
+              ) || coalesce('#' || encode(delivery.target_digest, 'hex'), '') as new_key
+            from ${owed}.deliveries delivery
+            where delivery.receiver_key = receiver.key
+              and delivery.completed_at is null
+              and delivery.order_key is null
+            order by delivery.receiver_key, delivery.available_at, delivery.id
+            limit ${limit}
+            for no key update skip locked
+          ) unordered
+          ${LOW_ROW_ESTIMATE}
+        )
+        update ${owed}.deliveries delivery
+        set order_key = locked.new_key,
+          running_key = case when delivery.leased_until is not null then locked.new_key end
+        from locked
+        where ${equalsByIndex("delivery.id", "locked.id")}
+        returning 1`,
+    }),
   };
 }

@@ -94,22 +94,6 @@ select distinct k, $2::text, $3::text, ${clock(4)} from json_array_elements_text
 on conflict (receiver_key, app, release) do update set last_seen = greatest(${owed}.receivers.last_seen, excluded.last_seen)`,
     ),
 
-    // $1 worker, $2 JSON of the ids it holds. After a connection loss, releases claims whose result never arrived.
-    // Excludes rows parked for a task queue. Clears `claimed_by`, so that a late settlement is classified as lost, not
-    // as already applied.
-    releaseUnknown: named(
-      "release_unknown",
-      `
-with l as materialized (
-  select d.id from ${owed}.deliveries d
-  where d.completed_at is null and d.leased_until is not null and d.claimed_by = $1::text
-    and d.available_at <= d.claimed_at
-    and d.id <> all(array(select v::bigint from json_array_elements_text($2::text::json) v))
-  for no key update skip locked)
-update ${owed}.deliveries d set leased_until = null, claimed_by = null
-where d.id = any(array(select id from l)) returning 1`,
-    ),
-
     // $1 name, $2 JSON of ids. Indexed filters get their own text: a generic plan for `$2 is null or ...` reads the
     // whole table.
     findEvents: (_name, ids) =>

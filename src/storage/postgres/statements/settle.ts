@@ -162,6 +162,31 @@ export function settleStatements(owed: string) {
       columns: { id: text("delivery.id") },
     }),
 
+    /**
+     * Releases a worker's claims other than `heldIds`, and skips locked rows. Clears `claimed_by`, so that `classify`
+     * calls a late settlement lost, not already recorded.
+     */
+    releaseUnknown: statement({
+      name: "release_unknown",
+      parameters: { worker: parameter.text, heldIds: parameter.array("bigint") },
+      sql: ({ worker, heldIds }) => `
+        with unknown_claims as materialized (
+          select delivery.id
+          from ${owed}.deliveries delivery
+          where delivery.completed_at is null
+            and delivery.leased_until is not null
+            and delivery.claimed_by = ${worker}
+            -- Keeps the claim of a row that waits in a task queue. Parking made it due after its claim.
+            and delivery.available_at <= delivery.claimed_at
+            and delivery.id <> all(${heldIds})
+          for no key update skip locked
+        )
+        update ${owed}.deliveries delivery
+        set leased_until = null, claimed_by = null
+        where delivery.id = any(array(select unknown_claims.id from unknown_claims))
+        returning 1`,
+    }),
+
     /** The database's character encoding, which decides what an outcome's error text may contain. */
     encoding: statement({
       name: "encoding",

@@ -10,6 +10,8 @@ import {
   payloadSize,
 } from "./claim.ts";
 import { nowOr, type Tables, targetFragments } from "./fragments.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
 /** Every claim checks rows that became due this recently, regardless of its key cursor. */
 const RECENTLY_DUE_MICROS = 10_000_000;
@@ -169,14 +171,25 @@ export function orderedStatements(tables: Tables) {
     lacksOrder: `
     select 1 as row from json_each(?1) k cross join ${deliveries} x indexed by ${owedIndex}
     where x.completed_at is null and x.receiver_key = k.value and x.order_key is null limit 1`,
-    // ?1 JSON of receivers, ?2 limit. Must compute the same key as src/storage/shared/keys.ts.
-    giveOrder: `
-    update ${deliveries} as d not indexed set
-      order_key = coalesce((select e.key from ${events} e where e.id = d.event_id), d.event_id) ||
-        iif(d.target = '', '', '#' || lower(hex(d.target_digest)))
-    where d.id in (
-      select x.id from json_each(?1) k cross join ${deliveries} x indexed by ${owedIndex}
-      where x.completed_at is null and x.receiver_key = k.value and x.order_key is null limit ?2)
-    returning 1 as row`,
+
+    /** Fills in missing ordering keys, which must equal those of `orderKeyOf`. `not indexed` finds rows by their id. */
+    giveOrder: statement({
+      parameters: { receivers: parameter.list, limit: parameter.integer },
+      sql: ({ receivers, limit }) => `
+        update ${deliveries} as delivery not indexed
+        set order_key =
+          coalesce((select event.key from ${events} event where event.id = delivery.event_id), delivery.event_id)
+          || iif(delivery.target = '', '', '#' || lower(hex(delivery.target_digest)))
+        where delivery.id in (
+          select unordered.id
+          from json_each(${receivers}) receiver
+          cross join ${deliveries} unordered indexed by ${owedIndex}
+          where unordered.completed_at is null
+            and unordered.receiver_key = receiver.value
+            and unordered.order_key is null
+          limit ${limit}
+        )
+        returning 1 as row`,
+    }),
   };
 }

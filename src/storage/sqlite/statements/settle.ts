@@ -1,6 +1,8 @@
 import { CLAIM, FENCE, part, RENEWAL, SETTLEMENT } from "../shapes.ts";
 import { CLOCK, nowOr, type Tables } from "./fragments.ts";
 import { appendFailure } from "./failures.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
 /** The statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */
 export function settleStatements({ deliveries, owedIndex }: Tables) {
@@ -85,13 +87,27 @@ export function settleStatements({ deliveries, owedIndex }: Tables) {
       available_at = case when available_at = leased_until then available_at + ?1 else available_at end
     where id in (select id from ${deliveries} indexed by ${owedIndex}
       where completed_at is null and leased_until > ${CLOCK} - ?1)`,
-    // Uses the owed index, so settled rows are not scanned. Skips rows parked for a task queue, which the worker no
-    // longer tracks but must not release. Clears `claimed_by`, so that a late settlement gets "lost", not "already".
-    releaseUnknown: `
-    update ${deliveries} set leased_until = null, claimed_by = null where id in (
-      select id from ${deliveries} indexed by ${owedIndex}
-      where completed_at is null and claimed_by = ?1 and leased_until is not null and available_at <= claimed_at)
-      and id not in (select value from json_each(?2))
-    returning cast(id as text) as row`,
+
+    /**
+     * Releases a worker's claims other than `heldIds`. Clears `claimed_by`, so that a late settlement is answered with
+     * "lost", not "already". The index keeps it from reading settled rows.
+     */
+    releaseUnknown: statement({
+      parameters: { worker: parameter.text, heldIds: parameter.list },
+      sql: ({ worker, heldIds }) => `
+        update ${deliveries}
+        set leased_until = null, claimed_by = null
+        where id in (
+            select claimed.id
+            from ${deliveries} claimed indexed by ${owedIndex}
+            where claimed.completed_at is null
+              and claimed.claimed_by = ${worker}
+              and claimed.leased_until is not null
+              -- Keeps the claim of a row that waits in a task queue. Parking made it due after its claim.
+              and claimed.available_at <= claimed.claimed_at
+          )
+          and id not in (select held.value from json_each(${heldIds}) held)
+        returning 1 as row`,
+    }),
   };
 }
