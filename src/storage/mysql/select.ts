@@ -1,7 +1,7 @@
 /** Runs MySQL selects whose result columns have names. */
-import { type Column, type ColumnsOf, rowDecoder } from "../sql/columns.ts";
+import { type ColumnsOf, rowDecoder } from "../sql/columns.ts";
 import type { MysqlSession } from "./session.ts";
-import { columns as selectList, type SqlText } from "./sql.ts";
+import { columns as selectList, type SqlText, unionAll } from "./sql.ts";
 
 /** A select as it is written. */
 export interface Select<Row> {
@@ -11,8 +11,19 @@ export interface Select<Row> {
 }
 
 /** Runs a select, and returns each row in the shape of its `columns`. */
-export async function select<Row>(session: MysqlSession, { sql, columns }: Select<Row>): Promise<Row[]> {
-  const expressions = Object.values<Column<unknown>>(columns).map(({ expression }) => expression);
-  const rows = await session.query(sql(selectList(...expressions)));
-  return rows.map(rowDecoder(columns, (time) => BigInt(time as string)));
+export function select<Row>(session: MysqlSession, statement: Select<Row>): Promise<Row[]> {
+  return selectUnion(session, [statement]);
+}
+
+/**
+ * Runs selects, each with its own order and limit, as one `union all`. Sends nothing if there are none. The first
+ * select's columns decode all rows, so the others may differ from them only in their expressions.
+ */
+export async function selectUnion<Row>(session: MysqlSession, selects: readonly Select<Row>[]): Promise<Row[]> {
+  const [first] = selects;
+  if (first === undefined) return [];
+  const fields = Object.keys(first.columns) as (keyof Row)[];
+  const texts = selects.map(({ sql, columns }) => sql(selectList(...fields.map((field) => columns[field].expression))));
+  const rows = await session.query(unionAll(texts));
+  return rows.map(rowDecoder(first.columns, (time) => BigInt(time as string)));
 }

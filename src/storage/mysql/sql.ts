@@ -31,9 +31,9 @@ export type SqlValue =
 /** Text in which neither an SQL mode nor a pool's `queryFormat` sees anything special. */
 const PLAIN_TEXT = /^[\w .#-]*$/;
 
-/** Escapes each value of a template. */
+/** Escapes each value of a template. Drops an opening line break, so that a statement starts with its keyword. */
 export function sql(parts: TemplateStringsArray, ...values: readonly SqlValue[]): SqlText {
-  let text = parts[0]!;
+  let text = parts[0]!.startsWith("\n") ? parts[0]!.trimStart() : parts[0]!;
   for (let index = 0; index < values.length; index++) text += literal(values[index]) + parts[index + 1];
   return new SqlText(text);
 }
@@ -48,10 +48,13 @@ export function quoted(name: string): string {
   return `\`${name.replaceAll("`", "``")}\``;
 }
 
-/** Keeps a session's `sql_select_limit` from dropping rows. A select takes one comment of hints, so this joins its own. */
+/**
+ * Adds a hint to a select that keeps the session's `sql_select_limit` from dropping rows. MySQL reads only one comment of
+ * hints, so any hints that the select already has move into the new comment.
+ */
 export function withAllRows(text: string): string {
   return text.replace(
-    /^([\s(]*select)\b(?: \/\*\+(.*?)\*\/)?/,
+    /^([\s(]*select)\b(?:\s+\/\*\+(.*?)\*\/)?/s,
     "$1 /*+ set_var(sql_select_limit = 18446744073709551615)$2 */",
   );
 }
@@ -108,7 +111,7 @@ export function when<T>(filter: T | null | undefined, condition: (filter: T) => 
   return filter === null || filter === undefined ? raw("true") : condition(filter);
 }
 
-/** A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `v (id, n)`. */
+/** A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `listed (id)`. */
 export function valuesTable(name: string, rows: readonly (readonly SqlValue[])[]): SqlText {
   return sql`(values ${rows.map((row) => sql`row(${row})`)}) ${raw(name)}`;
 }
