@@ -1,6 +1,7 @@
 /** Runs callbacks in new transactions on the work pool: the caller's work, and this library's own writes. */
 import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../shared/deadline.ts";
 import type { GuardState } from "../shared/guard.ts";
+import { variants } from "../sql/statement.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import { OpenSavepoints } from "./connection/open_savepoints.ts";
@@ -11,7 +12,8 @@ import { TransactionSession } from "./connection/transaction_session.ts";
 import { databaseError } from "../shared/errors.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
 import { codeOf, isConnectionLoss } from "./drivers/errors.ts";
-import { idleLimit, statementLimit } from "./statements/fragments.ts";
+import { idleLimit, statementLimit } from "./statements/fragments/session.ts";
+import { statement } from "./statements/statement.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
@@ -88,6 +90,17 @@ export async function runTransaction<Tx, R>(
 }
 
 /**
+ * Makes the server cancel a slow statement of this transaction, and end the transaction if its client vanishes. The
+ * limits are literals, because an unprepared statement with parameters can cost an extra round trip.
+ */
+const writeLimits = variants(({ statementMs }: { statementMs: number }): Statement =>
+  statement({
+    name: "write_limits",
+    sql: () => `select ${statementLimit(statementMs)} as statement_limit, ${idleLimit(IDLE_LIMIT_MS)} as idle_limit`,
+  })
+);
+
+/**
  * Runs an internal write in its own transaction. A bare statement that times out on the client may still execute later,
  * on a slow server or once a connection is free. Here the server times out first, and a late BEGIN runs no work.
  *
@@ -103,12 +116,8 @@ export async function runWrite<R>(
     return await connections.transaction(async (begun) => {
       // Shorter than the client's timeout, so that the server cancels the statement (57014) first.
       const statementMs = Math.max(1, Math.floor(connections.longTimeoutMs * 3 / 4));
-      const limits: Statement = {
-        name: "owed_write_limits",
-        text: `select ${statementLimit(statementMs)} as statement_limit, ${idleLimit(IDLE_LIMIT_MS)} as idle_limit`,
-      };
       // Pipelined with the work's first statement.
-      const [, result] = await Promise.all([begun.run(limits, [], false), work(begun)]);
+      const [, result] = await Promise.all([begun.run(writeLimits({ statementMs }), [], false), work(begun)]);
       return result;
     });
   } catch (error) {

@@ -21,7 +21,7 @@ const checked: string[] = [];
 const { onRelayPool } = Connections.prototype;
 Connections.prototype.onRelayPool = async function (...args) {
   const rows = await onRelayPool.apply(this, args);
-  if (args[1].name === "owed_check_session") checked.push(this.address);
+  if (args[1].name.startsWith("owed_check_session_")) checked.push(this.address);
   return rows;
 };
 

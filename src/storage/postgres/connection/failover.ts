@@ -4,13 +4,26 @@ import { withDeadline } from "../../shared/deadline.ts";
 import type { StorageFailover } from "../../storage.ts";
 import type { Client, Row, Statement } from "../drivers/client.ts";
 import { mentionsReadOnly } from "../drivers/errors.ts";
+import { statement } from "../statements/statement.ts";
 
-/** Returns a row if the server makes the session read-only. A setting that the client chose does not count. */
-const READ_ONLY_SESSION: Statement = {
-  name: "owed_read_only_session",
-  text: `select 1 where pg_is_in_recovery() or current_setting('default_transaction_read_only')::bool and exists (
-  select from pg_settings where name = 'default_transaction_read_only' and source not in ('client', 'session'))`,
-};
+/**
+ * Returns a row if the server makes the session read-only: it is a standby, or is configured to refuse writes. A setting
+ * that the client chose does not count, because reconnecting would not change it. Takes no locks.
+ */
+const READ_ONLY_SESSION: Statement = statement({
+  name: "read_only_session",
+  sql: () => `
+    select 1
+    where pg_is_in_recovery()
+      or (
+        current_setting('default_transaction_read_only')::bool
+        and exists (
+          select
+          from pg_settings
+          where name = 'default_transaction_read_only' and source not in ('client', 'session')
+        )
+      )`,
+});
 
 const SWEEP_INTERVAL_MS = 2_000;
 

@@ -8,6 +8,7 @@
 import { realSleep } from "../../../util/clock.ts";
 import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
 import { SlotList } from "../../../util/slot_list.ts";
+import { text } from "../../sql/columns.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
@@ -16,6 +17,7 @@ import {
   isStalePlan,
   isStartupOptionError,
 } from "../drivers/errors.ts";
+import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
 import { retrySerializationFailure } from "./retry.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
@@ -35,7 +37,11 @@ const PINNED =
 const ASYNCHRONOUS = "-c synchronous_commit=off";
 
 /** Shows whether the start-up options reached the server. Some poolers drop them without an error. */
-const CHECK_PINNED: Statement = { name: "owed_pinned", text: "select current_setting('enable_sort')" };
+const CHECK_PINNED = statement({
+  name: "pinned",
+  sql: (_, columns) => `select ${columns}`,
+  columns: { enableSort: text("current_setting('enable_sort')") },
+});
 
 /** How long a pool is bypassed after the server refused its only connection. */
 const REFUSED_MS = 1_000;
@@ -117,8 +123,8 @@ export class RelayPools<Tx> {
     if (this.#isChecked || !this.#isPinned) return;
     const client = this.#options.make({ max: 1, options: PINNED });
     try {
-      const [row] = await withDeadline(client.run(CHECK_PINNED, [], false), this.#options.deadlineMs);
-      if (row?.[0] !== "off") this.#unpin(undefined);
+      const [row] = await withDeadline(query(runOn(client, false), CHECK_PINNED, {}), this.#options.deadlineMs);
+      if (row?.enableSort !== "off") this.#unpin(undefined);
     } catch (error) {
       if (!isStartupOptionError(error) && !isPreparedElsewhere(error)) throw error;
       this.#unpin(error);
@@ -132,8 +138,8 @@ export class RelayPools<Tx> {
    * receivers can take the last one that the server allows.
    */
   async #checkPinned(): Promise<void> {
-    const [row] = await this.#run(CHECK_PINNED, [], "synchronous");
-    if (row?.[0] !== "off") this.#unpin(undefined);
+    const [row] = await query((check, values) => this.#run(check, values, "synchronous"), CHECK_PINNED, {});
+    if (row?.enableSort !== "off") this.#unpin(undefined);
     this.#isChecked = true;
   }
 

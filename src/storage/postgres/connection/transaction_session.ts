@@ -1,27 +1,43 @@
 import { type SessionGone, watchSession } from "../../shared/session_watch.ts";
-import type { Parameter, Row, Statement } from "../drivers/client.ts";
+import { flag, text } from "../../sql/columns.ts";
+import { optional } from "../../sql/statement.ts";
+import type { Parameter, Row, Run, Statement } from "../drivers/client.ts";
+import * as parameter from "../statements/parameter.ts";
+import { query, statement } from "../statements/statement.ts";
 
 /**
- * Returns whether no session can be that of the transaction, and a time by which it had begun. Takes no locks.
+ * Looks for sessions that could be running the watched transaction, which is gone if there are none. Takes no locks.
  *
- * Until the process id is known, any session of our role may be the one, and a new server can reuse an id. The time
- * lets later checks rule out newer transactions. `xact_start` is null for an aborted transaction, with
- * `track_activities` off, and for a session that the current role may not inspect. A replica, to which a proxy may send
- * this query, cannot tell.
+ * The process id alone does not settle this: it may not be known yet, and a new server can reuse it. So the first check
+ * also returns the server's time, by which the transaction had begun, and later checks rule out newer transactions.
  */
-const CHECK_SESSION: Statement = {
-  name: "owed_check_session",
-  text: `
-with watched as (
-  select $1::text::int as pid, coalesce($2::text::numeric, extract(epoch from now())::numeric) as begun_by),
-candidates as (
-  select from watched, pg_stat_activity own, pg_stat_activity other
-  where own.pid = pg_backend_pid() and other.pid <> own.pid and other.datid = own.datid
-    and coalesce(other.pid = watched.pid, other.usesysid = own.usesysid)
-    and coalesce(extract(epoch from other.xact_start) <= watched.begun_by, other.state is distinct from 'idle'))
-select (not pg_is_in_recovery() and not exists (select from candidates))::text as is_gone, begun_by::text
-from watched`,
-};
+const CHECK_SESSION = statement({
+  name: "check_session",
+  parameters: { pid: optional(parameter.text), begunBy: optional(parameter.text) },
+  sql: ({ pid, begunBy }, columns) => `
+    with watched as (
+      select ${pid}::int as pid, coalesce(${begunBy}::numeric, extract(epoch from now())::numeric) as begun_by
+    ),
+    candidates as (
+      select
+      from watched, pg_stat_activity own, pg_stat_activity other
+      where own.pid = pg_backend_pid()
+        and other.pid <> own.pid
+        and other.datid = own.datid
+        -- Without a process id, any session of the same role may be the one.
+        and coalesce(other.pid = watched.pid, other.usesysid = own.usesysid)
+        -- xact_start is also null in an aborted transaction, with track_activities off, and for a session that this
+        -- role may not inspect. Only a session that is known to be idle is then ruled out.
+        and coalesce(extract(epoch from other.xact_start) <= watched.begun_by, other.state is distinct from 'idle')
+    )
+    select ${columns}
+    from watched`,
+  columns: {
+    // A proxy may send this query to a replica, which cannot see the primary's sessions.
+    isGone: flag("not pg_is_in_recovery() and not exists (select from candidates)"),
+    begunBy: text("watched.begun_by"),
+  },
+});
 
 /** The part of `Connections` that {@linkcode TransactionSession} uses. */
 interface Pools {
@@ -71,11 +87,10 @@ export class TransactionSession {
   }
 
   async #isGone(): Promise<boolean> {
-    const parameters = [this.pid ?? null, this.#begunBy];
-    const [row] = await this.#connections.onRelayPool("check a transaction's session", CHECK_SESSION, parameters);
-    const [isGone, begunBy] = row!;
-    this.#begunBy = String(begunBy);
-    return isGone === "true";
+    const run: Run = (check, values) => this.#connections.onRelayPool("check a transaction's session", check, values);
+    const [row] = await query(run, CHECK_SESSION, { pid: this.pid, begunBy: this.#begunBy });
+    this.#begunBy = row!.begunBy;
+    return row!.isGone;
   }
 }
 
