@@ -31,7 +31,7 @@ export async function append<Tx>(
 
   const [event] = events;
   if (events.length === 1 && event?.dedupeKey === null) {
-    const { shape } = oneEvent(event, deliveries, {
+    const shape = oneEvent(event, deliveries, {
       hasNow: now !== undefined && now !== null,
       hasMark: mark !== null,
     });

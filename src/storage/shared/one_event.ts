@@ -5,7 +5,7 @@ import type { NewDelivery, NewEvent } from "../records.ts";
  * null parameters and JSON-encoded deliveries measurably slow firing. A process uses only a few shapes.
  */
 export interface OneEvent {
-  /** Bit mask of the `SPARSE` columns that have a value, lowest bit first. */
+  /** Bit mask of the `OPTIONAL_COLUMNS` that have a value, lowest bit first. */
   readonly given: number;
   /** Whether the caller supplies the time instead of the database. */
   readonly hasNow: boolean;
@@ -23,54 +23,42 @@ export const JSON_DELIVERIES = -1;
 /** Each count needs its own statement, so this bounds the number of statements. */
 const MAX_PLAIN_DELIVERIES = 8;
 
-/** Fields that are null for most events, with their columns. */
-const SPARSE = [
-  ["key", "key"],
-  ["topic", "topic"],
-  ["occurredAt", "occurred_at"],
-  ["actor", "actor"],
-  ["actorLabel", "actor_label"],
-  ["scope", "scope"],
-  ["correlationId", "correlation_id"],
-  ["causationId", "causation_id"],
-  ["trace", "trace"],
-  ["suppressedReason", "suppressed_reason"],
-  ["retentionSeconds", "retention_seconds"],
-  ["deleteWhen", "delete_when"],
+/** The optional fields of an event, with their columns. Most are usually null. */
+const OPTIONAL_COLUMNS = [
+  { field: "key", column: "key" },
+  { field: "topic", column: "topic" },
+  { field: "occurredAt", column: "occurred_at" },
+  { field: "actor", column: "actor" },
+  { field: "actorLabel", column: "actor_label" },
+  { field: "scope", column: "scope" },
+  { field: "correlationId", column: "correlation_id" },
+  { field: "causationId", column: "causation_id" },
+  { field: "trace", column: "trace" },
+  { field: "suppressedReason", column: "suppressed_reason" },
+  { field: "retentionSeconds", column: "retention_seconds" },
+  { field: "deleteWhen", column: "delete_when" },
 ] as const;
 
-/** The sparse columns that a shape sets, in parameter order. */
-export function sparseOf({ given }: OneEvent): string[] {
-  return SPARSE.filter((_, bit) => given & 1 << bit).map(([, column]) => column);
-}
-
-/** Returns an event's statement shape and the values of its non-null sparse columns. */
+/** Returns the shape of the statement that stores this event and its deliveries. */
 export function oneEvent(
   event: NewEvent,
   deliveries: readonly NewDelivery[],
   { hasNow, hasMark }: Pick<OneEvent, "hasNow" | "hasMark">,
-): { readonly shape: OneEvent; readonly values: NonNullable<NewEvent[typeof SPARSE[number][0]]>[] } {
+): OneEvent {
   let given = 0;
-  const values = [];
-  for (let bit = 0; bit < SPARSE.length; bit++) {
-    const value = event[SPARSE[bit]![0]];
-    if (value === null) continue;
-    given |= 1 << bit;
-    values.push(value);
+  for (let bit = 0; bit < OPTIONAL_COLUMNS.length; bit++) {
+    if (event[OPTIONAL_COLUMNS[bit]!.field] !== null) given |= 1 << bit;
   }
-  const isPlain = deliveries.length <= MAX_PLAIN_DELIVERIES && deliveries.every(isDueAtOnce);
+  const isPlain = deliveries.length <= MAX_PLAIN_DELIVERIES && deliveries.every(hasNoTargetOrSchedule);
   const isOrdered = isPlain && deliveries.some(({ orderKey }) => orderKey !== null);
-  return {
-    shape: { given, hasNow, hasMark, deliveryCount: isPlain ? deliveries.length : JSON_DELIVERIES, isOrdered },
-    values,
-  };
+  return { given, hasNow, hasMark, deliveryCount: isPlain ? deliveries.length : JSON_DELIVERIES, isOrdered };
 }
 
-function isDueAtOnce({ target, dueAt, dueInMs }: NewDelivery): boolean {
+function hasNoTargetOrSchedule({ target, dueAt, dueInMs }: NewDelivery): boolean {
   return target === "" && dueAt === null && dueInMs === null;
 }
 
 /** The optional fields that have a value in events of this shape, with their columns. */
-export function optionalColumnsOf({ given }: OneEvent): { field: typeof SPARSE[number][0]; column: string }[] {
-  return SPARSE.filter((_, bit) => given & 1 << bit).map(([field, column]) => ({ field, column }));
+export function optionalColumnsOf({ given }: OneEvent): typeof OPTIONAL_COLUMNS[number][] {
+  return OPTIONAL_COLUMNS.filter((_, bit) => given & 1 << bit);
 }

@@ -2,12 +2,9 @@ import type { Instant } from "../../util/instant.ts";
 import { JSON_DELIVERIES, oneEvent } from "../shared/one_event.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Appended } from "../storage.ts";
-import type { Statement } from "./drivers/client.ts";
-import { jsonOf } from "./rows.ts";
-import type { AppendOne } from "./statements/append_one.ts";
+import { deliveryArguments } from "./statements/append_one.ts";
 import type { Statements } from "./statements/statements.ts";
 import type { SqliteTransaction } from "./transaction.ts";
-import { deliveriesText, eventsText } from "./values.ts";
 
 /** Inserts any number of events and their deliveries in one batch of at most two statements. */
 export async function append(
@@ -18,54 +15,36 @@ export async function append(
   now: Instant | null,
 ): Promise<Appended> {
   if (events.length === 0) return { duplicates: new Map() };
-  const [only] = events;
-  if (events.length === 1 && only !== undefined && only.dedupeKey === null) {
-    const { shape, values } = oneEvent(only, deliveries, { hasNow: now !== null, hasMark: false });
+  const [event] = events;
+  if (events.length === 1 && event?.dedupeKey === null) {
+    const shape = oneEvent(event, deliveries, { hasNow: now !== null, hasMark: false });
     if (shape.deliveryCount !== JSON_DELIVERIES) {
-      await tx.run(statementsOf(sql.appendOne(shape), only, values, deliveries, now, shape.isOrdered));
+      const inserts = sql.appendOne(shape);
+      const statements = [inserts.event.bind({ now, ...event })];
+      if (inserts.deliveries) statements.push(inserts.deliveries.bind(deliveryArguments(event.id, deliveries, now)));
+      await tx.run(statements);
       return { duplicates: new Map() };
     }
   }
-  const hasKeys = events.some((event) => event.dedupeKey !== null);
-  const statements: Statement[] = [
-    { sql: hasKeys ? sql.appendOnce : sql.append, args: [eventsText(events), now] },
-  ];
+
+  const hasDedupeKeys = events.some(({ dedupeKey }) => dedupeKey !== null);
+  const statements = [(hasDedupeKeys ? sql.appendOnce : sql.append).bind({ events, now })];
   if (deliveries.length > 0) {
     const isScheduled = deliveries.some(({ dueAt, dueInMs }) => dueAt !== null || dueInMs !== null);
-    const insert = isScheduled ? sql.appendScheduled : sql.appendDeliveries;
-    statements.push({ sql: insert, args: [deliveriesText(deliveries), now] });
+    statements.push((isScheduled ? sql.appendScheduled : sql.appendDeliveries).bind({ deliveries, now }));
   }
-  const [rows] = await tx.run(statements);
-  return {
-    duplicates: hasKeys ? duplicatesOf(events, rows!.map((row) => jsonOf(row) as unknown as Stored)) : new Map(),
-  };
+  const [stored] = await tx.run(statements);
+  return { duplicates: hasDedupeKeys ? duplicatesOf(events, sql.appendOnce.decode(stored!)) : new Map() };
 }
 
-function statementsOf(
-  { event, deliveries: deliveriesSql }: AppendOne,
-  { id, name, version, payload }: NewEvent,
-  values: ReturnType<typeof oneEvent>["values"],
-  deliveries: readonly NewDelivery[],
-  now: Instant | null,
-  isOrdered: boolean,
-): Statement[] {
-  const sparse = values.map((value) => typeof value === "number" ? BigInt(value) : value);
-  const nowArg = now === null ? [] : [now];
-  const insertEvent = { sql: event, args: [id, name, BigInt(version), payload, ...sparse, ...nowArg] };
-  if (deliveries.length === 0) return [insertEvent];
-  const owed = deliveries.flatMap(({ receiverKey, maxAttempts, orderKey }) =>
-    isOrdered ? [receiverKey, BigInt(maxAttempts), orderKey] : [receiverKey, BigInt(maxAttempts)]
-  );
-  return [insertEvent, { sql: deliveriesSql, args: [id, ...nowArg, ...owed] }];
-}
-
-interface Stored {
+interface StoredEvent {
   readonly id: string;
   readonly name: string;
   readonly dedupeKey: string | null;
 }
 
-function duplicatesOf(events: readonly NewEvent[], stored: readonly Stored[]): Map<string, string> {
+/** Maps the id of each event that was not inserted to the id of the stored event with its name and dedupe key. */
+function duplicatesOf(events: readonly NewEvent[], stored: readonly StoredEvent[]): Map<string, string> {
   const ids = new Map<string, string>();
   for (const { id, name, dedupeKey } of stored) {
     if (dedupeKey !== null) ids.set(JSON.stringify([name, dedupeKey]), id);

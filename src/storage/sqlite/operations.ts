@@ -18,7 +18,7 @@ import type { StorageTransaction } from "../storage.ts";
 import type { Database } from "./connection/database.ts";
 import { arrayOf, instant } from "./rows.ts";
 import type { SqliteRunner } from "./runner.ts";
-import { deliveriesText, idsText } from "./values.ts";
+import { idsText } from "./values.ts";
 import type { FailureRecord } from "../failures.ts";
 
 /** Keeps the histories of a large fan-out within a server's response limit. */
@@ -134,8 +134,7 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
   }
 
   protected async addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number> {
-    const args = [deliveriesText(deliveries), now ?? null];
-    const [added] = await this.#database.write([{ sql: this.#database.sql.appendMissing, args }]);
+    const [added] = await this.#database.write([this.#database.sql.appendMissing.bind({ deliveries, now })]);
     return added!.length;
   }
 

@@ -3,27 +3,6 @@
  * faster than objects, which matters for every event and delivery.
  */
 
-/** An event for `append`. */
-export const EVENT = [
-  "id",
-  "name",
-  "version",
-  "key",
-  "topic",
-  "payload",
-  "occurredAt",
-  "actor",
-  "actorLabel",
-  "scope",
-  "correlationId",
-  "causationId",
-  "trace",
-  "dedupeKey",
-  "suppressedReason",
-  "retentionSeconds",
-  "deleteWhen",
-] as const;
-
 /** A delivery for `appendDeliveries` and `reopen`. */
 export const DELIVERY = [
   "eventId",

@@ -124,8 +124,8 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
     const { retractDeliveries, retract } = this.#database.sql;
-    const args = [JSON.stringify(eventIds)];
-    await this.#runner.inside(tx, (within) => within.run([{ sql: retractDeliveries, args }, { sql: retract, args }]));
+    const statements = [retractDeliveries.bind({ eventIds }), retract.bind({ eventIds })];
+    await this.#runner.inside(tx, (within) => within.run(statements));
   }
 
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
@@ -285,7 +285,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     const [, reopened, added] = await this.#database.write([
       { sql: rememberReopened, args: [text] },
       { sql: reopen, args: [text, now] },
-      { sql: appendMissing, args: [text, now] },
+      appendMissing.bind({ deliveries: wanted, now }),
     ]);
     return { reopened: reopened!.length, added: added!.length };
   }

@@ -1,19 +1,9 @@
 /** Serializes batches into single JSON parameters. shapes.ts defines the field positions. */
 import { isDeliveryId, targetDigest } from "../shared/keys.ts";
-import type { NewDelivery, NewEvent } from "../records.ts";
+import type { NewDelivery } from "../records.ts";
 import type { Fence, FencedSettlement } from "../settlement.ts";
 import { byClaim, columnsOf, failureJson } from "../shared/settle.ts";
 import type { ClaimedReceiver, Renewal } from "../storage.ts";
-import { EVENT } from "./shapes.ts";
-
-/** The parameter of `append`. */
-export function eventsText(events: readonly NewEvent[]): string {
-  return listOf(events, (event) =>
-    EVENT.map((name) => {
-      const value = event[name];
-      return typeof value === "bigint" ? value.toString() : JSON.stringify(value);
-    }));
-}
 
 /** The parameter of `appendDeliveries` and `reopen`. */
 export function deliveriesText(deliveries: readonly NewDelivery[]): string {

@@ -142,7 +142,7 @@ function unappliedMigrations(message: string, prefix: string, migrations: readon
   const indexOf = (text: string): number => migrations.findIndex(({ sql }) => sql.includes(text));
   const table = /no such table: (\S+)/.exec(message)?.[1];
   if (table?.startsWith(prefix)) return migrations.slice(Math.max(0, indexOf(table)));
-  const column = /(?:no such column:|has no column named) (\w+)/.exec(message)?.[1];
+  const column = /(?:no such column:|has no column named) (?:\w+\.)?(\w+)/.exec(message)?.[1];
   const index = column === undefined ? -1 : indexOf(`add column ${column} `);
   return index < 0 ? [] : migrations.slice(index);
 }
