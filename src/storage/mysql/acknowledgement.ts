@@ -1,3 +1,12 @@
+/**
+ * A receiver's transaction, in which its work and the record of its success commit together. There are two strategies:
+ *
+ * - **Success first.** One statement checks the claim, locks the row and writes the success, which then commits with the
+ *   work. After a failure everything is rolled back, and only the lease protects the row until the failure is recorded.
+ *   This saves round trips in the usual case: a single delivery, whose lease is live and has never lapsed.
+ * - **Savepoint.** The rows are locked, and the receiver runs in a savepoint. Rolling that back keeps the locks, so no
+ *   other worker can claim the rows before the failure is recorded.
+ */
 import { WorkFailed } from "../../errors.ts";
 import { sharedTimers } from "../../util/shared_timer.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -6,9 +15,12 @@ import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { ManagedTransaction } from "./connection/managed_transaction.ts";
-import { updateRows } from "./statements/fragments.ts";
-import { isHeldBy, lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
-import { columns, DATABASE_CLOCK, integers, sql } from "./sql.ts";
+import type { MysqlTables } from "./identifiers.ts";
+import type { MysqlSession } from "./session.ts";
+import { lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
+import { DATABASE_CLOCK, integers, sql } from "./sql.ts";
+import { isHeldByClaim } from "./statements/fragments/leases.ts";
+import { idsOf, updateRows } from "./statements/fragments/rows.ts";
 import { type MysqlSavepoint, MysqlTransaction } from "./transaction.ts";
 
 const OPENING = "open a receiver's transaction";
@@ -19,13 +31,7 @@ const ROLLBACK_TIMEOUT_MS = 500;
 /** How long to wait for a killed session to release its locks. */
 const KILL_TIMEOUT_MS = 2000;
 
-/**
- * Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost.
- *
- * For a single delivery with a live lease, the success is written first and commits with the receiver's work. Otherwise
- * the rows are locked and the receiver runs in a savepoint. Rolling that back keeps the locks, so no other worker can
- * claim the rows before the failure is recorded.
- */
+/** Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost. */
 export async function acknowledge<Tx>(
   connections: Connections,
   fences: readonly Fence[],
@@ -39,15 +45,14 @@ export async function acknowledge<Tx>(
   const session = outer.sessionFor(OPENING);
   let opened: Acknowledgement<Tx> | null = null;
   try {
-    if (own !== undefined && fences.length === 1 && success !== undefined) {
-      const isLive = sql`${isHeldBy(fences[0]!)} and d.leased_until > ${DATABASE_CLOCK} and d.lapses = 0`;
-      const ahead = isForgotten({ settlement: success })
-        ? sql`delete d from ${tables.deliveries} d force index (primary) where ${isLive}`
-        : sql`update ${tables.deliveries} d force index (primary) set ${successAssignments(undefined)} where ${isLive}`;
-      if (await session.execute(ahead) > 0) return opened = new MysqlAcknowledgement(connections, fences, outer, own);
+    const mayWriteSuccessFirst = own !== undefined && fences.length === 1 && success !== undefined;
+    if (mayWriteSuccessFirst && await writeSuccessFirst(session, tables, { fence: fences[0]!, settlement: success })) {
+      opened = new MysqlAcknowledgement(connections, fences, outer, own);
+      return opened;
     }
     if (!await lockClaims(session, tables, fences)) return null;
-    return opened = new MysqlAcknowledgement(connections, fences, outer, own, await outer.beginSavepoint(fences));
+    opened = new MysqlAcknowledgement(connections, fences, outer, own, await outer.beginSavepoint(fences));
+    return opened;
   } finally {
     if (opened === null && own !== undefined) {
       await own.rollback();
@@ -56,18 +61,41 @@ export async function acknowledge<Tx>(
   }
 }
 
+/** Writes a success before the work, which locks the row. Returns false if the lease is lost, expired or has lapsed before. */
+async function writeSuccessFirst(
+  tx: MysqlSession,
+  { deliveries }: MysqlTables,
+  success: FencedSettlement,
+): Promise<boolean> {
+  const isSafelyHeld = sql`${isHeldByClaim("delivery", success.fence)}
+    and delivery.leased_until > ${DATABASE_CLOCK}
+    and delivery.lapses = 0`;
+  const write = isForgotten(success)
+    ? sql`
+      delete delivery
+      from ${deliveries} delivery force index (primary)
+      where ${isSafelyHeld}`
+    : sql`
+      update ${deliveries} delivery force index (primary)
+      set ${successAssignments("delivery")}
+      where ${isSafelyHeld}`;
+  return await tx.execute(write) > 0;
+}
+
 class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
+  /** The scope in which the receiver works. */
   readonly tx: MysqlTransaction<Tx>;
   readonly #connections: Connections;
   readonly #fences: readonly Fence[];
+  /** The enclosing scope, in which the outcome is written once the receiver's scope is closed. */
   readonly #outer: MysqlTransaction<Tx>;
-  /** Undefined inside a caller's transaction. */
+  /** The transaction that was opened for the receiver. Undefined inside a caller's transaction. */
   readonly #own: ManagedTransaction | undefined;
   /** Undefined if the success was written first. */
   readonly #savepoint: MysqlSavepoint<Tx> | undefined;
   readonly #openedAt = performance.now();
-  #isOver = false;
-  #isAbandoned = false;
+  /** `abandon` may be called at any time, also while `finishAll` waits for a statement. */
+  #state: "open" | "finished" | "abandoned" = "open";
 
   constructor(
     connections: Connections,
@@ -91,7 +119,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
     const fenced = this.#fences.map((fence, index) => ({ fence, settlement: settlements[index]! }));
     await this.tx.close(ENDED);
-    if (this.#isOver) return this.#lost();
+    if (this.#state !== "open") return this.#allLost();
     try {
       if (this.#own?.databaseFailure) throw this.#own.databaseFailure;
       if (!settlements.some(({ kind }) => kind === "succeeded")) return await this.#recordFailures(fenced);
@@ -102,21 +130,20 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
       if (error instanceof WorkFailed) throw error;
       const wasAbandoned = this.#isAbandoned;
       await this.abandon();
-      if (wasAbandoned && this.#own?.lostWith === undefined) return this.#lost();
+      if (wasAbandoned && this.#own?.lostWith === undefined) return this.#allLost();
       throw await this.#connections.translateError("commit a receiver's transaction", error);
     }
   }
 
   async abandon(): Promise<void> {
     this.tx.refuse(ENDED);
-    if (this.#isOver) return;
-    this.#isAbandoned = true;
-    this.#end();
+    if (this.#state !== "open") return;
+    this.#end("abandoned");
     const own = this.#own;
     if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
     this.#outer.refuse(ENDED);
     if (await completesWithin(own.rollback(), ROLLBACK_TIMEOUT_MS, sharedTimers)) return;
-    // Closed first, or a late kill could hit the connection's next user.
+    // Close the connection first. If it went back to the pool, a late kill could hit its next user.
     own.cut();
     if (own.wasCut) await completesWithin(this.#killSession(own).catch(() => {}), KILL_TIMEOUT_MS, sharedTimers);
   }
@@ -125,48 +152,48 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   async #commit(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
     if (this.#savepoint === undefined) {
       if (!isForgotten(fenced[0]!) && needsFreshTimestamp(this.#openedAt)) {
-        const { deliveries } = this.#connections.tables;
-        await updateRows(
-          this.#outer.session,
-          deliveries,
-          [fenced[0]!.fence.id],
-          sql`d.completed_at = ${DATABASE_CLOCK}`,
-        );
+        await updateRows(this.#outer.session, {
+          table: this.#connections.tables.deliveries,
+          alias: "delivery",
+          ids: idsOf(this.#fences),
+          set: sql`delivery.completed_at = ${DATABASE_CLOCK}`,
+        });
       }
     } else if ((await this.#settle(fenced)).some((answer) => answer !== "applied")) {
       // The rows were locked, so the receiver itself must have changed one.
       await this.abandon();
-      return this.#lost();
+      return this.#allLost();
     }
     if (this.#own === undefined) await this.#savepoint!.release();
     else await this.#commitOwn();
-    this.#end();
+    this.#end("finished");
     return fenced.map(() => "applied");
   }
 
   /** Rolls the work back and records the outcomes: under the row locks if they remain, or else under the lease. */
   async #recordFailures(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
     const own = this.#own;
-    // A deadlock has removed the savepoint with the rest of the transaction.
-    const isLocked = await this.#savepoint?.undo().then(() => true, () => false);
-    if (isLocked) {
+    // This fails if a deadlock has rolled back the whole transaction, and so released its locks.
+    const stillHoldsLocks = await this.#savepoint?.undo().then(() => true, () => false);
+    if (stillHoldsLocks) {
       const answers = await this.#settle(fenced);
       if (own !== undefined) await this.#commitOwn();
-      this.#end();
+      this.#end("finished");
       return answers;
     }
     if (own === undefined) throw this.#outer.failure?.cause ?? new TypeError(ENDED);
     await own.rollback();
-    if (this.#isAbandoned) return this.#lost();
-    this.#end();
+    if (this.#isAbandoned) return this.#allLost();
+    this.#end("finished");
     const session = this.#connections.session("settle", "relay");
     return await settle(session, this.#connections.tables, fenced, delayStartOf(fenced));
   }
 
   async #settle(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
     const { session, isCurrent } = this.#outer;
-    const answers = await settleIn(session, this.#connections.tables, fenced, delayStartOf(fenced), {
-      waits: true,
+    const answers = await settleIn(session, this.#connections.tables, fenced, {
+      now: delayStartOf(fenced),
+      ifLocked: "wait",
       isCurrent,
     });
     await this.#outer.requireCurrent("settle");
@@ -184,24 +211,36 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
    */
   async #killSession({ connection: { threadId } }: ManagedTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");
-    const busy = await session.query(sql`select ${columns("id")} from information_schema.processlist
-      where id = ${threadId} and id <> connection_id() and command <> 'Sleep'
+    const busy = await session.query(sql`
+      select 1
+      from information_schema.processlist
+      where id = ${threadId}
+        and id <> connection_id()
+        and command <> 'Sleep'
         and user = substring_index(user(), '@', 1)`);
     if (busy.length > 0) await session.query(sql`kill ${threadId}`);
     // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.
     // On the work pool, in place of the closed connection: claims and renewals must not queue behind this wait.
     const waiting = this.#connections.session("wait for a killed session", "work");
-    await waiting.query(sql`select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
-      from ${this.#connections.tables.deliveries} d force index (primary)
-      where d.id in (${integers(this.#fences.map(({ id }) => id))}) for share`);
+    await waiting.query(sql`
+      select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
+      from ${this.#connections.tables.deliveries} delivery force index (primary)
+      where delivery.id in (${integers(idsOf(this.#fences))})
+      for share`);
   }
 
-  #end(): void {
-    if (!this.#isOver && this.#own !== undefined) this.#connections.ended();
-    this.#isOver = true;
+  /** Only the first call has an effect. */
+  #end(state: "finished" | "abandoned"): void {
+    if (this.#state !== "open") return;
+    this.#state = state;
+    if (this.#own !== undefined) this.#connections.ended();
   }
 
-  #lost(): Answer[] {
+  get #isAbandoned(): boolean {
+    return this.#state === "abandoned";
+  }
+
+  #allLost(): Answer[] {
     return this.#fences.map(() => "lost");
   }
 }

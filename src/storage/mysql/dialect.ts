@@ -2,7 +2,7 @@
 import type { Dialect, Named, Newest, Page, QueuePosition, SearchPath } from "../sql/dialect.ts";
 import { isOfReceiver } from "../sql/fragments.ts";
 import { raw, type Sql } from "../sql/template.ts";
-import { owedToTarget } from "./claim.ts";
+import { owedToTarget } from "./statements/fragments.ts";
 import { ownTable } from "./own_database.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/lists.ts";
 import { clock, integers, sql, when } from "./sql.ts";

@@ -1,36 +1,46 @@
 /**
  * The second half of every claim. Candidates are found without locks, because a locking scan would also lock the rows
- * that it passes. They are then locked by id, checked again and leased, in one short transaction.
+ * that it passes. They are then locked by id, checked again and leased, in one short transaction. If two workers
+ * find the same row, the second either skips it as locked, or sees the first one's lease when it checks again.
+ *
+ * Every statement and condition here calls the row `delivery`.
  */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { ClaimedDelivery, EventRecord } from "../records.ts";
 import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent, remainingAfter } from "../shared/claimed.ts";
 import { isDeliveryId } from "../shared/keys.ts";
+import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "../sql/columns.ts";
 import type { TakeRequest } from "../storage.ts";
-import { EVENT_COLUMNS, eventOf, isFree, lockRows, updateRows } from "./statements/fragments.ts";
-import type { MysqlSession, TextRow } from "./session.ts";
-import { isHeldBy } from "./settle.ts";
-import { clock, columns, integers, micros, raw, sql, type SqlText } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
+import { select } from "./select.ts";
+import type { MysqlSession } from "./session.ts";
+import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
+import { hasNoLiveLease, isHeldByClaim, isParked } from "./statements/fragments/leases.ts";
+import { idsOf, lockRows, updateRows } from "./statements/fragments/rows.ts";
 
 /** A claim that loses this many races for its candidates returns the rows that it has. */
 const MAX_ROUNDS = 128;
 
 /** Delays between attempts while another claim holds a receiver's turn. */
-const TURN_DELAYS_MS: readonly number[] = [0, 1, 5, 20];
+const TURN_DELAYS_MS: readonly number[] = [1, 5, 20];
 
-/** Whether the previous holder of row `d` crashed or hung. Excludes rows parked for a task queue. */
-const IS_LAPSED = "(d.leased_until is not null and d.leased_until <> d.available_at)";
+/**
+ * A claimable delivery's count of lapses once it is claimed again. A lease that is still set has lapsed: its worker died
+ * or hung. That is counted, unless the row was parked and so never started.
+ */
+const LAPSES_AFTER_CLAIM = sql`delivery.lapses + (delivery.leased_until is not null and not ${isParked("delivery")})`;
+
+const EVENT_COLUMNS = { ...eventColumns("event"), recordedAt: instant("event.recorded_at") };
 
 /** Where a claim runs. */
 export interface ClaimContext {
   readonly tables: MysqlTables;
   /** On the relay's pool, or in the caller's transaction. */
   readonly session: MysqlSession;
-  /** On the pool, unless the caller's transaction would wait there for its own connection. */
+  /** For a write that should commit at once. It is `session` if the caller holds a connection of a full pool. */
   readonly pool: MysqlSession;
-  /** The rows that the caller's transaction acknowledges. Their locks do not exclude that transaction itself. */
+  /** The ids that the caller's transaction is delivering. `skip locked` would not skip them, as the locks are its own. */
   readonly acknowledged: readonly string[];
 }
 
@@ -46,12 +56,12 @@ export interface LeasePlan {
   readonly now: Instant | undefined;
   readonly receivers: readonly { readonly key: string; readonly leaseMs: number }[];
   readonly maxBytes?: number | undefined;
-  /** What must hold for row `d` under its lock, besides being owed and free. */
+  /** What must hold for `delivery` under its lock, besides being owed and having no live lease. */
   readonly condition: SqlText;
   /** Whether the receivers are ordered, so that their claims must take turns. */
   readonly takesTurns?: boolean;
-  /** Finds the candidates that are still needed after `taken`, in order. `isClaimable` is the whole condition. */
-  find(isClaimable: SqlText, taken: readonly ClaimedDelivery[]): Promise<readonly LeaseCandidate[]>;
+  /** Finds the candidates that are still needed after `claimed`, in order. `isClaimable` is the whole condition. */
+  find(isClaimable: SqlText, claimed: readonly ClaimedDelivery[]): Promise<readonly LeaseCandidate[]>;
 }
 
 /** The result of `claimRows`. */
@@ -61,33 +71,55 @@ export interface Leased {
   readonly isCutShort: boolean;
 }
 
-/** Finds and leases rows. Candidates that another worker has locked or taken are replaced in a further round. */
-export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise<Leased> {
-  const isClaimable = sql`d.completed_at is null and ${isFree(clock(plan.now))} and ${plan.condition}`;
-  const tried = [...context.acknowledged];
-  const rows: ClaimedDelivery[] = [];
-  const bytesLeft = (): number => remainingAfter({ limit: 0, maxBytes: plan.maxBytes ?? Infinity }, rows).maxBytes;
-  let isCutShort = true;
-  for (let round = 0; round < MAX_ROUNDS; round++) {
-    const isUntried = tried.length === 0 ? raw("true") : sql`d.id not in (${integers(tried)})`;
-    const candidates = await plan.find(sql`${isClaimable} and ${isUntried}`, rows);
-    const lease = (tx: MysqlSession, chosen: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> =>
-      leaseCandidates(tx, context.tables, plan, chosen, isClaimable, bytesLeft());
-    const [leased, hadTurns] = candidates.length === 0
-      ? [[], true]
-      : plan.takesTurns
-      ? await inTurn(context, candidates, lease)
-      : [await context.session.atomically((tx) => lease(tx, candidates)), true];
-    rows.push(...leased);
-    if (!hadTurns || plan.maxBytes !== undefined && bytesLeft() <= 0) break;
-    isCutShort = leased.length < candidates.length;
-    if (!isCutShort) break;
-    tried.push(...candidates.map(({ id }) => id));
-  }
-  return { rows: rows.sort(byClaimOrder), isCutShort };
+/** The result of one round of `claimRows`. */
+interface Round {
+  readonly leased: ClaimedDelivery[];
+  /** Whether an ordered receiver was left out, because another claim kept its turn. */
+  readonly missedTurn: boolean;
 }
 
-/** Transfers a claim to another worker. Unparks the row, so that it counts as lapsed if that worker dies. */
+/** A locked delivery, with the values that it will have once it is leased. */
+interface LockedDelivery extends Omit<ClaimedDelivery, "fence" | "event"> {
+  readonly id: string;
+  readonly eventId: string;
+  readonly claimedAt: Instant;
+  /** Null if the event was deleted. */
+  readonly payloadBytes: number | null;
+}
+
+/** Finds and leases rows. Candidates that another worker has locked or claimed are replaced in a further round. */
+export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise<Leased> {
+  const isClaimable = sql`delivery.completed_at is null
+    and ${hasNoLiveLease("delivery", clock(plan.now))}
+    and ${plan.condition}`;
+  const excludedIds = [...context.acknowledged];
+  const rows: ClaimedDelivery[] = [];
+  const bytesLeft = (): number => remainingAfter({ limit: 0, maxBytes: plan.maxBytes ?? Infinity }, rows).maxBytes;
+  const lease = (tx: MysqlSession, candidates: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> =>
+    leaseCandidates(tx, context.tables, plan, candidates, isClaimable, bytesLeft());
+
+  async function runRound(candidates: readonly LeaseCandidate[]): Promise<Round> {
+    if (candidates.length === 0) return { leased: [], missedTurn: false };
+    if (plan.takesTurns) return await leaseInTurn(context, candidates, lease);
+    return { leased: await context.session.atomically((tx) => lease(tx, candidates)), missedTurn: false };
+  }
+
+  for (let round = 0; round < MAX_ROUNDS; round++) {
+    const isNotExcluded = excludedIds.length === 0 ? true : sql`delivery.id not in (${integers(excludedIds)})`;
+    const candidates = await plan.find(sql`${isClaimable} and ${isNotExcluded}`, rows);
+    const { leased, missedTurn } = await runRound(candidates);
+    rows.push(...leased);
+    if (missedTurn || plan.maxBytes !== undefined && bytesLeft() <= 0) break;
+    if (leased.length === candidates.length) return { rows: rows.sort(byClaimOrder), isCutShort: false };
+    excludedIds.push(...idsOf(candidates));
+  }
+  return { rows: rows.sort(byClaimOrder), isCutShort: true };
+}
+
+/**
+ * Moves a claim from the relay that put the delivery in a task queue to the worker that received the task. Waits for the
+ * row's lock and then checks the fence, so if the queue sends the task twice, only one worker gets it.
+ */
 export async function takeOver(
   session: MysqlSession,
   tables: MysqlTables,
@@ -95,66 +127,89 @@ export async function takeOver(
 ): Promise<ClaimedDelivery | null> {
   if (!isDeliveryId(fence.id)) return null;
   return await session.atomically(async (tx) => {
-    const selected = leaseColumns(
-      tables,
-      now,
-      "0",
-      sql`if(d.available_at = d.leased_until, ${clock(now)}, d.available_at)`,
-    );
-    const [row] = await tx.query(
-      sql`select ${selected} from ${tables.deliveries} d force index (primary) where ${
-        isHeldBy(fence)
-      } for update of d`,
-    );
+    const [row] = await select(tx, {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${tables.deliveries} delivery force index (primary)
+        where ${isHeldByClaim("delivery", fence)}
+        for update of delivery`,
+      columns: {
+        ...lockedColumns(tables, now),
+        lapses: integer("delivery.lapses"),
+        // The row is no longer parked, so the next claim counts a lapse if this worker dies.
+        availableAt: instant(sql`if(${isParked("delivery")}, ${clock(now)}, delivery.available_at)`),
+      },
+    });
     if (row === undefined) return null;
-    const [taken] = await withEvents(tx, tables, [row], worker);
-    await updateRows(
-      tx,
-      tables.deliveries,
-      [fence.id],
-      sql`d.claimed_by = ${worker}, d.claimed_at = ${taken!.fence.claimedAt}, d.available_at = ${taken!.availableAt},
-        d.leased_until = ${taken!.claimedNow + micros(leaseMs)}`,
-    );
-    return taken!;
+    const [claimed] = await withEvents(tx, tables, [row], worker);
+    await updateRows(tx, {
+      table: tables.deliveries,
+      alias: "delivery",
+      ids: [fence.id],
+      set: sql`
+        delivery.claimed_by = ${worker},
+        delivery.claimed_at = ${row.claimedAt},
+        delivery.available_at = ${row.availableAt},
+        delivery.leased_until = ${row.claimedNow + micros(leaseMs)}`,
+    });
+    return claimed!;
   });
 }
 
 /**
- * Leases under the lock on each receiver's row in `ordered_turns`. The check that follows the lock has a newer snapshot,
- * so it sees every earlier claim. Also returns whether all receivers had their turn.
+ * Leases while it has each receiver's *turn*: the lock on the receiver's row in `ordered_turns`. The candidates are
+ * checked after that lock, in a newer snapshot that includes every earlier claim, so two claims cannot start two rows of
+ * one key. It never waits for the lock. It tries a few times, and then goes ahead with the receivers that it has.
  */
-async function inTurn(
-  { tables: { turns }, session, pool }: ClaimContext,
+async function leaseInTurn(
+  context: ClaimContext,
   candidates: readonly LeaseCandidate[],
-  lease: (tx: MysqlSession, chosen: readonly LeaseCandidate[]) => Promise<ClaimedDelivery[]>,
-): Promise<[ClaimedDelivery[], boolean]> {
-  const keys = [...new Set(candidates.map(({ receiverKey }) => receiverKey))].sort();
-  const select = sql`select ${
-    columns("receiver_key")
-  } from ${turns} force index (primary) where receiver_key in (${keys})`;
+  lease: (tx: MysqlSession, candidates: readonly LeaseCandidate[]) => Promise<ClaimedDelivery[]>,
+): Promise<Round> {
+  const receiverKeys = [...new Set(candidates.map(({ receiverKey }) => receiverKey))].sort();
   for (let attempt = 0;; attempt++) {
-    const isLast = attempt === TURN_DELAYS_MS.length;
-    const result = await session.atomically(async (tx): Promise<[ClaimedDelivery[], boolean] | undefined> => {
-      const held = new Set((await tx.query(sql`${select} for update skip locked`)).flat());
-      if (held.size < keys.length && !isLast) return undefined;
-      return [
-        await lease(tx, candidates.filter(({ receiverKey }) => held.has(receiverKey))),
-        held.size === keys.length,
-      ];
+    const isLastAttempt = attempt > TURN_DELAYS_MS.length;
+    const round = await context.session.atomically(async (tx): Promise<Round | undefined> => {
+      const held = await readTurns(tx, context.tables, receiverKeys, raw("for update skip locked"));
+      const missedTurn = held.size < receiverKeys.length;
+      if (missedTurn && !isLastAttempt) return undefined;
+      return { leased: await lease(tx, candidates.filter(({ receiverKey }) => held.has(receiverKey))), missedTurn };
     });
-    if (result !== undefined) return result;
-    if (attempt > 0) {
-      await realSleep(TURN_DELAYS_MS[attempt]!);
-      continue;
-    }
-    // A receiver's first claim creates its row, and commits that at once, so that no other claim waits for it.
-    const existing = new Set((await session.query(select)).flat());
-    for (const key of keys) {
-      if (!existing.has(key)) await pool.execute(sql`insert ignore into ${turns} values (${key})`);
-    }
+    if (round !== undefined) return round;
+    if (attempt === 0) await createMissingTurns(context, receiverKeys);
+    else await realSleep(TURN_DELAYS_MS[attempt - 1]!);
   }
 }
 
+/** A receiver's first claim creates its row, and commits that at once, so that no other claim waits for it. */
+async function createMissingTurns({ tables, session, pool }: ClaimContext, keys: readonly string[]): Promise<void> {
+  const existing = await readTurns(session, tables, keys);
+  for (const key of keys) {
+    if (!existing.has(key)) await pool.execute(sql`insert ignore into ${tables.turns} values (${key})`);
+  }
+}
+
+/** Returns the receivers whose rows it read. */
+async function readTurns(
+  session: MysqlSession,
+  { turns }: MysqlTables,
+  receiverKeys: readonly string[],
+  lockClause: SqlText = raw(""),
+): Promise<Set<string>> {
+  const rows = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${turns} force index (primary)
+      where receiver_key in (${receiverKeys})
+      ${lockClause}`,
+    columns: { receiverKey: text("receiver_key") },
+  });
+  return new Set(rows.map(({ receiverKey }) => receiverKey));
+}
+
+/** Locks the candidates that are still claimable, and leases them in order until their payloads reach `maxBytes`. */
 async function leaseCandidates(
   tx: MysqlSession,
   tables: MysqlTables,
@@ -163,76 +218,102 @@ async function leaseCandidates(
   isClaimable: SqlText,
   maxBytes: number,
 ): Promise<ClaimedDelivery[]> {
-  const selected = leaseColumns(tables, now, IS_LAPSED, raw("d.available_at"));
-  const locked = await lockRows(tx, tables.deliveries, candidates.map(({ id }) => id), selected, isClaimable);
-  const byId = new Map(locked.map((row) => [row[0], row]));
-  const chosen: TextRow[] = [];
-  for (let index = 0, bytes = 0; index < candidates.length && bytes < maxBytes; index++) {
-    const row = byId.get(candidates[index]!.id);
+  const locked = await lockRows(tx, {
+    table: tables.deliveries,
+    alias: "delivery",
+    ids: idsOf(candidates),
+    where: isClaimable,
+    columns: lockedColumns(tables, now),
+  });
+  const lockedById = new Map(locked.map((row) => [row.id, row]));
+  const chosen: LockedDelivery[] = [];
+  let bytes = 0;
+  for (const { id } of candidates) {
+    if (bytes >= maxBytes) break;
+    const row = lockedById.get(id);
     if (row === undefined) continue;
     chosen.push(row);
-    bytes += Number(row.at(-1));
+    bytes += row.payloadBytes ?? 0;
   }
   if (chosen.length === 0) return [];
 
   // Payloads are read first, and the lease starts at its own statement's time, so reading them does not shorten it.
   const claimed = await withEvents(tx, tables, chosen, worker);
-  const leaseMs = new Map(receivers.map(({ key, leaseMs }) => [key, leaseMs]));
-  for (const [ms, rows] of Map.groupBy(claimed, ({ receiverKey }) => leaseMs.get(receiverKey)!)) {
-    const assignments = sql`d.lapses = d.lapses + ${raw(IS_LAPSED)}, d.leased_until = ${clock(now)} + ${micros(ms)},
-      d.claimed_by = ${worker}, d.claimed_at = ${nextClaimTime(sql`${rows[0]!.claimedNow}`)}`;
-    await updateRows(tx, tables.deliveries, rows.map(({ fence }) => fence.id), assignments);
+  // `claimed_at` must equal the fences in `claimed`, so it uses the time of the statement that computed them.
+  const lockedAt = sql`${chosen[0]!.claimedNow}`;
+  const leaseMsByReceiver = new Map(receivers.map(({ key, leaseMs }) => [key, leaseMs]));
+  for (const [leaseMs, rows] of Map.groupBy(chosen, ({ receiverKey }) => leaseMsByReceiver.get(receiverKey)!)) {
+    await updateRows(tx, {
+      table: tables.deliveries,
+      alias: "delivery",
+      ids: idsOf(rows),
+      // `lapses` comes first, because it must see the previous lease.
+      set: sql`
+        delivery.lapses = ${LAPSES_AFTER_CLAIM},
+        delivery.leased_until = ${clock(now)} + ${micros(leaseMs)},
+        delivery.claimed_by = ${worker},
+        delivery.claimed_at = ${nextClaimTime(lockedAt)}`,
+    });
   }
   return claimed;
 }
 
 /** Increases even under a frozen clock, so that no two claims of a row share a fence. */
 function nextClaimTime(now: SqlText): SqlText {
-  return sql`greatest(${now}, coalesce(d.claimed_at, 0) + 1)`;
+  return sql`greatest(${now}, coalesce(delivery.claimed_at, 0) + 1)`;
 }
 
-/** The values that row `d` will have once it is leased, and the size of its payload. */
-function leaseColumns(
-  { events }: MysqlTables,
-  now: Instant | undefined,
-  lapses: string,
-  availableAt: SqlText,
-): SqlText {
-  return columns(
-    ...["d.id", "d.event_id", "d.receiver_key", "d.target", "d.attempts", "d.max_attempts", `d.lapses + ${lapses}`],
-    ...[availableAt, "d.due_at", "d.owed_since", nextClaimTime(clock(now)), clock(now)],
-    sql`(select e.payload_bytes from ${events} e where e.id = d.event_id)`,
-  );
+function lockedColumns({ events }: MysqlTables, now: Instant | undefined): ColumnsOf<LockedDelivery> {
+  const payloadBytes = sql`(select event.payload_bytes from ${events} event where event.id = delivery.event_id)`;
+  return {
+    id: text("delivery.id"),
+    eventId: text("delivery.event_id"),
+    receiverKey: text("delivery.receiver_key"),
+    target: text("delivery.target"),
+    attempts: integer("delivery.attempts"),
+    maxAttempts: integer("delivery.max_attempts"),
+    lapses: integer(LAPSES_AFTER_CLAIM),
+    availableAt: instant("delivery.available_at"),
+    dueAt: nullable(instant("delivery.due_at")),
+    owedSince: instant("delivery.owed_since"),
+    claimedAt: instant(nextClaimTime(clock(now))),
+    claimedNow: instant(clock(now)),
+    payloadBytes: nullable(integer(payloadBytes)),
+  };
 }
 
-/** Decodes rows of `leaseColumns`, and reads each of their events once. */
+/** Turns locked rows into claimed deliveries. Reads each of their events once, without locking it. */
 async function withEvents(
   tx: MysqlSession,
-  { events }: MysqlTables,
-  rows: readonly TextRow[],
+  tables: MysqlTables,
+  rows: readonly LockedDelivery[],
   worker: string,
 ): Promise<ClaimedDelivery[]> {
-  const eventIds = [...new Set(rows.map(([, eventId]) => eventId))];
-  const found = await tx.query(
-    sql`select ${EVENT_COLUMNS} from ${events} e force index (primary) where e.id in (${eventIds})`,
-  );
-  const byId = new Map<unknown, EventRecord>(
-    found.map((row) => [row[0], new ClaimedEvent(eventOf(row), BigInt(row.at(-1)!))]),
-  );
-  return rows.map(([id, eventId, receiverKey, target, attempts, maxAttempts, lapses, ...times]) => {
-    const [availableAt, dueAt, owedSince, claimedAt, claimedNow] = times;
-    return new ClaimedRow({
-      fence: { id: id!, claimedBy: worker, claimedAt: BigInt(claimedAt!) },
-      receiverKey: receiverKey!,
-      target: target!,
-      attempts: Number(attempts),
-      maxAttempts: Number(maxAttempts),
-      lapses: Number(lapses),
-      availableAt: BigInt(availableAt!),
-      dueAt: dueAt ? BigInt(dueAt) : null,
-      owedSince: BigInt(owedSince!),
-      claimedNow: BigInt(claimedNow!),
-      event: byId.get(eventId) ?? deletedEvent(eventId!),
-    });
+  const eventIds = [...new Set(rows.map(({ eventId }) => eventId))];
+  const events = await select(tx, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${tables.events} event force index (primary)
+      where event.id in (${eventIds})`,
+    columns: EVENT_COLUMNS,
   });
+  const eventsById = new Map<string, EventRecord>(
+    events.map((event) => [event.id, new ClaimedEvent(event, event.recordedAt)]),
+  );
+  return rows.map((row) =>
+    new ClaimedRow({
+      fence: { id: row.id, claimedBy: worker, claimedAt: row.claimedAt },
+      receiverKey: row.receiverKey,
+      target: row.target,
+      attempts: row.attempts,
+      maxAttempts: row.maxAttempts,
+      lapses: row.lapses,
+      availableAt: row.availableAt,
+      dueAt: row.dueAt,
+      owedSince: row.owedSince,
+      claimedNow: row.claimedNow,
+      event: eventsById.get(row.eventId) ?? deletedEvent(row.eventId),
+    })
+  );
 }

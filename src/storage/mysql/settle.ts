@@ -1,28 +1,72 @@
+/**
+ * Records the outcomes of deliveries, and renews their leases. Only the claim that holds a delivery may do either.
+ *
+ * A MySQL update cannot return the rows that it changed. So each write first locks its rows and reads their claims, then
+ * compares those with the caller's fences, and changes the rows that match. The locks keep other claims out meanwhile.
+ */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
 import { isDeliveryId } from "../shared/keys.ts";
 import { columnsOf, isForgotten, latestClaims } from "../shared/settle.ts";
+import { type ColumnsOf, instant, integer, nullable, text } from "../sql/columns.ts";
 import type { Renewal } from "../storage.ts";
-import { byIds, lockRows, updateRows, withFailure, writeRows } from "./statements/fragments.ts";
-import type { MysqlSession, TextRow } from "./session.ts";
-import { clock, columns, integers, micros, raw, sql, type SqlText, type SqlValue } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
+import { select } from "./select.ts";
+import type { MysqlSession } from "./session.ts";
+import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
+import { withFailure } from "./statements/fragments/failures.ts";
+import { type RowValues, updateRows, writeRows } from "./statements/fragments/rows.ts";
 
 /** Delays between retries of locked rows; a concurrent claim locks rows briefly while checking them. */
 const RESEND_MS: readonly number[] = [1, 5, 20];
 
-/** The columns that `holds` and `classify` read. Settling clears the lease, so a claim is settled only once. */
-const CLAIM = ["d.id", "d.claimed_by", "d.claimed_at", "if(d.completed_at is null, d.leased_until, null)"];
+/** A delivery's latest claim. */
+interface StoredClaim {
+  readonly id: string;
+  readonly claimedBy: string | null;
+  readonly claimedAt: Instant | null;
+  /** Null once the claim has ended. Settling clears the lease, so a claim is settled only once. */
+  readonly leasedUntil: Instant | null;
+}
 
-/** The columns that follow for an outcome other than success, after the clock. */
-const ATTEMPTS = ["d.status", "d.attempts", "d.available_at", "d.due_at", "d.last_error", "d.failures"];
+const CLAIM_COLUMNS: ColumnsOf<StoredClaim> = {
+  id: text("delivery.id"),
+  claimedBy: nullable(text("delivery.claimed_by")),
+  claimedAt: nullable(instant("delivery.claimed_at")),
+  leasedUntil: nullable(instant("if(delivery.completed_at is null, delivery.leased_until, null)")),
+};
+
+/** The values from which an outcome other than success computes the new row. */
+interface StoredDelivery extends StoredClaim {
+  readonly now: Instant;
+  readonly status: string;
+  readonly attempts: number;
+  readonly availableAt: Instant;
+  readonly dueAt: Instant | null;
+  readonly lastError: string | null;
+  readonly failures: string | null;
+}
+
+function deliveryColumns(now: Instant | undefined): ColumnsOf<StoredDelivery> {
+  return {
+    ...CLAIM_COLUMNS,
+    now: instant(clock(now)),
+    status: text("delivery.status"),
+    attempts: integer("delivery.attempts"),
+    availableAt: instant("delivery.available_at"),
+    dueAt: nullable(instant("delivery.due_at")),
+    lastError: nullable(text("delivery.last_error")),
+    failures: nullable(text("delivery.failures")),
+  };
+}
 
 /** How settlements are written in an open transaction. */
-export interface SettleMode {
-  /** Whether to wait for locked rows instead of answering `busy`. */
-  readonly waits: boolean;
-  /** A condition on each write. */
+export interface SettleOptions {
+  readonly now?: Instant | undefined;
+  /** What to do about a row that another transaction has locked. A skipped row's answer is `busy`. */
+  readonly ifLocked: "wait" | "skip";
+  /** The condition that a joined transaction is still open. Each write includes it; see `JoinedTransaction`. */
   readonly isCurrent?: SqlText;
 }
 
@@ -35,12 +79,12 @@ export async function settle(
 ): Promise<Answer[]> {
   const answers = settlements.map((): Answer => "busy");
   for (const delayMs of [0, ...RESEND_MS]) {
-    const busy = [...answers.keys()].filter((index) => answers[index] === "busy");
-    if (busy.length === 0) break;
+    const busyIndexes = [...answers.keys()].filter((index) => answers[index] === "busy");
+    if (busyIndexes.length === 0) break;
     if (delayMs > 0) await realSleep(delayMs);
-    const open = busy.map((index) => settlements[index]!);
-    const results = await session.atomically((tx) => settleIn(tx, tables, open, now, { waits: false }));
-    busy.forEach((index, position) => answers[index] = results[position]!);
+    const unrecorded = busyIndexes.map((index) => settlements[index]!);
+    const results = await session.atomically((tx) => settleIn(tx, tables, unrecorded, { now, ifLocked: "skip" }));
+    busyIndexes.forEach((index, position) => answers[index] = results[position]!);
   }
   return answers;
 }
@@ -48,136 +92,155 @@ export async function settle(
 /** Locks the rows, compares their fences, and writes the outcomes of those that match. */
 export async function settleIn(
   tx: MysqlSession,
-  { deliveries }: MysqlTables,
+  tables: MysqlTables,
   settlements: readonly FencedSettlement[],
-  now: Instant | undefined,
-  { waits, isCurrent = raw("true") }: SettleMode,
+  { now, ifLocked, isCurrent = raw("true") }: SettleOptions,
 ): Promise<Answer[]> {
-  const ids = idsOf(settlements);
+  const ids = deliveryIdsOf(settlements);
   if (ids.length === 0) return settlements.map(() => "gone");
   const allSucceeded = settlements.every(({ settlement }) => settlement.kind === "succeeded");
-  const selected = allSucceeded ? columns(...CLAIM) : columns(...CLAIM, clock(now), ...ATTEMPTS);
-  const locked = rowsById(
-    await tx.query(
-      sql`select ${selected} from ${byIds(deliveries, ids)} for update ${raw(waits ? "" : "skip locked")}`,
-    ),
-  );
-  const missed = waits ? [] : ids.filter((id) => !locked.has(id));
-  const unlocked = rowsById(
-    missed.length === 0 ? [] : await tx.query(sql`select ${columns(...CLAIM)} from ${byIds(deliveries, missed)}`),
-  );
+  const locked = await readDeliveries<StoredClaim>(tx, tables, ids, {
+    columns: allSucceeded ? CLAIM_COLUMNS : deliveryColumns(now),
+    lock: ifLocked === "wait" ? "for update" : "for update skip locked",
+  });
+  // A read without a lock tells the rows that were skipped from those that no longer exist.
+  const missingIds = ifLocked === "wait" ? [] : ids.filter((id) => !locked.has(id));
+  const skipped = await readDeliveries(tx, tables, missingIds, { columns: CLAIM_COLUMNS });
 
   const applied = new Map<string, FencedSettlement>();
-  const answers = settlements.map((one): Answer => {
-    const { fence } = one;
-    if (holds(locked.get(fence.id), fence) && !applied.has(fence.id)) {
-      applied.set(fence.id, one);
+  const answers = settlements.map((fenced): Answer => {
+    const { fence } = fenced;
+    if (isHeld(locked.get(fence.id), fence) && !applied.has(fence.id)) {
+      applied.set(fence.id, fenced);
       return "applied";
     }
-    if (holds(unlocked.get(fence.id), fence)) return "busy";
-    const row = locked.get(fence.id) ?? unlocked.get(fence.id);
-    return row === undefined ? "gone" : isOfClaim(row, fence) ? "already" : "lost";
+    if (isHeld(skipped.get(fence.id), fence)) return "busy";
+    const row = locked.get(fence.id) ?? skipped.get(fence.id);
+    if (row === undefined) return "gone";
+    return isSameClaim(row, fence) ? "already" : "lost";
   });
 
-  const { kept = [], forgotten = [], other = [] } = Object.groupBy(
-    applied.values(),
-    (one) => one.settlement.kind !== "succeeded" ? "other" : isForgotten(one) ? "forgotten" : "kept",
-  );
-  await updateRows(tx, deliveries, idsOf(kept), successAssignments(now), isCurrent);
-  if (forgotten.length > 0) {
-    await tx.execute(sql`delete d from ${byIds(deliveries, idsOf(forgotten))} and ${isCurrent}`);
+  const { keptSuccesses = [], deletedSuccesses = [], otherOutcomes = [] } = Object.groupBy(applied.values(), groupOf);
+  const { deliveries } = tables;
+  await updateRows(tx, {
+    table: deliveries,
+    alias: "delivery",
+    ids: deliveryIdsOf(keptSuccesses),
+    set: successAssignments("delivery", now),
+    where: isCurrent,
+  });
+  if (deletedSuccesses.length > 0) {
+    await tx.execute(sql`
+      delete delivery
+      from ${deliveries} delivery force index (primary)
+      where delivery.id in (${integers(deliveryIdsOf(deletedSuccesses))}) and ${isCurrent}`);
   }
-  await writeRows(tx, deliveries, other.map((one) => outcomeOf(locked.get(one.fence.id)!, one.settlement)), isCurrent);
+  // If there are other outcomes, the rows were read with `deliveryColumns`.
+  const rows = otherOutcomes.map(({ fence, settlement }) =>
+    valuesAfter(settlement, locked.get(fence.id) as StoredDelivery)
+  );
+  await writeRows(tx, { table: deliveries, rows, where: isCurrent });
   return answers;
 }
 
 /** The assignments that record a success. */
-export function successAssignments(now: Instant | undefined): SqlText {
-  return sql`d.status = 'succeeded', d.attempts = d.attempts + 1, d.completed_at = ${
-    clock(now)
-  }, d.leased_until = null`;
-}
-
-/** Matches row `d` only under this claim. */
-export function isHeldBy({ id, claimedBy, claimedAt }: Fence): SqlText {
-  return sql`d.id = ${BigInt(id)} and d.claimed_by = ${claimedBy} and d.claimed_at = ${claimedAt}
-    and d.completed_at is null and d.leased_until is not null`;
+export function successAssignments(alias: string, now?: Instant): SqlText {
+  const delivery = raw(alias);
+  return sql`${delivery}.status = 'succeeded',
+    ${delivery}.attempts = ${delivery}.attempts + 1,
+    ${delivery}.completed_at = ${clock(now)},
+    ${delivery}.leased_until = null`;
 }
 
 /** Locks the rows of these claims, waiting if necessary, and returns whether all are still held. */
-export async function lockClaims(
-  tx: MysqlSession,
-  { deliveries }: MysqlTables,
-  fences: readonly Fence[],
-): Promise<boolean> {
-  const rows = rowsById(
-    await tx.query(sql`select ${columns(...CLAIM)} from ${deliveries} d force index (primary)
-      where d.id in (${integers(fences.map(({ id }) => id))}) for update`),
-  );
-  return fences.every((fence) => holds(rows.get(fence.id), fence));
+export async function lockClaims(tx: MysqlSession, tables: MysqlTables, fences: readonly Fence[]): Promise<boolean> {
+  const ids = fences.map(({ id }) => id);
+  const locked = await readDeliveries(tx, tables, ids, { columns: CLAIM_COLUMNS, lock: "for update" });
+  return fences.every((fence) => isHeld(locked.get(fence.id), fence));
 }
 
-/** Extends leases, and returns the ids of those that it extended. Never shortens one. */
+/** Extends leases, and returns the ids of those that it extended. Never shortens one, and skips locked rows. */
 export async function renew(
   session: MysqlSession,
-  { deliveries }: MysqlTables,
-  all: readonly Renewal[],
+  tables: MysqlTables,
+  renewals: readonly Renewal[],
   now: Instant | undefined,
 ): Promise<Set<string>> {
-  const asked = latestClaims(all);
-  if (idsOf(asked).length === 0) return new Set();
-  // Locking the row of a lost claim would make its new holder's renewal skip it, and give up.
-  const seen = rowsById(await session.query(sql`select ${columns(...CLAIM)} from ${byIds(deliveries, idsOf(asked))}`));
-  const renewals = asked.filter(({ fence }) => holds(seen.get(fence.id), fence));
-  if (renewals.length === 0) return new Set();
+  const latest = latestClaims(renewals);
+  // Check without a lock first. Locking the row of a lost claim would make its new holder's renewal skip it, and give up.
+  const seen = await readDeliveries(session, tables, deliveryIdsOf(latest), { columns: CLAIM_COLUMNS });
+  const seenHeld = latest.filter(({ fence }) => isHeld(seen.get(fence.id), fence));
+  if (seenHeld.length === 0) return new Set();
   return await session.atomically(async (tx) => {
-    const rows = rowsById(
-      await lockRows(tx, deliveries, idsOf(renewals), columns(...CLAIM, clock(now), "d.available_at")),
-    );
-    const held = renewals.filter(({ fence }) => holds(rows.get(fence.id), fence));
-    await writeRows(
-      tx,
-      deliveries,
-      held.map(({ fence, leaseMs, parked }) => {
-        const [leasedUntil, at, availableAt] = rows.get(fence.id)!.slice(3).map((column) => BigInt(column!));
-        const wanted = at! + micros(leaseMs);
-        const until = wanted > leasedUntil! ? wanted : leasedUntil!;
-        return { id: BigInt(fence.id), leased_until: until, available_at: parked ? until : availableAt };
-      }),
-    );
-    return new Set(idsOf(held));
+    const locked = await readDeliveries(tx, tables, deliveryIdsOf(seenHeld), {
+      columns: { ...CLAIM_COLUMNS, now: instant(clock(now)), availableAt: instant("delivery.available_at") },
+      lock: "for update skip locked",
+    });
+    const stillHeld = seenHeld.filter(({ fence }) => isHeld(locked.get(fence.id), fence));
+    const rows = stillHeld.map(({ fence, leaseMs, parked }) => {
+      const row = locked.get(fence.id)!;
+      const requestedEnd = row.now + micros(leaseMs);
+      const leaseEnd = requestedEnd > row.leasedUntil! ? requestedEnd : row.leasedUntil!;
+      // Equal times mark the row as waiting in a task queue; see `isParked`.
+      return { id: BigInt(fence.id), leased_until: leaseEnd, available_at: parked ? leaseEnd : row.availableAt };
+    });
+    await writeRows(tx, { table: tables.deliveries, rows });
+    return new Set(deliveryIdsOf(stillHeld));
   });
 }
 
-function outcomeOf(row: TextRow, settlement: Settlement): { id: bigint } & Record<string, SqlValue> {
-  const [id, , , , at, status, attempts, availableAt, dueAt, lastError, failures] = row;
+/** Reads deliveries by primary key, and returns them by id. Sends nothing if there are no ids. */
+async function readDeliveries<Row extends StoredClaim>(
+  session: MysqlSession,
+  { deliveries }: MysqlTables,
+  ids: readonly string[],
+  { columns, lock }: { columns: ColumnsOf<Row>; lock?: "for update" | "for update skip locked" },
+): Promise<Map<string, Row>> {
+  if (ids.length === 0) return new Map();
+  const rows = await select<Row>(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${deliveries} delivery force index (primary)
+      where delivery.id in (${integers(ids)})
+      ${raw(lock ?? "")}`,
+    columns,
+  });
+  return new Map(rows.map((row) => [row.id, row]));
+}
+
+/** Each group of settlements is written by one statement. */
+function groupOf(fenced: FencedSettlement): "keptSuccesses" | "deletedSuccesses" | "otherOutcomes" {
+  if (fenced.settlement.kind !== "succeeded") return "otherOutcomes";
+  return isForgotten(fenced) ? "deletedSuccesses" : "keptSuccesses";
+}
+
+/** The values that a row has once the settlement is recorded. */
+function valuesAfter(settlement: Settlement, row: StoredDelivery): RowValues {
   const outcome = columnsOf(settlement);
-  const now = BigInt(at!);
   return {
-    id: BigInt(id!),
-    status: outcome.status ?? status,
-    attempts: Number(attempts) + outcome.attempts,
-    available_at: outcome.dueAt ?? (outcome.delayMs === null ? BigInt(availableAt!) : now + micros(outcome.delayMs)),
-    due_at: outcome.dueAt ?? (dueAt ? BigInt(dueAt) : null),
-    completed_at: outcome.completes ? now : null,
-    last_error: outcome.error ?? lastError,
-    failures: withFailure(failures ?? null, "failure" in settlement ? settlement.failure : undefined, now),
+    id: BigInt(row.id),
+    status: outcome.status ?? row.status,
+    attempts: row.attempts + outcome.attempts,
+    available_at: outcome.dueAt ?? (outcome.delayMs === null ? row.availableAt : row.now + micros(outcome.delayMs)),
+    due_at: outcome.dueAt ?? row.dueAt,
+    completed_at: outcome.completes ? row.now : null,
+    last_error: outcome.error ?? row.lastError,
+    failures: withFailure(row.failures, "failure" in settlement ? settlement.failure : undefined, row.now),
     leased_until: null,
   };
 }
 
-function holds(row: TextRow | undefined, fence: Fence): boolean {
-  return row !== undefined && isOfClaim(row, fence) && row[3] !== null;
+/** Whether the fence's claim still holds the row. `isHeldByClaim` is the same test in SQL. */
+function isHeld(row: StoredClaim | undefined, fence: Fence): boolean {
+  return row !== undefined && isSameClaim(row, fence) && row.leasedUntil !== null;
 }
 
-function isOfClaim([, claimedBy, claimedAt]: TextRow, fence: Fence): boolean {
-  return claimedBy === fence.claimedBy && claimedAt === String(fence.claimedAt);
+function isSameClaim({ claimedBy, claimedAt }: StoredClaim, fence: Fence): boolean {
+  return claimedBy === fence.claimedBy && claimedAt === fence.claimedAt;
 }
 
-function rowsById(rows: readonly TextRow[]): Map<string, TextRow> {
-  return new Map(rows.map((row) => [row[0]!, row]));
-}
-
-function idsOf(items: readonly { readonly fence: Fence }[]): string[] {
+/** Omits malformed ids, which match no row. */
+function deliveryIdsOf(items: readonly { readonly fence: Fence }[]): string[] {
   return items.map(({ fence }) => fence.id).filter(isDeliveryId);
 }

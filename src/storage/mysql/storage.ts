@@ -25,21 +25,22 @@ import type {
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { acknowledge } from "./acknowledgement.ts";
 import { append, retract } from "./append.ts";
-import { claimDue, claimNamed, claimTargets, firstDue, nextDue } from "./claim.ts";
+import { claimDue, claimNamed, claimTargets } from "./claim.ts";
 import type { Connections } from "./connection/connections.ts";
 import { ACCESS_TO_TABLE_DENIED, errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
 import { MysqlInbox } from "./inbox.ts";
 import { lockKeys, LockSweeper } from "./key_locks.ts";
 import { type ClaimContext, takeOver } from "./lease.ts";
 import { MysqlMigrator } from "./migrations/migrator.ts";
+import { firstDue, nextDue, nextDueInOrder } from "./next_due.ts";
 import { MysqlOperations } from "./operations.ts";
-import { claimNamedInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
+import { claimNamedInOrder, claimOrdered, claimTargetsInOrder } from "./ordering.ts";
 import { pruneTargets } from "./statements/prune.ts";
 import { mysqlRunner } from "./runner.ts";
 import { reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
 import type { MysqlSession } from "./session.ts";
-import { renew, settle, settleIn } from "./settle.ts";
+import { renew, settle, settleIn, type SettleOptions } from "./settle.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 
@@ -120,11 +121,11 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
-    return await claimDue(this.#claiming(within), request);
+    return await claimDue(this.#claimContext(within), request);
   }
 
   async claimOrdered(request: ClaimOrderedRequest, within?: StorageTransaction): Promise<Heads> {
-    return await claimOrdered(this.#claiming(within), request);
+    return await claimOrdered(this.#claimContext(within), request);
   }
 
   async take(request: TakeRequest): Promise<ClaimedDelivery | null> {
@@ -137,11 +138,11 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     within?: StorageTransaction,
   ): Promise<Answer[]> {
     if (within === undefined) return await settle(this.#onRelayPool("settle"), this.#tables, settlements, now);
-    return await this.#settleIn(within, settlements, now, false);
+    return await this.#settleIn(within, settlements, { now, ifLocked: "skip" });
   }
 
   async settleWithin(tx: StorageTransaction, settlement: FencedSettlement): Promise<Answer> {
-    return (await this.#settleIn(tx, [settlement], undefined, true))[0]!;
+    return (await this.#settleIn(tx, [settlement], { ifLocked: "wait" }))[0]!;
   }
 
   async acknowledgeAll(
@@ -217,19 +218,19 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
-    return await claimNamed(this.#claiming(within), request);
+    return await claimNamed(this.#claimContext(within), request);
   }
 
   protected async claimNamedInOrder(
     request: ClaimOnlyRequest,
     within?: StorageTransaction,
   ): Promise<ClaimedDelivery[]> {
-    return await claimNamedInOrder(this.#claiming(within), request);
+    return await claimNamedInOrder(this.#claimContext(within), request);
   }
 
   protected async claimTargets(request: ClaimTargetsRequest, within?: StorageTransaction): Promise<ClaimedTargets> {
-    if (request.receiver.isOrdered) return await claimTargetsInOrder(this.#claiming(within), request);
-    return { rows: await claimTargets(this.#claiming(within), request), next: new Map() };
+    if (request.receiver.isOrdered) return await claimTargetsInOrder(this.#claimContext(within), request);
+    return { rows: await claimTargets(this.#claimContext(within), request), next: new Map() };
   }
 
   protected pruneTargets(now?: Instant): Promise<number> {
@@ -261,7 +262,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   /** A joined transaction may read from an old snapshot, in which two rows of one order key could both seem next. */
-  #claiming(within: StorageTransaction | undefined): ClaimContext {
+  #claimContext(within: StorageTransaction | undefined): ClaimContext {
     const what = "claim deliveries";
     const tx = within && MysqlTransaction.of(within);
     if (tx?.isJoined) {
@@ -276,12 +277,11 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   async #settleIn(
     within: StorageTransaction,
     settlements: readonly FencedSettlement[],
-    now: Instant | undefined,
-    waits: boolean,
+    options: SettleOptions,
   ): Promise<Answer[]> {
     const tx = MysqlTransaction.of(within);
-    const answers = await settleIn(tx.sessionFor("settle"), this.#tables, settlements, now, {
-      waits,
+    const answers = await settleIn(tx.sessionFor("settle"), this.#tables, settlements, {
+      ...options,
       isCurrent: tx.isCurrent,
     });
     await tx.requireCurrent("settle");

@@ -46,9 +46,9 @@ function listenerOf(gate: Gate): StatementListener {
  */
 function nameOnMysql(sql: string): string {
   const verb = /(xa )?\w+/.exec(sql)![0].toLowerCase().replace(" ", "-");
-  const table = (verb === "insert" ? null : /`owed_(\w+)` d\b/.exec(sql))?.[1] ??
+  const table = (verb === "insert" ? null : /`owed_(\w+)` (?:delivery|message)\b/.exec(sql))?.[1] ??
     /(?:\.`owed_|\bowed_(?=ledger_))(\w+)/.exec(sql)?.[1];
   if (table === undefined) return verb;
-  const detail = (verb === "update" ? /\sset\s+(?:\w\.)?(\w+)/ : /force index \((?!primary)(\w+)/).exec(sql)?.[1];
+  const detail = (verb === "update" ? /\sset\s+(?:\w+\.)?(\w+)/ : /force index \((?!primary)(\w+)/).exec(sql)?.[1];
   return `${/\bfor (update|share)\b/.test(sql) ? "lock" : verb}:${table}${detail ? `.${detail}` : ""}`;
 }

@@ -33,7 +33,7 @@ export const mysqlFaultMutants: readonly Mutant[] = [
       `if (this.#savepoint === undefined) {`,
       `await this.#commitOwn();
       await settle(this.#connections.session("settle", "relay"), this.#connections.tables, fenced, undefined);
-      this.#end();
+      this.#end("finished");
       return fenced.map(() => "applied");
       if (this.#savepoint === undefined) {`,
       "does not commit without its success",

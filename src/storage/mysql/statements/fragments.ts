@@ -123,3 +123,8 @@ export function owedTo({ deliveries }: MysqlTables, receiver: SqlValue): SqlText
 export function jsonRows(values: readonly unknown[]): [string][] {
   return values.map((value) => [JSON.stringify(value)]);
 }
+
+/** The `from` and `where` of a target's owed rows `d`. */
+export function owedToTarget({ deliveries }: MysqlTables, receiver: string, digest: string | SqlText): SqlText {
+  return sql`${deliveries} d force index (target) where d.receiver_key = ${receiver} and d.owed_target = ${digest}`;
+}

@@ -1,11 +1,12 @@
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import type { RelayQueries } from "../../sql/queries/relay.ts";
-import { owedToTarget } from "../claim.ts";
-import { headsOf, isNextForKey, isUnblocked, scanKeys } from "../ordering.ts";
+import { headsOf, scanKeys } from "../key_scan.ts";
 import type { MysqlQueries } from "../session.ts";
 import { clock, columns, micros, raw, sql, unionAll, valuesTable, when } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { isFree, owedTo } from "./fragments.ts";
+import { isFree, owedTo, owedToTarget } from "./fragments.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { isNextForKey, isUnblocked } from "./fragments/order_keys.ts";
 
 /** The queries that find due targets. */
 export type TargetQueries = Pick<
@@ -24,7 +25,7 @@ export function targetQueries(tables: MysqlTables): MysqlQueries<TargetQueries> 
       const at = clock(now);
       const receivers: { k: string; o: boolean; b: boolean; ms?: number; ahead?: number }[] = JSON.parse(receiversJson);
       const selects = receivers.flatMap(({ k: key, o: isOrdered, b: blocksOnDead, ms, ahead }) => {
-        const wait = sql`if(${!isOrdered || isNextForKey(tables, [{ key, blocksOnDead }])},
+        const wait = sql`if(${!isOrdered || isNextForKey(tables, "d", [{ key, blocksOnDead }])},
           greatest(0, ceil((greatest(d.queue_at, coalesce(d.leased_until, 0)) - ${at}) / 1000)), null)`;
         const row = columns(sql`json_array(cast(d.id as char), d.receiver_key, d.target, d.order_key,
           cast(d.queue_at as char), d.queue_at <= ${at}, ${wait})`);
@@ -68,12 +69,12 @@ export function targetQueries(tables: MysqlTables): MysqlQueries<TargetQueries> 
           due.map(([digest]) => ({ receiverKey, digest: digest! })),
           SWEPT_KEYS,
         );
-        const unblocked = isUnblocked(tables, [{ key: receiverKey, blocksOnDead }]);
+        const unblocked = isUnblocked(tables, "delivery", [{ key: receiverKey, blocksOnDead }]);
         const heads = await headsOf(
           session,
           tables,
           keys,
-          sql`d.queue_at <= ${at} and ${isFree(at)} and ${unblocked}`,
+          sql`delivery.queue_at <= ${at} and ${hasNoLiveLease("delivery", at)} and ${unblocked}`,
           keys.length,
         );
         const claimable = new Set(
