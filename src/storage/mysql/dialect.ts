@@ -1,97 +1,145 @@
-/** The parts of the shared reads, as MySQL spells them. */
-import type { Dialect, Named, Newest, Page, QueuePosition, SearchPath } from "../sql/dialect.ts";
+/**
+ * The parts of the shared reads, as MySQL spells them; `Dialect` says what each returns. MySQL has no partial indexes,
+ * so the row sources use generated columns such as `phase` and `queue_at`; see `statements/fragments/queues.ts`.
+ */
+import {
+  type Dialect,
+  type IdFilter,
+  type Newest,
+  type Page,
+  type QueuePosition,
+  type SearchPath,
+  type SearchSource,
+  TARGET_SUFFIX_LENGTH,
+} from "../sql/dialect.ts";
 import { isOfReceiver } from "../sql/fragments.ts";
 import { raw, type Sql } from "../sql/template.ts";
-import { owedToTarget } from "./statements/fragments.ts";
-import { ownTable } from "./own_database.ts";
-import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/lists.ts";
-import { clock, integers, sql, when } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
+import { ownTable } from "./own_database.ts";
+import { clock, integers, sql, when } from "./sql.ts";
+import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
+import { isOwedToTarget } from "./statements/fragments/queues.ts";
 
 /** Takes the tables of a prefix. */
 export function mysqlDialect(tables: MysqlTables): Dialect {
-  const { events } = tables;
-  const through = (index: string): Sql => sql`${tables.deliveries} d force index (${raw(index)})`;
+  const { events, deliveries } = tables;
   const table = (name: string): Sql => ownTable(tables.prefix + name);
-  const owed = sql`${through("queue")} where d.phase = 'owed'`;
+  const owed = sql`${deliveries} delivery force index (queue) where delivery.phase = 'owed'`;
+  const deadOrOrphaned = sql`${deliveries} delivery force index (queue) where delivery.phase in ('dead', 'orphaned')`;
 
-  function deliveries({ ids, eventIds }: Named): Sql {
-    if (!ids) return sql`${eventIds ? deliveriesOfEvents(tables, eventIds) : sql`${tables.deliveries} d`} where true`;
-    return sql`${listedDeliveries(tables, ids)} where ${when(eventIds, (list) => sql`d.event_id in (${list})`)}`;
+  function deliveriesByIds({ ids, eventIds }: IdFilter): Sql {
+    if (ids) {
+      return sql`${listedDeliveries(tables, "delivery", ids)}
+        where ${when(eventIds, (list) => sql`delivery.event_id in (${list})`)}`;
+    }
+    if (eventIds) return sql`${deliveriesOfEvents(tables, "delivery", eventIds)} where true`;
+    return sql`${deliveries} delivery where true`;
   }
 
-  function search(path: SearchPath, narrow: Sql, newest?: Newest): ReturnType<Dialect["search"]> {
-    if (path.by === "ids" || path.by === "scan") {
-      const isListed = path.by === "scan" || sql`d.id in (${integers(path.ids)})`;
-      return { rows: sql`${through("primary")} where ${isListed}`, id: raw("d.id") };
+  function sourceOnPath(path: SearchPath): Sql {
+    switch (path.by) {
+      case "ids":
+        return sql`${deliveries} delivery force index (primary) where delivery.id in (${integers(path.ids)})`;
+      case "event":
+        return sql`${deliveries} delivery force index (event) where delivery.event_id = ${path.eventId}`;
+      case "key":
+        return sql`${events} event
+          straight_join ${deliveries} delivery force index (event) on delivery.event_id = event.id
+          where event.key = ${path.key}`;
+      case "phase":
+        return sql`${deliveries} delivery force index (queue) where delivery.phase in (${path.phases})`;
+      case "scan":
+        return sql`${deliveries} delivery force index (primary) where true`;
     }
-    const source = path.by === "event"
-      ? sql`${through("event")} where d.event_id = ${path.eventId}`
-      : path.by === "key"
-      ? sql`${events} e straight_join ${through("event")} on d.event_id = e.id where e.key = ${path.key}`
-      : sql`${through("queue")} where d.phase in (${path.phases})`;
-    if (newest === undefined) return { rows: source, id: raw("d.id") };
-    // The ids are sorted before any row is read, so that the search stops at its limit.
-    const ids = sql`(select d.id from ${source} and ${narrow}) c`;
-    return { rows: sql`${ids} straight_join ${through("primary")} on d.id = c.id where true`, id: raw("c.id") };
+  }
+
+  function search(path: SearchPath, earlyFilter: Sql, newest?: Newest): SearchSource {
+    const source = sourceOnPath(path);
+    const isInIdOrder = path.by === "ids" || path.by === "scan";
+    if (isInIdOrder || newest === undefined) return { source, id: raw("delivery.id") };
+    // The read sorts by `candidate.id`. So MySQL sorts the ids before it fetches any row, and can stop at the limit.
+    return {
+      source: sql`(select delivery.id from ${source} and ${earlyFilter}) candidate
+        straight_join ${deliveries} delivery force index (primary) on delivery.id = candidate.id
+        where true`,
+      id: raw("candidate.id"),
+    };
   }
 
   return {
     table,
+    perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+
     clock,
     uuid: (id) => sql`${id}`,
     rowId: (id) => sql`${BigInt(id)}`,
     opaque: (value) => sql`${value}`,
+
     asText: raw,
-    hex: (bytes) => raw(`hex(${bytes})`),
-    among: (text, list) => sql`${raw(text)} in (${list})`,
+    hex: (expression) => raw(`hex(${expression})`),
+    isOneOf: (expression, list) => sql`${raw(expression)} in (${list})`,
+    // The columns already have a binary collation.
     bytewise: raw,
-    // Grouping by a long text may compare only its start.
-    grouped: (text) => ({ key: raw(`sha2(${text}, 256)`), value: raw(`any_value(${text})`) }),
+    // MySQL may compare only the start of a long text, so this groups by its digest.
+    grouped: (expression) => ({ key: raw(`sha2(${expression}, 256)`), value: raw(`any_value(${expression})`) }),
     // Compares bytes, as Latin-1. In UTF-8, `lower` would turn other letters, such as `İ`, into ASCII ones.
-    likeIgnoringCase: (text, pattern) =>
-      sql`lower(convert(cast(${raw(text)} as binary) using latin1)) collate latin1_bin
+    likeIgnoringCase: (expression, pattern) =>
+      sql`lower(convert(cast(${raw(expression)} as binary) using latin1)) collate latin1_bin
         like convert(${pattern} using latin1) escape ${"\\"}`,
-    // EXISTS would become a join, which could start with the events.
-    hasEventName: (name) => sql`(select e.name from ${events} e where e.id = d.event_id) = ${name}`,
-    isRunning: (now) => sql`d.leased_until > ${clock(now)}`,
-    queueAt: raw("d.queue_at"),
-    endedStatus: raw("d.phase"),
-    keyInOrder: raw("if(d.target_digest = '', d.order_key, left(d.order_key, char_length(d.order_key) - 65))"),
+    // `exists` would become a join, which could start by scanning the events.
+    hasEventName: (delivery, name) =>
+      sql`(select event.name from ${events} event where event.id = ${raw(delivery)}.event_id) = ${name}`,
+    isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
+    queueAt: (delivery) => raw(`${delivery}.queue_at`),
+    endedStatus: (delivery) => raw(`${delivery}.phase`),
+    keyWithoutTarget: (delivery) =>
+      raw(`if(
+        ${delivery}.target_digest = '',
+        ${delivery}.order_key,
+        left(${delivery}.order_key, char_length(${delivery}.order_key) - ${TARGET_SUFFIX_LENGTH})
+      )`),
 
     events: ({ above, below }, ids) =>
-      sql`${ids ? listedEvents(tables, ids) : sql`${events} e force index (primary)`}
-        where e.id > ${above} and e.id < ${below}`,
-    correlatedEvents: (id) => sql`${events} e force index (correlation) where e.correlation_id = ${id}`,
+      sql`${ids ? listedEvents(tables, "event", ids) : sql`${events} event force index (primary)`}
+        where event.id > ${above} and event.id < ${below}`,
+    correlatedEvents: (id) => sql`${events} event force index (correlation) where event.correlation_id = ${id}`,
     owed,
-    perReceiver: (rows, select) =>
-      select(rows === "owed" ? owed : sql`${through("queue")} where d.phase in ('dead', 'orphaned')`),
     failures: (receiverKey) =>
-      sql`${through("queue")} where d.phase in ('owed', 'dead', 'orphaned') and ${isOfReceiver(receiverKey)}
-        and d.status <> 'pending'`,
-    blocking: sql`${through("ordered")} where d.order_phase = 'blocking'`,
-    owedToTarget: (receiverKey, digest) => owedToTarget(tables, receiverKey, digest),
-    deliveries,
-    unsuccessful: deliveries,
+      sql`${deliveries} delivery force index (queue)
+        where delivery.phase in ('owed', 'dead', 'orphaned')
+          and ${isOfReceiver("delivery", receiverKey)}
+          and delivery.status <> 'pending'`,
+    blocking: sql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
+    owedToTarget: (receiverKey, digest) =>
+      sql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,
+    deliveries: deliveriesByIds,
+    unsuccessful: deliveriesByIds,
     search,
-    owedMessages: sql`${tables.inbox} d force index (queue) where d.phase = 'owed'`,
-    inKeyOrder: (name) => sql`${table(name)} d force index (primary) where true`,
-    ofEachConsumer: (name, condition) =>
-      sql`${table(name)} d ${raw(name === "ranks" ? "" : "force index (message)")} where ${condition}`,
+    owedMessages: sql`${tables.inbox} message force index (queue) where message.phase = 'owed'`,
+    inKeyOrder: (name, alias) => sql`${table(name)} ${raw(alias)} force index (primary) where true`,
+    ofEachConsumer: (name, alias, condition) =>
+      sql`${table(name)} ${raw(alias)} ${raw(name === "ranks" ? "" : "force index (message)")} where ${condition}`,
 
     queuePage,
-    // The `queue_at` of a row that ended without success is 0.
-    endedPage: (status, page) =>
-      queuePage(sql`${through("queue")} where d.phase = ${status}`, {
-        ...page,
-        after: { ...page.after, availableAt: 0n },
-      }),
+    // A row that ended without success has a `queue_at` of 0, so claim order sorts a receiver's rows by id.
+    endedPage(status, page) {
+      const ended = sql`${deliveries} delivery force index (queue) where delivery.phase = ${status}`;
+      return queuePage(ended, { ...page, after: { ...page.after, availableAt: 0n } });
+    },
   };
 }
 
-/** MySQL makes no index range of a comparison of row values. */
-function queuePage(source: Sql, { only, after: { receiverKey, availableAt, id }, limit }: Page<QueuePosition>): Sql {
-  return sql`${source} and ${isOfReceiver(only)} and (d.receiver_key > ${receiverKey} or d.receiver_key = ${receiverKey}
-      and (d.queue_at > ${availableAt} or d.queue_at = ${availableAt} and d.id > ${BigInt(id)}))
-    order by d.receiver_key, d.queue_at, d.id limit ${limit}`;
+/** Spells out `(receiver_key, queue_at, id) > (...)`, because MySQL does not turn that into an index range. */
+function queuePage(source: Sql, { onlyReceiver, after, limit }: Page<QueuePosition>): Sql {
+  return sql`${source}
+      and ${isOfReceiver("delivery", onlyReceiver)}
+      and (
+        delivery.receiver_key > ${after.receiverKey}
+        or delivery.receiver_key = ${after.receiverKey} and (
+          delivery.queue_at > ${after.availableAt}
+          or delivery.queue_at = ${after.availableAt} and delivery.id > ${BigInt(after.id)}
+        )
+      )
+    order by delivery.receiver_key, delivery.queue_at, delivery.id
+    limit ${limit}`;
 }

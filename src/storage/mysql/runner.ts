@@ -3,8 +3,9 @@ import type { Columns, Runner } from "../sql/runner.ts";
 import type { Connections } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
 import { pruneQueries } from "./statements/prune.ts";
+import { select } from "./select.ts";
 import type { MysqlQueries, MysqlSession } from "./session.ts";
-import { columns, sql } from "./sql.ts";
+import { raw, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { erasureQueries } from "./statements/erasure.ts";
 import { eventOf } from "./statements/fragments.ts";
@@ -12,7 +13,7 @@ import { inboxQueries } from "./statements/inbox.ts";
 import { operationQueries } from "./statements/operations.ts";
 import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
-import { runningAmong } from "./statements/running.ts";
+import { runningAmong } from "./statements/fragments/running.ts";
 import { sampleQueries } from "./statements/samples.ts";
 import { targetQueries } from "./statements/targets.ts";
 
@@ -55,8 +56,8 @@ export function mysqlRunner(connections: Connections): Runner {
       const kind = route === "relay" ? route : route === "lookup" || route === "poll" ? "brief" : "work";
       const session = connections.sessionOf(what, within, kind);
       return {
-        select: (list, rest) => session.query(sql`select ${columns(...list.map((one) => one.expression))} ${rest}`),
-        examineLeases: (among, now) => runningAmong(session, connections.tables, among, now),
+        select: (read) => select(session, { ...read, sql: (columns) => raw(sql`${read.sql(columns)}`.text.trim()) }),
+        examineLeases: (source, now) => runningAmong(session, connections.tables, { source, alias: "delivery", now }),
       };
     },
     instant: (column) => BigInt(column as string),

@@ -16,9 +16,11 @@ import type { StorageTransaction } from "../transaction.ts";
 import { deliveriesJson } from "./positional.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
-import { boundSelect, postgresDialect } from "./dialect.ts";
+import { postgresDialect } from "./dialect.ts";
 import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
 import { causeOf, isMissingSchema } from "./drivers/errors.ts";
+import { quoted } from "./identifiers.ts";
+import { readSessionOn } from "./reads.ts";
 import {
   type InTransaction,
   type RelayPoolRoute,
@@ -29,7 +31,6 @@ import {
 } from "./routes.ts";
 import { instant, stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";
-import { type Schema, schemaOf } from "./statements/fragments.ts";
 import { type PostgresStatement, query } from "./statements/statement.ts";
 import { type Statements, statementsOf } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
@@ -43,7 +44,6 @@ export class PostgresRunner implements Runner {
   readonly connections: Connections<unknown>;
   readonly statements: Statements;
   readonly dialect: Dialect;
-  readonly #schema: Schema;
   readonly #missingMigrations: () => Promise<Error | undefined>;
   /** For each parameter of a statement, whether it is sent as text. */
   readonly #signatures = new WeakMap<Statement, boolean[]>();
@@ -56,8 +56,7 @@ export class PostgresRunner implements Runner {
   ) {
     this.connections = connections;
     this.statements = statementsOf(schema);
-    this.#schema = schemaOf(schema);
-    this.dialect = postgresDialect(this.#schema.owed);
+    this.dialect = postgresDialect(quoted(schema));
     this.#missingMigrations = missingMigrations;
   }
 
@@ -70,14 +69,9 @@ export class PostgresRunner implements Runner {
   }
 
   session(what: string, route: ReadRoute, within?: StorageTransaction): ReadSession {
-    return {
-      select: async (columns, rest, isPacked) => {
-        const { text, parameters } = boundSelect(columns, rest, isPacked);
-        const statement = this.#schema.named("read", text);
-        const rows = await this.#via(routeOfRead(route), what, within, (run) => run(statement, parameters));
-        return isPacked ? JSON.parse(String(rows[0]![0])) : rows;
-      },
-    };
+    return readSessionOn((statement, parameters) =>
+      this.#via(routeOfRead(route), what, within, (run) => run(statement, parameters))
+    );
   }
 
   event(row: Columns): EventRecord {

@@ -11,11 +11,18 @@ const WHAT = "read the backlog";
 export function backlogOn(runner: Runner): StorageBacklog {
   const on = runner.on(WHAT);
   return {
+    /** Counts each receiver's owed deliveries whose last attempt failed. */
     async failing() {
-      const rest = sql`from ${runner.dialect.owed} and d.status = 'failed' group by d.receiver_key`;
-      return new Map(
-        await new Reader(runner, WHAT, "status").rows([text("d.receiver_key"), integer("count(*)")], rest),
-      );
+      const receivers = await new Reader(runner, WHAT, "status").rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${runner.dialect.owed}
+              and delivery.status = 'failed'
+            group by delivery.receiver_key`,
+        columns: { receiverKey: text("delivery.receiver_key"), failing: integer("count(*)") },
+      });
+      return new Map(receivers.map(({ receiverKey, failing }) => [receiverKey, failing]));
     },
     claimed: async (receivers, now) =>
       new Map((await on.rows("countClaimed", receivers, now)).map(([key, count]) => [String(key), Number(count)])),

@@ -1,22 +1,41 @@
-import { dateOf, type Instant } from "../../util/instant.ts";
-import type { BackendDeliveryLog, DeliverySearch, ListedStatus, StatusCount } from "../delivery_log.ts";
-import { idCursor, validIds } from "../shared/keys.ts";
-import { OWED } from "../states.ts";
+/** The reads with which operators search and count deliveries. `delivery_search.ts` builds their conditions. */
+import { dateOf } from "../../util/instant.ts";
+import type {
+  BackendDeliveryLog,
+  DeliveryError,
+  DeliverySearch,
+  ListedDelivery,
+  ListedStatus,
+  StatusCount,
+} from "../delivery_log.ts";
 import { byId } from "../shared/claimed.ts";
 import { countIf, epochMs, flag, instant, integer, mapped, nullable, text } from "./columns.ts";
-import type { Dialect, Phase, SearchPath } from "./dialect.ts";
-import { DUE_SINCE, isOfTarget, isScheduled, ofEvent, selected } from "./fragments.ts";
+import {
+  isMatch,
+  isOfReceivers,
+  isOwedStatus,
+  leaseCandidates,
+  listedStatus,
+  pathOf,
+  selectNewest,
+  type StatusInputs,
+} from "./delivery_search.ts";
+import type { Dialect } from "./dialect.ts";
+import { dueSince, eventColumnOf, isOfTarget, isScheduled } from "./fragments.ts";
 import { Reader } from "./reader.ts";
-import type { Runner } from "./runner.ts";
-import { raw, type Sql, sql, when } from "./template.ts";
+import type { Read, Runner } from "./runner.ts";
+import { raw, type Sql, sql } from "./template.ts";
 
 const WHAT = "search deliveries";
 
 const UNFINISHED: ListedStatus[] = ["scheduled", "pending", "claimed", "failed"];
 const ENDED = ["dead", "orphaned", "cancelled"] as const;
 
-/** Small, because a common error fills a page from the first batch. */
+/** Small, because a search for a common error fills its page from the first batch. */
 const FIRST_ERROR_BATCH = 1000;
+
+/** Stands in for `isRunning` in a read whose result does not depend on it. */
+const IGNORE_LEASES = raw("false");
 
 /**
  * Implements `BackendDeliveryLog`.
@@ -26,187 +45,201 @@ const FIRST_ERROR_BATCH = 1000;
 export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>): BackendDeliveryLog {
   const db = runner.dialect;
   // No index covers an event's key, so that search has to scan.
-  const readerOf = (match: DeliverySearch) =>
+  const readerOf = (match: DeliverySearch): Reader =>
     new Reader(runner, WHAT, pathOf(match).by === "key" ? "work" : "byIndexes");
 
   return {
     async list(match, limit, now) {
       const reader = readerOf(match);
-      const date = (column: string) => mapped(instant(column), dateOf);
-      const read = (isRunning: Sql) =>
-        reader.rows({
-          id: text("d.id"),
-          eventId: text("d.event_id"),
-          eventName: nullable(text(ofEvent(db, "name"))),
-          key: nullable(text(ofEvent(db, "key"))),
-          receiverKey: text("d.receiver_key"),
-          target: text("d.target"),
-          status: text<ListedStatus>(listedStatus(db, isRunning, now)),
-          attempts: integer("d.attempts"),
-          maxAttempts: integer("d.max_attempts"),
-          lastError: nullable(text("d.last_error")),
-          owedSince: date("d.owed_since"),
-          availableAt: date("d.available_at"),
-          completedAt: nullable(date("d.completed_at")),
-          isExpired: flag(sql`d.leased_until <= ${db.clock(now)}`),
-        }, matches(db, match, limit, isRunning, now));
-      // Any other filter matches a held row under its stored status, so the row shows up as expired.
-      const rows = await reader.withRunning(
-        { among: leasedAmong(db, match), now },
-        read,
-        match.statuses?.includes("claimed") ? undefined : (rows) => rows.some(({ isExpired }) => isExpired),
-      );
-      return rows.map(({ isExpired: _, ...delivery }) => delivery);
+      const rows = await reader.withRunning({
+        source: leaseCandidates(db, match),
+        now,
+        read: (isRunning) => reader.rows(newestDeliveries(db, match, limit, { isRunning, now })),
+        // A first read for `claimed` would omit the rows with expired leases, so that search always examines them.
+        hasExpiredLease: match.statuses?.includes("claimed") ? undefined : (row) => row.hasExpiredLease,
+      });
+      return rows.map(({ hasExpiredLease: _, ...delivery }) => delivery);
     },
 
+    /** Reads the id and error of every match. Each batch continues below the lowest id of the one before. */
     async *errors(match, now) {
       const reader = readerOf(match);
-      const dependsOnLeases = match.statuses?.some((status) => status !== "failed" && phaseOf(status) === "owed");
+      // `failed` matches a delivery whether or not it is running.
+      const dependsOnLeases = match.statuses?.some((status) => status !== "failed" && isOwedStatus(status));
       let { below } = match;
       for (let limit = FIRST_ERROR_BATCH;; limit = await maxErrors()) {
-        const read = (isRunning: Sql) =>
-          reader.manyRows(
-            [text("d.id"), nullable(text("d.last_error"))],
-            matches(db, { ...match, below }, limit, isRunning, now),
-          );
-        const errors = dependsOnLeases
-          ? await reader.withRunning({ among: leasedAmong(db, match), now }, read)
-          : await read(raw("false"));
-        yield errors;
-        if (errors.length < limit) return;
-        below = errors.map(([id]) => id).reduce((a, b) => byId(a, b) < 0 ? a : b);
+        const read = (isRunning: Sql): Promise<{ id: string; error: string | null }[]> =>
+          reader.manyRows({
+            sql: selectNewest(db, { ...match, below }, limit, { isRunning, now }),
+            columns: { id: text("delivery.id"), error: nullable(text("delivery.last_error")) },
+          });
+        const batch = dependsOnLeases
+          ? await reader.withRunning({ source: leaseCandidates(db, match), now, read })
+          : await read(IGNORE_LEASES);
+        yield batch.map(({ id, error }): DeliveryError => [id, error]);
+        if (batch.length < limit) return;
+        below = batch.map(({ id }) => id).reduce((lowest, id) => byId(lowest, id) < 0 ? lowest : id);
       }
     },
 
     async count(match, maxRows, now) {
       const reader = readerOf(match);
       const counts = {} as Record<ListedStatus, StatusCount>;
-      for (const { statuses, rows } of countedRows(db, match, maxRows)) {
-        const read = (isRunning: Sql) =>
-          reader.rows(
-            {
-              listed: nullable(text("c.listed")),
-              count: integer("count(*)"),
-              failed: countIf("c.stored_status = 'failed'"),
-              expired: countIf("c.is_expired"),
-            },
-            sql`from (
-              select case when ${conditionOf(db, match, isRunning, now)} then ${listedStatus(db, isRunning, now)} end
-                as listed, d.status as stored_status, d.leased_until <= ${db.clock(now)} as is_expired
-              from ${rows}) c group by c.listed`,
-          );
-        const leases = { among: leasedAmong(db, match), now };
-        const groups = await reader.withRunning(leases, read, (groups) => groups.some(({ expired }) => expired > 0));
-        const isPartial = groups.reduce((sum, { count }) => sum + count, 0) >= maxRows;
-        const groupOf = (status: ListedStatus) => groups.find(({ listed }) => listed === status);
+      for (const { statuses, rows } of scansToCount(db, match, maxRows)) {
+        const groups = await reader.withRunning({
+          source: leaseCandidates(db, match),
+          now,
+          read: (isRunning) => reader.rows(statusGroups(db, rows, match, { isRunning, now })),
+          hasExpiredLease: ({ expiredLeases }) => expiredLeases > 0,
+        });
+        const isPartial = groups.reduce((scanned, { count }) => scanned + count, 0) >= maxRows;
+        const byStatus = new Map(groups.map((group) => [group.status, group]));
         for (const status of statuses) {
-          const runningRetries = status === "failed" ? groupOf("claimed")?.failed ?? 0 : 0;
-          counts[status] = { count: (groupOf(status)?.count ?? 0) + runningRetries, isPartial };
+          // As in `list`, a running retry is both `claimed` and `failed`.
+          const runningRetries = status === "failed" ? byStatus.get("claimed")?.retries ?? 0 : 0;
+          counts[status] = { count: (byStatus.get(status)?.count ?? 0) + runningRetries, isPartial };
         }
       }
       return counts;
     },
 
-    identify: (match, limit) =>
-      readerOf(match).manyRows(
-        [text("d.id"), text("d.event_id"), text("d.receiver_key"), text("d.target")],
-        matches(db, match, limit, raw("false")),
-      ),
-
-    targets({ receiverKeys, target }, now) {
-      const isOwed = sql`d.completed_at is null and not ${isScheduled(db, now)}`;
-      const newest = (statuses: string): string => `max(case when d.status in (${statuses}) then d.id end)`;
-      const [receiver, name] = [db.bytewise("d.receiver_key"), db.grouped("d.target")];
-      const narrow = isOfReceivers(db, receiverKeys);
-      const { rows } = db.search({ by: "phase", phases: ["owed", "dead", "orphaned", "cancelled"] }, narrow);
-      return new Reader(runner, WHAT).manyRows(
-        {
-          receiverKey: text(receiver),
-          target: text(name.value),
-          owed: countIf(isOwed),
-          failing: countIf("d.status = 'failed'"),
-          scheduled: countIf(sql`d.completed_at is null and ${isScheduled(db, now)}`),
-          dead: countIf("d.status = 'dead'"),
-          orphaned: countIf("d.status = 'orphaned'"),
-          cancelled: countIf("d.status = 'cancelled'"),
-          oldestMs: nullable(epochMs(sql`min(case when ${isOwed} then ${DUE_SINCE} end)`)),
-          failureId: nullable(text(`coalesce(${newest("'failed'")}, ${newest("'dead', 'orphaned'")})`)),
+    /** Reads only what identifies each of the newest matches. */
+    async identify(match, limit) {
+      const deliveries = await readerOf(match).manyRows({
+        sql: selectNewest(db, match, limit, { isRunning: IGNORE_LEASES, now: undefined }),
+        columns: {
+          id: text("delivery.id"),
+          eventId: text("delivery.event_id"),
+          receiverKey: text("delivery.receiver_key"),
+          target: text("delivery.target"),
         },
-        sql`from ${rows} and ${narrow} and d.target <> '' and ${isOfTarget(target)} group by ${receiver}, ${name.key}`,
-      );
+      });
+      return deliveries.map(({ id, eventId, receiverKey, target }) => [id, eventId, receiverKey, target]);
+    },
+
+    /** Counts the deliveries that have not succeeded, for each receiver and fan-out target. */
+    targets(match, now) {
+      const isForLater = isScheduled(db, "delivery", now);
+      const isOwedNow = sql`delivery.completed_at is null and not ${isForLater}`;
+      const receiver = db.bytewise("delivery.receiver_key");
+      const target = db.grouped("delivery.target");
+      const hasReceiver = isOfReceivers(db, match.receiverKeys);
+      const { source } = db.search({ by: "phase", phases: ["owed", ...ENDED] }, hasReceiver);
+      return new Reader(runner, WHAT).manyRows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${source}
+              and ${hasReceiver}
+              and delivery.target <> ''
+              and ${isOfTarget("delivery", match.target)}
+            group by ${receiver}, ${target.key}`,
+        columns: {
+          receiverKey: text(receiver),
+          target: text(target.value),
+          owed: countIf(isOwedNow),
+          failing: countIf("delivery.status = 'failed'"),
+          scheduled: countIf(sql`delivery.completed_at is null and ${isForLater}`),
+          dead: countIf("delivery.status = 'dead'"),
+          orphaned: countIf("delivery.status = 'orphaned'"),
+          cancelled: countIf("delivery.status = 'cancelled'"),
+          oldestMs: nullable(epochMs(sql`min(case when ${isOwedNow} then ${dueSince("delivery")} end)`)),
+          failureId: nullable(text(`coalesce(
+            max(case when delivery.status = 'failed' then delivery.id end),
+            max(case when delivery.status in ('dead', 'orphaned') then delivery.id end)
+          )`)),
+        },
+      });
     },
   };
 }
 
-/** The clauses of a search, from `from` on. */
-function matches(db: Dialect, match: DeliverySearch, limit: number, isRunning: Sql, now?: Instant): Sql {
-  const condition = conditionOf(db, match, isRunning, now);
-  const { rows, id } = db.search(pathOf(match), narrowOf(db, match), { condition, limit });
-  return sql`from ${rows} and ${condition} order by ${id} desc limit ${limit}`;
+/** Reads the matches with the highest ids, each with its event's name and key. */
+function newestDeliveries(
+  db: Dialect,
+  match: DeliverySearch,
+  limit: number,
+  inputs: StatusInputs,
+): Read<ListedDelivery & { hasExpiredLease: boolean }> {
+  return {
+    sql: selectNewest(db, match, limit, inputs),
+    columns: {
+      id: text("delivery.id"),
+      eventId: text("delivery.event_id"),
+      eventName: nullable(text(eventColumnOf(db, "delivery", "name"))),
+      key: nullable(text(eventColumnOf(db, "delivery", "key"))),
+      receiverKey: text("delivery.receiver_key"),
+      target: text("delivery.target"),
+      status: text(listedStatus(db, inputs)),
+      attempts: integer("delivery.attempts"),
+      maxAttempts: integer("delivery.max_attempts"),
+      lastError: nullable(text("delivery.last_error")),
+      owedSince: mapped(instant("delivery.owed_since"), dateOf),
+      availableAt: mapped(instant("delivery.available_at"), dateOf),
+      completedAt: nullable(mapped(instant("delivery.completed_at"), dateOf)),
+      hasExpiredLease: flag(sql`delivery.leased_until <= ${db.clock(inputs.now)}`),
+    },
+  };
 }
 
-/** The bounded row sources to count, and the statuses that each covers. Successes must not crowd out rare statuses. */
-function countedRows(db: Dialect, match: DeliverySearch, limit: number): { statuses: ListedStatus[]; rows: Sql }[] {
+/** A limited number of deliveries, among which some statuses are counted. */
+interface Scan {
+  readonly statuses: readonly ListedStatus[];
+  /** The text after `from`, including the limit. */
+  readonly rows: Sql;
+}
+
+/**
+ * Plans a count. A search by id, event or key needs one scan. Any other gets a scan for each phase, because successes
+ * would use up a shared limit before a rare status was reached.
+ */
+function scansToCount(db: Dialect, match: DeliverySearch, limit: number): Scan[] {
   const path = pathOf(match);
-  const { rows, id } = db.search(path, raw("true"), { condition: raw("true"), limit });
-  const newest = sql`${rows} order by ${id} desc limit ${limit}`;
+  const anyRow = raw("true");
+  const { source, id } = db.search(path, anyRow, { condition: anyRow, limit });
+  const newest = sql`${source} order by ${id} desc limit ${limit}`;
   if (path.by !== "scan") return [{ statuses: [...UNFINISHED, "succeeded", ...ENDED], rows: newest }];
-  const only = match.receiverKeys?.length === 1 ? match.receiverKeys[0] : undefined;
+  const onlyReceiver = match.receiverKeys?.length === 1 ? match.receiverKeys[0] : undefined;
+  const firstPage = { onlyReceiver, after: { receiverKey: "", id: "0" }, limit };
   return [
     { statuses: UNFINISHED, rows: sql`${db.owed} and ${isOfReceivers(db, match.receiverKeys)} limit ${limit}` },
     { statuses: ["succeeded"], rows: newest },
-    ...ENDED.map((status) => ({
-      statuses: [status],
-      rows: db.endedPage(status, { only, after: { receiverKey: "", id: "0" }, limit }),
-    })),
+    ...ENDED.map((status) => ({ statuses: [status], rows: db.endedPage(status, firstPage) })),
   ];
 }
 
-function narrowOf(db: Dialect, { below, receiverKeys }: DeliverySearch): Sql {
-  return sql`${when(below, (id) => sql`d.id < ${db.rowId(idCursor(id))}`)} and ${isOfReceivers(db, receiverKeys)}`;
+/** The deliveries of a scan that have one listed status. */
+interface StatusGroup {
+  /** Null for the deliveries that do not match the search. */
+  readonly status: ListedStatus | null;
+  readonly count: number;
+  /** How many of them have the stored status `failed`. */
+  readonly retries: number;
+  readonly expiredLeases: number;
 }
 
-function conditionOf(db: Dialect, match: DeliverySearch, isRunning: Sql, now?: Instant): Sql {
-  const { statuses, target, key, eventId, errorLike, since, until } = match;
-  const at = raw("coalesce(d.completed_at, d.owed_since)");
-  const hasStatus = (list: readonly ListedStatus[]): Sql =>
-    sql`(${db.among(listedStatus(db, isRunning, now), list)} or ${
-      raw(list.includes("failed") ? "d.status = 'failed'" : "false")
-    })`;
-  return sql`${narrowOf(db, match)} and ${isOfTarget(target)}
-    and ${when(errorLike, (pattern) => db.likeIgnoringCase("d.last_error", pattern))}
-    and ${when(since, (time) => sql`${at} >= ${db.opaque(time)}`)}
-    and ${when(until, (time) => sql`${at} < ${db.opaque(time)}`)}
-    and ${when(statuses, hasStatus)} and ${when(eventId, (id) => sql`d.event_id = ${db.uuid(id)}`)}
-    and ${when(pathOf(match).by === "key" ? undefined : key, (key) => sql`${ofEvent(db, "key")} = ${key}`)}`;
-}
-
-/** The first condition is constant for a table of successes, so the planner decides once whether to read it. */
-function listedStatus(db: Dialect, isRunning: Sql, now?: Instant): Sql {
-  return sql`(case when d.status = 'succeeded' or d.completed_at is not null then d.status when ${isRunning} then 'claimed'
-    when d.status = 'pending' and d.due_at > ${db.clock(now)} then 'scheduled' else d.status end)`;
-}
-
-/** A row source that includes the search's leased rows. */
-function leasedAmong(db: Dialect, { receiverKeys, target, eventId, ids }: DeliverySearch): Sql {
-  return selected(db, { receiverKeys, target, deliveryIds: ids, eventIds: eventId ? [eventId] : undefined });
-}
-
-/** Omits keys that no row can have, which Postgres would reject. */
-function isOfReceivers(db: Dialect, keys: readonly string[] | undefined): Sql {
-  const storable = keys?.filter((key) => !key.includes("\0") && key.isWellFormed());
-  return when(storable, (list) => db.among("d.receiver_key", list));
-}
-
-/** Chooses the most selective filter that has an index. */
-function pathOf({ ids, eventId, key, statuses }: DeliverySearch): SearchPath {
-  if (ids !== undefined) return { by: "ids", ids: validIds(ids) };
-  if (eventId !== undefined) return { by: "event", eventId };
-  if (key !== undefined) return { by: "key", key };
-  if (statuses === undefined || statuses.includes("succeeded")) return { by: "scan" };
-  return { by: "phase", phases: statuses.map(phaseOf) as Phase[] };
-}
-
-function phaseOf(status: ListedStatus): string {
-  return status === "scheduled" || OWED.includes(status) ? "owed" : status;
+/**
+ * Counts a scan's rows by status. The search's filters are not in `where`, so that the limit bounds the rows that are
+ * read rather than those that match. The total of all groups then tells whether the scan reached its limit.
+ */
+function statusGroups(db: Dialect, rows: Sql, match: DeliverySearch, inputs: StatusInputs): Read<StatusGroup> {
+  return {
+    sql: (columns) =>
+      sql`
+        select ${columns}
+        from (
+          select
+            case when ${isMatch(db, match, inputs)} then ${listedStatus(db, inputs)} end as listed_status,
+            delivery.status as stored_status,
+            delivery.leased_until <= ${db.clock(inputs.now)} as has_expired_lease
+          from ${rows}
+        ) scanned
+        group by scanned.listed_status`,
+    columns: {
+      status: nullable(text<ListedStatus>("scanned.listed_status")),
+      count: integer("count(*)"),
+      retries: countIf("scanned.stored_status = 'failed'"),
+      expiredLeases: countIf("scanned.has_expired_lease"),
+    },
+  };
 }

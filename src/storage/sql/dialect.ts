@@ -1,18 +1,22 @@
+/**
+ * What differs between the backends in the reads that `Reader` runs: how an expression is spelled, and how rows are
+ * reached through an index. Each backend's `dialect.ts` implements this.
+ */
 import type { EventRange } from "../event_log.ts";
 import type { EndedStatus, FailedRecord } from "../operations.ts";
 import type { List, Now, Optional } from "./queries/query.ts";
 import type { Scalar, Sql } from "./template.ts";
 
-/** The states in which deliveries that have not succeeded are indexed. */
+/** The groups in which deliveries that have not succeeded are indexed. `owed` covers every unfinished status. */
 export type Phase = "owed" | "dead" | "orphaned" | "cancelled";
 
-/** Deliveries by their ids, their events, or both. With neither, all of them. */
-export interface Named {
+/** Selects deliveries by their own ids and their events' ids. A delivery must be in each list that is given. */
+export interface IdFilter {
   readonly ids?: List | undefined;
   readonly eventIds?: List | undefined;
 }
 
-/** Where a search finds its rows. */
+/** How a search finds its candidate deliveries. `key` is their event's key, and `scan` reads all deliveries. */
 export type SearchPath =
   | { readonly by: "ids"; readonly ids: List }
   | { readonly by: "event"; readonly eventId: string }
@@ -20,16 +24,24 @@ export type SearchPath =
   | { readonly by: "phase"; readonly phases: readonly Phase[] }
   | { readonly by: "scan" };
 
-/** The matches with the highest ids. */
+/** Says that a read wants only the `limit` highest ids among the rows that meet a condition on `delivery`. */
 export interface Newest {
   readonly condition: Sql;
   readonly limit: number;
 }
 
+/** The candidates of a search. */
+export interface SearchSource {
+  /** A row source of `delivery`. */
+  readonly source: Sql;
+  /** The delivery's id, from the table that is cheapest to sort by it. */
+  readonly id: Sql;
+}
+
 /** The rows that follow a position in an index that starts with the receiver. */
 export interface Page<Position> {
-  /** Only this receiver's. */
-  readonly only: string | undefined;
+  /** Limits the page to this receiver's rows. */
+  readonly onlyReceiver: string | undefined;
   readonly after: Position;
   readonly limit: number;
 }
@@ -37,46 +49,59 @@ export interface Page<Position> {
 /** A position in claim order. */
 export type QueuePosition = Pick<FailedRecord, "receiverKey" | "availableAt" | "id">;
 
-/** How a backend spells the parts of a read. A string that stands for SQL is trusted. */
-export interface Dialect extends Expressions, RowSources, Pages {
-  /** Selects from a row source. The backend may run `select` once per receiver, so it must not combine receivers. */
-  perReceiver(rows: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql;
+/** The parts from which the shared reads are built. */
+export interface Dialect extends Values, Expressions, RowSources, Pages {
+  /** A table's name, with its schema or prefix. */
+  table(name: Table): Sql;
+  /**
+   * A whole select over the deliveries in these phases. `select` builds it from a row source of `delivery`. The backend
+   * may run it once per receiver, so it must not aggregate, sort or limit across receivers.
+   */
+  perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql;
 }
 
-interface Expressions {
-  table(name: Table): Sql;
-  /** A test's time, or else the database's. */
+/** Values that need a type or other treatment. They are bound or escaped, so they may come from users. */
+interface Values {
+  /** The time that a test has set, or else the database's. */
   clock(now: Now): Sql;
   /** An event's id. */
   uuid(id: string): Sql;
-  /** The well-formed id of a delivery or message. */
+  /** The id of a delivery or an inbox row. The caller must have checked that it is a valid integer. */
   rowId(id: string): Sql;
-  /** A value that is converted once, and that the planner cannot use for estimates. */
+  /** A value that Postgres converts once instead of for each row, and that its planner cannot use for estimates. */
   opaque(value: Scalar): Sql;
-  asText(uuid: string): Sql;
-  /** Encodes bytes. */
-  hex(bytes: string): Sql;
-  /** Whether the text is in the list. */
-  among(text: string | Sql, list: List): Sql;
-  /** Makes text sort by its bytes. */
-  bytewise(text: string): Sql;
-  /** For text of any length: what to group by, and what to select then. */
-  grouped(text: string): { readonly key: Sql; readonly value: Sql };
-  /** Whether the text matches a pattern in lowercase ASCII, whatever its case. A backslash escapes. */
-  likeIgnoringCase(text: string, pattern: string): Sql;
-  /** Whether the event of delivery `d` has this name. */
-  hasEventName(name: string): Sql;
-  /** Whether owed row `d` is running, as far as one statement can tell; see `Reader.withRunning`. */
-  isRunning(now: Now): Sql;
-  /** `d.available_at`, as the index of owed rows has it. */
-  readonly queueAt: Sql;
-  /** `d.status` of a row that ended without success, as its index has it. */
-  readonly endedStatus: Sql;
-  /** The order key of delivery `d`, without the digest that stands for its target. */
-  readonly keyInOrder: Sql;
-  /** The write order of event `e`, if the clock is too coarse for it. */
-  readonly position?: Sql;
 }
+
+/** The first argument of each is trusted SQL: an expression, or the alias of a row. Any others are values. */
+interface Expressions {
+  /** Converts a UUID to text. */
+  asText(expression: string): Sql;
+  /** Converts bytes to hexadecimal text. */
+  hex(expression: string): Sql;
+  /** Whether a text is in the list. */
+  isOneOf(expression: string | Sql, list: List): Sql;
+  /** Makes a text sort by its bytes, so that all backends give the same order. */
+  bytewise(expression: string): Sql;
+  /** Groups by a text of any length. Put `key` in `group by`, and select `value` to get the text. */
+  grouped(expression: string): { readonly key: Sql; readonly value: Sql };
+  /** Whether a text matches a LIKE pattern in lowercase ASCII, whatever its own case. A backslash escapes. */
+  likeIgnoringCase(expression: string, pattern: string): Sql;
+  /** Whether a delivery's event has this name. */
+  hasEventName(delivery: string, name: string): Sql;
+  /** Whether an owed delivery is running, as far as one statement can tell. Reads use `Reader.withRunning` instead. */
+  isRunning(delivery: string, now: Now): Sql;
+  /** An owed delivery's `available_at`, from the column that is indexed. */
+  queueAt(delivery: string): Sql;
+  /** The `status` of a delivery that ended without success, from the column that is indexed. */
+  endedStatus(delivery: string): Sql;
+  /** A delivery's ordering key as the application gave it; see `TARGET_SUFFIX_LENGTH`. */
+  keyWithoutTarget(delivery: string): Sql;
+  /** A number that sorts events in the order of writing. Absent if `recorded_at` is precise enough for that. */
+  writePosition?(event: string): Sql;
+}
+
+/** Each fan-out target is ordered on its own, so its `order_key` ends with a separator and its 64-digit digest. */
+export const TARGET_SUFFIX_LENGTH = 65;
 
 type Table =
   | "events"
@@ -90,41 +115,56 @@ type Table =
   | "consumers_seen";
 
 /**
- * Each is the text after `from`, and ends with a condition that the read can extend with `and`. It holds the hints that
- * keep the planner to an index, whatever the statistics. An event is `e`, and any other row `d`.
+ * A row source is the text after `from`, up to and including a `where` clause, which a read can extend with `and`. It
+ * holds the hints that keep the planner on an index, whatever the statistics. On MySQL, for example,
+ *
+ *     from ${db.owed} and delivery.status = 'failed'
+ *
+ * becomes
+ *
+ *     from owed_deliveries delivery force index (queue) where delivery.phase = 'owed' and delivery.status = 'failed'
+ *
+ * Each comment names the alias that the source gives its rows.
  */
 interface RowSources {
-  /** The events in a range of ids, or only those among `ids`. */
+  /** Each `event` in a range of ids, or only those among `ids`. */
   events(range: EventRange, ids?: List): Sql;
+  /** Each `event` that stores this correlation id. Only its `id` may be read. */
   correlatedEvents(correlationId: string): Sql;
+  /** Each `delivery` that has not ended. */
   readonly owed: Sql;
-  /** The failed, dead and orphaned deliveries of one receiver, or of all. */
+  /** Each failed, dead or orphaned `delivery` of one receiver, or of all. Postgres provides only some columns. */
   failures(receiverKey: Optional<string>): Sql;
-  /** The dead deliveries that block their order key. */
+  /** Each dead `delivery` with an ordering key that no operator has unblocked. */
   readonly blocking: Sql;
+  /** Each owed `delivery` of one fan-out target, which is given by its digest in hexadecimal. */
   owedToTarget(receiverKey: string, digest: string): Sql;
-  /** Deliveries in any status. */
-  deliveries(named: Named): Sql;
-  /** Like `deliveries`, but may omit successes. */
-  unsuccessful(named: Named): Sql;
+  /** Each matching `delivery`, in any status. */
+  deliveries(filter: IdFilter): Sql;
+  /** Like `deliveries`, for a read that wants no successes. It may omit them, which saves Postgres a table. */
+  unsuccessful(filter: IdFilter): Sql;
   /**
-   * The deliveries on a path, and the column by which to read them in the order of their ids.
+   * Each `delivery` on a path; a path by phase may include other phases too. The other arguments only allow the backend
+   * to skip rows early, so the read must still apply its own conditions and limit.
    *
-   * @param narrow a condition on the id and receiver, which the source may apply early
-   * @param newest says that the read wants only this many of the rows that meet a condition
+   * @param earlyFilter a condition on only `delivery.id` and `delivery.receiver_key`, which the indexes contain
    */
-  search(path: SearchPath, narrow: Sql, newest?: Newest): { readonly rows: Sql; readonly id: Sql };
+  search(path: SearchPath, earlyFilter: Sql, newest?: Newest): SearchSource;
+  /** Each `message` of the inbox that is not completed. */
   readonly owedMessages: Sql;
-  /** A table, for a read in the order of its primary key. */
-  inKeyOrder(table: "dead_messages" | "heartbeats"): Sql;
-  /** The rows of any consumer that meet a condition on their message id or, for ranks, their key. */
-  ofEachConsumer(table: "inbox" | "dead_messages" | "ranks", condition: Sql): Sql;
+  /** Each row of a table as `alias`, for a read that sorts by the primary key. */
+  inKeyOrder(table: "dead_messages" | "heartbeats", alias: string): Sql;
+  /** Each row of any consumer, as `alias`, that meets a condition on its `message_id` or, in `ranks`, its `key`. */
+  ofEachConsumer(table: "inbox" | "dead_messages" | "ranks", alias: string, condition: Sql): Sql;
 }
 
-/** Each is the text after `from`, with its order and limit. It starts reading at the page, so all pages cost one scan. */
+/**
+ * Keyset pagination. Each is the text after `from`, including `order by` and `limit`, and calls its rows `delivery`. It
+ * enters the index at the page's position, so reading all pages costs one scan.
+ */
 interface Pages {
-  /** Deliveries `d` from a source of owed ones, in claim order. */
+  /** A page from a row source of owed deliveries, sorted by receiver and then in claim order. */
   queuePage(source: Sql, page: Page<QueuePosition>): Sql;
-  /** Deliveries `d` by receiver and id. */
+  /** A page of the deliveries that ended in this status, sorted by receiver and id. */
   endedPage(status: EndedStatus, page: Page<Omit<QueuePosition, "availableAt">>): Sql;
 }

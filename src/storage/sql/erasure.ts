@@ -12,10 +12,6 @@ export const ERASURE_ROWS = 2000;
 
 const WHAT = "erase or clean up rows";
 
-/** Whether the inbox row `d` remains to be erased. */
-const MESSAGE_REMAINS = raw(`(d.completed_at is null or d.status = 'dead' or d.key is not null or d.body is not null
-  or d.headers is not null or d.last_error is not null or d.failures is not null)`);
-
 /** A scanned position, how many stranded deliveries it has, and 1 if it ends a full page. */
 type StrandedRow<Position> = readonly [position: Position, deliveries: number, isLast: 0 | 1];
 
@@ -25,18 +21,21 @@ type OrderPosition = [receiver: string, orderKey: string, id: string];
 export function erasureOn(runner: Runner): StorageErasure {
   const db = runner.dialect;
   const on = runner.on(WHAT);
-  const [scan, seek] = [new Reader(runner, WHAT), new Reader(runner, WHAT, "byIndexes")];
-  const messagesIn = (reader: Reader, inbox: Sql, dead: Sql): Promise<MessageReference[]> =>
-    reader.rows(
-      [text("m.consumer"), text("m.message_id")],
-      sql`from (select d.consumer, d.message_id from ${inbox} union select d.consumer, d.message_id from ${dead}) m`,
-    );
+  const scanReader = new Reader(runner, WHAT);
+  const indexReader = new Reader(runner, WHAT, "byIndexes");
   return {
-    findEvents: (by, value) =>
-      scan.values(
-        text("e.id"),
-        sql`from ${db.table("events")} e where ${raw(by === "key" ? "e.key" : "e.actor")} = ${value}`,
-      ),
+    /** Scans all events, because neither the key nor the actor has an index. */
+    async findEvents(by, value) {
+      const events = await scanReader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.table("events")} event
+            where ${raw(by === "key" ? "event.key" : "event.actor")} = ${value}`,
+        columns: { id: text("event.id") },
+      });
+      return events.map(({ id }) => id);
+    },
     erasedEvents: (state, after, limit, now) =>
       parsed(on.values("erasedEvents", String(ERASURE_MARKS[state]), after ?? ALL_EVENTS.above, limit, now)),
     effects: (ids) => parsed(on.values("effectsOfErased", ids)),
@@ -52,17 +51,32 @@ export function erasureOn(runner: Runner): StorageErasure {
       const mark = String(ERASURE_MARKS[digests ? "unlisted" : "finished"]);
       await on.values("finishErasure", ids, mark, digests?.key ?? null, digests?.actor ?? null);
     },
+    /** A search by key scans the inbox and the dead letters. A search by message id uses their indexes. */
     findMessages(by) {
       if ("key" in by) {
-        const withKey = (table: Sql): Sql => sql`${table} d where d.key = ${by.key}`;
-        return messagesIn(scan, withKey(db.table("inbox")), withKey(db.table("dead_messages")));
+        return distinctMessages(scanReader, {
+          inbox: sql`${db.table("inbox")} message where message.key = ${by.key}`,
+          dead: sql`${db.table("dead_messages")} message where message.key = ${by.key}`,
+        });
       }
-      const isListed = db.among("d.message_id", by.ids);
-      const inbox = sql`${db.ofEachConsumer("inbox", isListed)} and ${MESSAGE_REMAINS}`;
-      return messagesIn(seek, inbox, db.ofEachConsumer("dead_messages", isListed));
+      const isListed = db.isOneOf("message.message_id", by.ids);
+      return distinctMessages(indexReader, {
+        inbox: sql`${db.ofEachConsumer("inbox", "message", isListed)} and ${needsErasure("message")}`,
+        dead: db.ofEachConsumer("dead_messages", "message", isListed),
+      });
     },
     eraseMessages: async (messages, now) => void await on.values("eraseMessages", JSON.stringify(messages), now),
-    findRanks: (key) => seek.values(text("d.consumer"), sql`from ${db.ofEachConsumer("ranks", sql`d.key = ${key}`)}`),
+    /** Finds the consumers that have stored a rank for this key. */
+    async findRanks(key) {
+      const ranks = await indexReader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.ofEachConsumer("ranks", "key_rank", sql`key_rank.key = ${key}`)}`,
+        columns: { consumer: text("key_rank.consumer") },
+      });
+      return ranks.map(({ consumer }) => consumer);
+    },
     eraseRanks: async (key, consumers) => void await on.values("eraseRanks", key, consumers),
     async cancelStranded(after, now) {
       const from: OrderPosition = after === null ? ["", "", "0"] : JSON.parse(after);
@@ -91,4 +105,33 @@ async function pageOf<Position>(
 ): Promise<{ found: StrandedRow<Position>[]; last: Position | null }> {
   const rows = await parsed<StrandedRow<Position>>(values);
   return { found: rows.filter(([, count]) => count > 0), last: rows.find(([, , isLast]) => isLast)?.[0] ?? null };
+}
+
+/** Reads the messages of two row sources, both with the alias `message`. One that is in both is returned once. */
+async function distinctMessages(reader: Reader, sources: { inbox: Sql; dead: Sql }): Promise<MessageReference[]> {
+  const messages = await reader.rows({
+    sql: (columns) =>
+      sql`
+        select ${columns}
+        from (
+          select message.consumer, message.message_id from ${sources.inbox}
+          union
+          select message.consumer, message.message_id from ${sources.dead}
+        ) matching`,
+    columns: { consumer: text("matching.consumer"), messageId: text("matching.message_id") },
+  });
+  return messages.map(({ consumer, messageId }) => [consumer, messageId]);
+}
+
+/** Whether an inbox row could still be processed or replayed, or holds anything that erasure clears. */
+function needsErasure(message: string): Sql {
+  return raw(`(
+    ${message}.completed_at is null
+    or ${message}.status = 'dead'
+    or ${message}.key is not null
+    or ${message}.body is not null
+    or ${message}.headers is not null
+    or ${message}.last_error is not null
+    or ${message}.failures is not null
+  )`);
 }

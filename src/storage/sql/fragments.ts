@@ -1,56 +1,85 @@
-/** SQL that several reads share. "It" is the delivery `d`. */
+/** SQL that several reads share. An argument called `delivery` or `row` is the alias of a row. */
 import type { DeliveryMatch } from "../event_log.ts";
 import { validIds } from "../shared/keys.ts";
 import type { Dialect } from "./dialect.ts";
 import type { Now, Optional } from "./queries/query.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
-/** When it became due. */
-export const DUE_SINCE: Sql = raw("case when d.due_at > d.owed_since then d.due_at else d.owed_since end");
-
-/** Whether its due time is in the future. */
-export function isScheduled(db: Dialect, now: Now): Sql {
-  return sql`coalesce(d.due_at > ${db.clock(now)}, false)`;
+/** When a delivery became due: when it became owed, or at its due time if that is later. */
+export function dueSince(delivery: string): Sql {
+  return raw(`case
+    when ${delivery}.due_at > ${delivery}.owed_since then ${delivery}.due_at
+    else ${delivery}.owed_since
+  end`);
 }
 
-/** Whether it has no live lease. */
-export function isFree(db: Dialect, now: Now): Sql {
-  return sql`(d.leased_until is null or d.leased_until <= ${db.clock(now)})`;
+/** Whether a delivery's due time is in the future. Never null, so it can be negated. */
+export function isScheduled(db: Dialect, delivery: string, now: Now): Sql {
+  return sql`coalesce(${raw(delivery)}.due_at > ${db.clock(now)}, false)`;
 }
 
-/** Its status, which is `claimed` while it runs. */
-export function statusOf(isRunning: Sql): Sql {
-  return sql`case when d.completed_at is null and ${isRunning} then 'claimed' else d.status end`;
+/** Whether a delivery or message is unclaimed, or its lease has expired. */
+export function hasNoLiveLease(db: Dialect, row: string, now: Now): Sql {
+  return sql`(${raw(row)}.leased_until is null or ${raw(row)}.leased_until <= ${db.clock(now)})`;
 }
 
-/** A column of its event; null if that was deleted by hand. */
-export function ofEvent(db: Dialect, column: "name" | "key"): Sql {
-  return sql`(select e.${raw(column)} from ${db.table("events")} e where e.id = d.event_id)`;
+/** A delivery's status as users see it. A claim does not change the stored status, so `claimed` is derived here. */
+export function statusOf(delivery: string, isRunning: Sql): Sql {
+  return sql`case
+    when ${raw(delivery)}.completed_at is null and ${isRunning} then 'claimed'
+    else ${raw(delivery)}.status
+  end`;
 }
 
-/** Whether it is for this receiver, if one is given. */
-export function isOfReceiver(receiverKey: Optional<string>): Sql {
-  return when(receiverKey, (key) => sql`d.receiver_key = ${key}`);
+/** A column of a delivery's event; null if the event was deleted by hand. */
+export function eventColumnOf(db: Dialect, delivery: string, column: "name" | "key"): Sql {
+  return sql`(
+    select event.${raw(column)}
+    from ${db.table("events")} event
+    where event.id = ${raw(delivery)}.event_id
+  )`;
 }
 
-/** Whether it is for this target, if one is given. */
-export function isOfTarget(target: Optional<string>): Sql {
-  return when(target, (name) => sql`d.target = ${name}`);
+/** Whether a row is for this receiver. True if none is given. */
+export function isOfReceiver(row: string, receiverKey: Optional<string>): Sql {
+  return when(receiverKey, (key) => sql`${raw(row)}.receiver_key = ${key}`);
 }
 
-/** The row source of the matching deliveries. Without either list of ids, only owed ones match. */
-export function selected(db: Dialect, match: DeliveryMatch, named = db.deliveries): Sql {
+/** Whether a delivery is for this fan-out target. True if none is given. */
+export function isOfTarget(delivery: string, target: Optional<string>): Sql {
+  return when(target, (name) => sql`${raw(delivery)}.target = ${name}`);
+}
+
+/**
+ * A row source of each matching `delivery`. Unless the match lists delivery ids or event ids, only owed ones match.
+ *
+ * @param findByIds the row source to use if it does list ids
+ */
+export function matchingDeliveries(
+  db: Dialect,
+  match: DeliveryMatch,
+  findByIds: Dialect["deliveries"] = db.deliveries,
+): Sql {
   const { receiverKeys, target, eventIds, eventName, deliveryIds } = match;
   const ids = deliveryIds && validIds(deliveryIds);
-  return sql`${ids || eventIds ? named({ ids, eventIds }) : db.owed} and ${isOfTarget(target)}
-    and ${when(receiverKeys, (keys) => db.among("d.receiver_key", keys))} and ${when(eventName, db.hasEventName)}`;
+  return sql`${ids || eventIds ? findByIds({ ids, eventIds }) : db.owed}
+    and ${isOfTarget("delivery", target)}
+    and ${when(receiverKeys, (keys) => db.isOneOf("delivery.receiver_key", keys))}
+    and ${when(eventName, (name) => db.hasEventName("delivery", name))}`;
 }
 
-/** Selects the distinct consumers of a table whose index starts with them, at one probe each. Ends with a null. */
+/**
+ * Selects each distinct `consumer` of a table, followed by a null. It is a skip scan: one lookup per consumer, however
+ * many rows there are. The table needs an index that starts with the consumer.
+ */
 export function consumersOf(table: Sql): Sql {
-  return sql`with recursive c (consumer) as (
-    select min(consumer) from ${table}
-    union all
-    select (select min(consumer) from ${table} where consumer > c.consumer) from c where c.consumer is not null)
-  select consumer from c`;
+  return sql`
+    with recursive consumers (consumer) as (
+      select min(lowest.consumer) from ${table} lowest
+      union all
+      select (select min(later.consumer) from ${table} later where later.consumer > consumers.consumer)
+      from consumers
+      where consumers.consumer is not null
+    )
+    select consumers.consumer from consumers`;
 }

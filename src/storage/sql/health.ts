@@ -1,9 +1,10 @@
 import type { Instant } from "../../util/instant.ts";
 import type { HealthRecord } from "../records.ts";
 import { instant, integer, nullable, text } from "./columns.ts";
-import { DUE_SINCE, isScheduled } from "./fragments.ts";
+import type { Dialect } from "./dialect.ts";
+import { dueSince, isScheduled } from "./fragments.ts";
 import { Reader } from "./reader.ts";
-import type { Runner } from "./runner.ts";
+import type { Read, Runner } from "./runner.ts";
 import { type Sql, sql } from "./template.ts";
 
 type Counts = Omit<HealthRecord, "receivers">;
@@ -12,40 +13,65 @@ type Counts = Omit<HealthRecord, "receivers">;
 export async function readHealth(runner: Runner, now?: Instant): Promise<HealthRecord> {
   const db = runner.dialect;
   const reader = new Reader(runner, "read the health", "status");
-  const isLater = isScheduled(db, now);
-  const count = (condition: Sql): Sql => sql`count(case when ${condition} then 1 end)`;
-  const owed = (isRunning: Sql) => (source: Sql): Sql =>
-    sql`select d.receiver_key, count(*) as total, ${count(isLater)} as scheduled, count(d.leased_until) as leased,
-      ${count(isRunning)} as claimed, min(case when not ${isLater} then ${DUE_SINCE} end) as oldest,
-      0 as dead, 0 as orphaned
-    from ${source} group by d.receiver_key`;
-  const ended = (source: Sql): Sql =>
-    sql`select d.receiver_key, ${count(sql`${db.endedStatus} = 'dead'`)} as dead,
-      ${count(sql`${db.endedStatus} = 'orphaned'`)} as orphaned
-    from ${source} group by ${db.endedStatus}, d.receiver_key`;
-  const read = (isRunning: Sql) =>
-    reader.rows(
-      {
-        receiverKey: text("p.receiver_key"),
-        owed: integer("sum(p.total - p.scheduled)"),
-        scheduled: integer("sum(p.scheduled)"),
-        claimed: integer("sum(p.claimed)"),
-        lapsed: integer("sum(p.leased - p.claimed)"),
-        dead: integer("sum(p.dead)"),
-        orphaned: integer("sum(p.orphaned)"),
-        oldestOwedSince: nullable(instant("min(p.oldest)")),
-      },
-      sql`from (${db.perReceiver("owed", owed(isRunning))}
-        union all
-        select receiver_key, 0, 0, 0, 0, null, dead, orphaned from (${db.perReceiver("deadOrOrphaned", ended)}) p) p
-      group by p.receiver_key order by sum(p.total - p.scheduled) desc, sum(p.dead) desc, p.receiver_key`,
-    );
-  const receivers = await reader.withRunning(
-    { among: db.owed, now },
-    read,
-    (rows) => rows.some((row) => row.lapsed > 0),
-  );
+  const receivers = await reader.withRunning({
+    source: db.owed,
+    now,
+    read: (isRunning) => reader.rows(countsByReceiver(db, isRunning, now)),
+    hasExpiredLease: ({ lapsed }) => lapsed > 0,
+  });
   return { ...totalOf(receivers), receivers };
+}
+
+/**
+ * Counts each receiver's deliveries, and lists the longest backlog first. Owed and ended rows are indexed apart, so they
+ * are counted apart, and the counts are added up.
+ */
+function countsByReceiver(db: Dialect, isRunning: Sql, now?: Instant): Read<HealthRecord["receivers"][number]> {
+  const isForLater = isScheduled(db, "delivery", now);
+  const countOwed = (source: Sql): Sql =>
+    sql`
+      select delivery.receiver_key,
+        count(*) as total,
+        count(case when ${isForLater} then 1 end) as scheduled,
+        count(delivery.leased_until) as leased,
+        count(case when ${isRunning} then 1 end) as claimed,
+        min(case when not ${isForLater} then ${dueSince("delivery")} end) as oldest,
+        0 as dead,
+        0 as orphaned
+      from ${source}
+      group by delivery.receiver_key`;
+  const status = db.endedStatus("delivery");
+  const countEnded = (source: Sql): Sql =>
+    sql`
+      select delivery.receiver_key,
+        count(case when ${status} = 'dead' then 1 end) as dead,
+        count(case when ${status} = 'orphaned' then 1 end) as orphaned
+      from ${source}
+      group by ${status}, delivery.receiver_key`;
+  return {
+    sql: (columns) =>
+      sql`
+        select ${columns}
+        from (
+          ${db.perReceiver("owed", countOwed)}
+          union all
+          select ended.receiver_key, 0 as total, 0 as scheduled, 0 as leased, 0 as claimed, null as oldest,
+            ended.dead, ended.orphaned
+          from (${db.perReceiver("deadOrOrphaned", countEnded)}) ended
+        ) counts
+        group by counts.receiver_key
+        order by sum(counts.total - counts.scheduled) desc, sum(counts.dead) desc, counts.receiver_key`,
+    columns: {
+      receiverKey: text("counts.receiver_key"),
+      owed: integer("sum(counts.total - counts.scheduled)"),
+      scheduled: integer("sum(counts.scheduled)"),
+      claimed: integer("sum(counts.claimed)"),
+      lapsed: integer("sum(counts.leased - counts.claimed)"),
+      dead: integer("sum(counts.dead)"),
+      orphaned: integer("sum(counts.orphaned)"),
+      oldestOwedSince: nullable(instant("min(counts.oldest)")),
+    },
+  };
 }
 
 function totalOf(receivers: readonly Counts[]): Counts {

@@ -16,13 +16,28 @@ export function heartbeatsOn(runner: Runner, ifReadable: HeartbeatGuard): Storag
     async remove(worker) {
       await runner.on("remove a heartbeat").run("removeHeartbeat", { worker });
     },
+    /** Reads every heartbeat. Ages come from the database's clock, so the workers' clocks do not matter. */
     read: (now) =>
       ifReadable(async () => {
-        const rows = await new Reader(runner, "read the heartbeats").rows(
-          [text("d.worker"), instant(runner.dialect.clock(now)), instant("d.seen_at"), text("d.report")],
-          sql`from ${runner.dialect.inKeyOrder("heartbeats")} order by d.worker`,
-        );
-        return rows.map(([worker, at, seenAt, report]) => ({ worker, ageMs: Number((at - seenAt) / 1000n), report }));
+        const db = runner.dialect;
+        const heartbeats = await new Reader(runner, "read the heartbeats").rows({
+          sql: (columns) =>
+            sql`
+              select ${columns}
+              from ${db.inKeyOrder("heartbeats", "heartbeat")}
+              order by heartbeat.worker`,
+          columns: {
+            worker: text("heartbeat.worker"),
+            readAt: instant(db.clock(now)),
+            seenAt: instant("heartbeat.seen_at"),
+            report: text("heartbeat.report"),
+          },
+        });
+        return heartbeats.map(({ worker, readAt, seenAt, report }) => ({
+          worker,
+          ageMs: Number((readAt - seenAt) / 1000n),
+          report,
+        }));
       }),
   };
 }

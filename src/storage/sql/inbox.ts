@@ -22,7 +22,7 @@ import { columnsOfMessage, failureJson } from "../shared/settle.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import { type ColumnsOf, instant, integer, json, mapped, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import { isFree } from "./fragments.ts";
+import { hasNoLiveLease } from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
 import type { MessageArguments, WaitArguments, WholeMessage } from "./queries/inbox.ts";
 import { Reader } from "./reader.ts";
@@ -31,14 +31,6 @@ import type { Columns, Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
 const PROCESS = "process a message";
-
-const MESSAGE: ColumnsOf<InboxMessage> = {
-  consumer: text("d.consumer"),
-  messageId: text("d.message_id"),
-  topic: text("coalesce(d.topic, '')"),
-  version: nullable(integer("d.version")),
-  key: nullable(text("d.key")),
-};
 
 /**
  * The part of `StorageInbox` that needs only `Queries`. A backend extends it and implements the rest: `begin`, `open`,
@@ -108,27 +100,45 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     return waitOf((await this.#runner.on("find the next message").values("nextMessage", consumer, now))[0]);
   }
 
+  /** Reads a page of dead letters, without their content, in the order of their ids. */
   async dead(filter: MessageFilter): Promise<DeadMessageRecord[]> {
     const db = this.#db;
-    const hasReason = when(filter.reasons, (list) => db.among("d.reason", list));
     return await new Reader(this.#runner, "find dead messages").rows({
-      id: text("d.id"),
-      ...MESSAGE,
-      reason: text<DeadReason>("d.reason"),
-      error: nullable(text("d.error")),
-      attempts: integer("d.attempts"),
-      receivedAt: instant("d.received_at"),
-      diedAt: instant("d.died_at"),
-    }, sql`from ${db.inKeyOrder("dead_messages")} and ${hasReason} and ${pageOf(db, "d.died_at", filter)}`);
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.inKeyOrder("dead_messages", "message")}
+            and ${when(filter.reasons, (reasons) => db.isOneOf("message.reason", reasons))}
+            and ${matchesFilter(db, "message", "died_at", filter)}
+          order by message.id
+          limit ${filter.limit}`,
+      columns: {
+        id: text("message.id"),
+        ...inboxMessageColumns("message"),
+        reason: text<DeadReason>("message.reason"),
+        error: nullable(text("message.error")),
+        attempts: integer("message.attempts"),
+        receivedAt: instant("message.received_at"),
+        diedAt: instant("message.died_at"),
+      },
+    });
   }
 
+  /** Reads a dead letter's body and headers, if it still has them. */
   async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
     if (!isDeliveryId(id)) return null;
     const db = this.#db;
     const [content] = await new Reader(this.#runner, "read a dead message").rows({
-      body: mapped(text(db.hex("d.body")), (hex) => Buffer.from(hex, "hex")),
-      headers: json<KeptMessage["headers"]>("coalesce(d.headers, '{}')"),
-    }, sql`from ${db.table("dead_messages")} d where d.id = ${db.rowId(id)} and d.body is not null`);
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.table("dead_messages")} message
+          where message.id = ${db.rowId(id)} and message.body is not null`,
+      columns: {
+        body: mapped(text(db.hex("message.body")), (hex) => Buffer.from(hex, "hex")),
+        headers: json<KeptMessage["headers"]>("coalesce(message.headers, '{}')"),
+      },
+    });
     return content ?? null;
   }
 
@@ -144,16 +154,27 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     return this.#change("reconcile", ids, now);
   }
 
+  /** Reads a page of gaps in the order of their ids; see `isGap`. */
   async gaps(filter: MessageFilter, now?: Instant): Promise<GapRecord[]> {
     const db = this.#db;
     return await new Reader(this.#runner, "find gaps").rows({
-      id: text("d.id"),
-      ...MESSAGE,
-      attempts: integer("d.attempts"),
-      claimedBy: text("d.claimed_by"),
-      claimedAt: instant("d.claimed_at"),
-      lapsedAt: instant("coalesce(d.leased_until, d.claimed_at)"),
-    }, sql`from ${db.owedMessages} and ${isGap(db, now)} and ${pageOf(db, "d.claimed_at", filter)}`);
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.owedMessages}
+            and ${isGap(db, "message", now)}
+            and ${matchesFilter(db, "message", "claimed_at", filter)}
+          order by message.id
+          limit ${filter.limit}`,
+      columns: {
+        id: text("message.id"),
+        ...inboxMessageColumns("message"),
+        attempts: integer("message.attempts"),
+        claimedBy: text("message.claimed_by"),
+        claimedAt: instant("message.claimed_at"),
+        lapsedAt: instant("coalesce(message.leased_until, message.claimed_at)"),
+      },
+    });
   }
 
   async prune(consumer: string, windowMs: number, limit: number, now?: Instant): Promise<number> {
@@ -165,36 +186,52 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     await this.#runner.on("announce a consumer").values("announceConsumer", consumer, json, now);
   }
 
+  /** Lists the topics and versions that each consumer has announced. */
   async seen(): Promise<SeenConsumer[]> {
-    const { table, bytewise } = this.#db;
-    return await new Reader(this.#runner, "find consumers").rows(
-      {
-        consumer: text("s.consumer"),
-        topic: text("s.topic"),
-        version: integer("s.version"),
-        lastSeen: instant("s.last_seen"),
+    const db = this.#db;
+    return await new Reader(this.#runner, "find consumers").rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.table("consumers_seen")} seen
+          order by ${db.bytewise("seen.consumer")}, ${db.bytewise("seen.topic")}, seen.version`,
+      columns: {
+        consumer: text("seen.consumer"),
+        topic: text("seen.topic"),
+        version: integer("seen.version"),
+        lastSeen: instant("seen.last_seen"),
       },
-      sql`from ${table("consumers_seen")} s order by ${bytewise("s.consumer")}, ${bytewise("s.topic")}, s.version`,
-    );
+    });
   }
 
+  /** Counts each consumer's parked messages, gaps and dead letters. Reads no completed inbox row. */
   async health(now?: Instant): Promise<ConsumerHealthRecord[]> {
     const db = this.#db;
-    return await new Reader(this.#runner, "read the consumers' health").rows(
-      {
-        consumer: text("c.consumer"),
-        parked: integer("sum(c.parked)"),
-        dead: integer("sum(c.dead)"),
-        gaps: integer("sum(c.gaps)"),
+    return await new Reader(this.#runner, "read the consumers' health").rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from (
+            select message.consumer,
+              count(case when message.status = 'parked' then 1 end) as parked,
+              0 as dead,
+              count(case when ${isGap(db, "message", now)} then 1 end) as gaps
+            from ${db.owedMessages}
+            group by message.consumer
+            union all
+            select message.consumer, 0 as parked, count(*) as dead, 0 as gaps
+            from ${db.table("dead_messages")} message
+            group by message.consumer
+          ) counts
+          group by counts.consumer
+          order by ${db.bytewise("counts.consumer")}`,
+      columns: {
+        consumer: text("counts.consumer"),
+        parked: integer("sum(counts.parked)"),
+        dead: integer("sum(counts.dead)"),
+        gaps: integer("sum(counts.gaps)"),
       },
-      sql`from (
-        select d.consumer, count(case when d.status = 'parked' then 1 end) as parked, 0 as dead,
-          count(case when ${isGap(db, now)} then 1 end) as gaps
-        from ${db.owedMessages} group by d.consumer
-        union all
-        select d.consumer, 0, count(*), 0 from ${db.table("dead_messages")} d group by d.consumer) c
-      group by c.consumer order by ${db.bytewise("c.consumer")}`,
-    );
+    });
   }
 
   async #change(verb: "replay" | "discard" | "reconcile", all: readonly string[], now?: Instant): Promise<number> {
@@ -238,15 +275,28 @@ function waitArguments(wait: Parking["wait"] | null): WaitArguments {
   return wait === null ? [null, null] : "ms" in wait ? [wait.ms, null] : [null, wait.until];
 }
 
-/** Whether the owed message `d` is a claim whose lease has expired. */
-function isGap(db: Dialect, now?: Instant): Sql {
-  return sql`d.status = 'claimed' and ${isFree(db, now)}`;
+/** The columns that identify a row of `inbox` or `dead_messages`. */
+function inboxMessageColumns(message: string): ColumnsOf<InboxMessage> {
+  return {
+    consumer: text(`${message}.consumer`),
+    messageId: text(`${message}.message_id`),
+    topic: text(`coalesce(${message}.topic, '')`),
+    version: nullable(integer(`${message}.version`)),
+    key: nullable(text(`${message}.key`)),
+  };
 }
 
-/** The conditions, order and limit of a filter, whose period applies to the column `time`. */
-function pageOf(db: Dialect, time: string, { consumers, messageIds, since, until, after, limit }: MessageFilter): Sql {
-  return sql`${when(consumers, (list) => db.among("d.consumer", list))}
-    and ${when(messageIds, (list) => db.among("d.message_id", list))}
-    and ${when(since, (at) => sql`${raw(time)} >= ${at}`)} and ${when(until, (at) => sql`${raw(time)} < ${at}`)}
-    and d.id > ${db.rowId(idCursor(after ?? "0"))} order by d.id limit ${limit}`;
+/** Whether an owed message is a gap: its claim expired without an outcome, so nobody knows whether it took effect. */
+function isGap(db: Dialect, message: string, now?: Instant): Sql {
+  return sql`${raw(message)}.status = 'claimed' and ${hasNoLiveLease(db, message, now)}`;
+}
+
+/** Whether a message matches a filter and follows its cursor. `since` and `until` apply to `timeColumn`. */
+function matchesFilter(db: Dialect, message: string, timeColumn: "died_at" | "claimed_at", filter: MessageFilter): Sql {
+  const time = raw(`${message}.${timeColumn}`);
+  return sql`${when(filter.consumers, (consumers) => db.isOneOf(`${message}.consumer`, consumers))}
+    and ${when(filter.messageIds, (ids) => db.isOneOf(`${message}.message_id`, ids))}
+    and ${when(filter.since, (since) => sql`${time} >= ${since}`)}
+    and ${when(filter.until, (until) => sql`${time} < ${until}`)}
+    and ${raw(message)}.id > ${db.rowId(idCursor(filter.after ?? "0"))}`;
 }

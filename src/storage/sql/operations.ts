@@ -28,18 +28,22 @@ import { deliveryLogOn } from "./delivery_log.ts";
 import type { Dialect, Page, QueuePosition } from "./dialect.ts";
 import { erasureOn } from "./erasure.ts";
 import { eventLogOn } from "./event_log.ts";
-import { isFree, isOfReceiver, isOfTarget, isScheduled, ofEvent, selected } from "./fragments.ts";
+import {
+  eventColumnOf,
+  hasNoLiveLease,
+  isOfReceiver,
+  isOfTarget,
+  isScheduled,
+  matchingDeliveries,
+} from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
 import { type Choice, choose } from "./prune.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
-import { raw, sql, when } from "./template.ts";
+import { raw, type Sql, sql, when } from "./template.ts";
 
 /** The start of the year 1, which every backend can store. */
 const EARLIEST: Instant = -62_135_596_800_000_000n;
-
-/** Whether delivery `d` is owed, written so that it matches no index, which could displace that of its id or event. */
-const IS_OWED = raw("d.status in ('pending', 'failed')");
 
 /**
  * The part of `StorageOperations` that needs only `Queries`. A backend extends it and implements the rest: the writes
@@ -75,51 +79,82 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     return Promise.resolve(25_000);
   }
 
-  async ended({ status, receiverKey: only, deliveryIds, after: last, limit }: EndedFilter): Promise<EndedRecord[]> {
+  /** Reads a page of the deliveries that ended in one status, sorted by receiver and id. */
+  async ended({ status, receiverKey, deliveryIds, after: last, limit }: EndedFilter): Promise<EndedRecord[]> {
     const db = this.#db;
     const after = { receiverKey: last?.receiverKey ?? "", id: idCursor(last?.id ?? "0") };
-    const page = deliveryIds === undefined ? db.endedPage(status, { only, after, limit }) : sql`
-      ${db.unsuccessful({ ids: validIds(deliveryIds) })} and d.status = ${status} and ${isOfReceiver(only)}
-        and (d.receiver_key, d.id) > (${after.receiverKey}, ${db.rowId(after.id)})
-      order by d.receiver_key, d.id limit ${limit}`;
-    const reader = new Reader(this.#runner, "find ended deliveries", "poll");
-    return await reader.rows({ ...summaryColumns(db), completedAt: instant("d.completed_at") }, sql`from ${page}`);
+    const pageAmong = (ids: readonly string[]): Sql =>
+      sql`
+        ${db.unsuccessful({ ids: validIds(ids) })}
+          and delivery.status = ${status}
+          and ${isOfReceiver("delivery", receiverKey)}
+          and (delivery.receiver_key, delivery.id) > (${after.receiverKey}, ${db.rowId(after.id)})
+        order by delivery.receiver_key, delivery.id
+        limit ${limit}`;
+    const page = deliveryIds === undefined
+      ? db.endedPage(status, { onlyReceiver: receiverKey, after, limit })
+      : pageAmong(deliveryIds);
+    return await new Reader(this.#runner, "find ended deliveries", "poll").rows({
+      sql: (columns) => sql`select ${columns} from ${page}`,
+      columns: { ...summaryColumns(db, "delivery"), completedAt: instant("delivery.completed_at") },
+    });
   }
 
+  /** Reads a page of the owed deliveries whose last attempt failed, in each receiver's claim order. */
   async failed(filter: FailedFilter): Promise<FailedRecord[]> {
     const db = this.#db;
-    return await new Reader(this.#runner, "find failed deliveries").rows(
-      { ...summaryColumns(db), availableAt: instant("d.available_at") },
-      sql`from ${db.queuePage(sql`${db.owed} and d.status = 'failed'`, pageOf(filter))}`,
-    );
+    const failed = sql`${db.owed} and delivery.status = 'failed'`;
+    return await new Reader(this.#runner, "find failed deliveries").rows({
+      sql: (columns) => sql`select ${columns} from ${db.queuePage(failed, pageOf(filter))}`,
+      columns: { ...summaryColumns(db, "delivery"), availableAt: instant("delivery.available_at") },
+    });
   }
 
+  /** Reads a page of the owed deliveries that are not available yet, and that a retry would therefore start sooner. */
   async retryable(filter: RetryFilter, now?: Instant): Promise<RetryableRecord[]> {
     const db = this.#db;
     const { target, deliveryIds, includeScheduled } = filter;
-    const owed = deliveryIds ? sql`${db.unsuccessful({ ids: validIds(deliveryIds) })} and ${IS_OWED}` : db.owed;
-    // The lease excludes rows that were claimed early, and rows parked with a task backend.
-    const waiting = sql`${owed} and ${db.queueAt} > ${db.clock(now)} and ${isFree(db, now)} and ${isOfTarget(target)}
-      and not ${includeScheduled ? raw("false") : isScheduled(db, now)}`;
+    const owed = deliveryIds
+      ? sql`${db.unsuccessful({ ids: validIds(deliveryIds) })} and ${isOwedWithoutIndex("delivery")}`
+      : db.owed;
+    // The lease check excludes rows that were claimed early, and rows parked with a task backend.
+    const waiting = sql`${owed}
+      and ${db.queueAt("delivery")} > ${db.clock(now)}
+      and ${hasNoLiveLease(db, "delivery", now)}
+      and ${isOfTarget("delivery", target)}
+      and not ${includeScheduled ? raw("false") : isScheduled(db, "delivery", now)}`;
     return await new Reader(this.#runner, "find deliveries to retry", "byIndexes").rows({
-      id: text("d.id"),
-      receiverKey: text("d.receiver_key"),
-      availableAt: instant("d.available_at"),
-      changedAt: instant("case when d.claimed_at > d.owed_since then d.claimed_at else d.owed_since end"),
-      lastError: nullable(text("d.last_error")),
-    }, sql`from ${db.queuePage(waiting, pageOf(filter))}`);
+      sql: (columns) => sql`select ${columns} from ${db.queuePage(waiting, pageOf(filter))}`,
+      columns: {
+        id: text("delivery.id"),
+        receiverKey: text("delivery.receiver_key"),
+        availableAt: instant("delivery.available_at"),
+        changedAt: instant(
+          "case when delivery.claimed_at > delivery.owed_since then delivery.claimed_at else delivery.owed_since end",
+        ),
+        lastError: nullable(text("delivery.last_error")),
+      },
+    });
   }
 
+  /** Reads a page of the ids of the matching deliveries that are owed and have no live lease. */
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
     const db = this.#db;
     if (within !== undefined) await this.renewOwnClaims(within, now);
-    return await new Reader(this.#runner, "find deliveries to cancel", "work", within).values(
-      text("d.id"),
-      sql`from ${selected(db, filter, db.unsuccessful)} and ${IS_OWED} and ${isFree(db, now)}
-        and ${when(filter.after, (id) => sql`d.id > ${db.rowId(idCursor(id))}`)}
-        and ${when(filter.owedAt, (at) => sql`d.owed_since <= ${at}`)}
-      order by d.id limit ${filter.limit}`,
-    );
+    const deliveries = await new Reader(this.#runner, "find deliveries to cancel", "work", within).rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${matchingDeliveries(db, filter, db.unsuccessful)}
+            and ${isOwedWithoutIndex("delivery")}
+            and ${hasNoLiveLease(db, "delivery", now)}
+            and ${when(filter.after, (id) => sql`delivery.id > ${db.rowId(idCursor(id))}`)}
+            and ${when(filter.owedAt, (at) => sql`delivery.owed_since <= ${at}`)}
+          order by delivery.id
+          limit ${filter.limit}`,
+      columns: { id: text("delivery.id") },
+    });
+    return deliveries.map(({ id }) => id);
   }
 
   async countReopen(events: readonly Reopening[]): Promise<Reopened> {
@@ -196,16 +231,24 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     return (await this.#runner.on("unblock a key").values("unblock", receiverKey, key, now, ids)).length;
   }
 
+  /** Reads each consumer's inbox row for one message. */
   async messageHistory(messageId: string): Promise<MessageHistoryRecord[]> {
-    const copies = this.#db.ofEachConsumer("inbox", sql`d.message_id = ${messageId}`);
+    const db = this.#db;
     return await new Reader(this.#runner, "find a message").rows<MessageHistoryRecord>({
-      consumer: text("d.consumer"),
-      topic: text("coalesce(d.topic, '')"),
-      status: text("d.status"),
-      attempts: integer("d.attempts"),
-      lastError: nullable(text("d.last_error")),
-      failures: json("coalesce(d.failures, '[]')"),
-    }, sql`from ${copies} order by ${this.#db.bytewise("d.consumer")}`);
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.ofEachConsumer("inbox", "message", sql`message.message_id = ${messageId}`)}
+          order by ${db.bytewise("message.consumer")}`,
+      columns: {
+        consumer: text("message.consumer"),
+        topic: text("coalesce(message.topic, '')"),
+        status: text("message.status"),
+        attempts: integer("message.attempts"),
+        lastError: nullable(text("message.last_error")),
+        failures: json("coalesce(message.failures, '[]')"),
+      },
+    });
   }
 
   async causedBy(eventId: string, limit: number): Promise<EventRecord[]> {
@@ -233,23 +276,38 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   protected async inspectReceivers(): Promise<Pick<Inspection, "owing" | "announced">> {
     const db = this.#db;
     const reader = new Reader(this.#runner, "inspect the database");
-    const named = db.perReceiver(
-      "owed",
-      (rows) => sql`select d.receiver_key, ${ofEvent(db, "name")} as name from ${rows}`,
-    );
-    const owing = await reader.rows(
-      { receiverKey: text("o.receiver_key"), eventName: nullable(text("o.name")), deliveries: integer("count(*)") },
-      sql`from (${named}) o group by o.receiver_key, o.name order by o.receiver_key, o.name`,
-    );
-    const announced = await reader.rows(
-      {
-        receiverKey: text("r.receiver_key"),
-        app: text("r.app"),
-        release: text("r.release"),
-        lastSeen: instant("r.last_seen"),
+    const withEventNames = (source: Sql): Sql =>
+      sql`
+        select delivery.receiver_key, ${eventColumnOf(db, "delivery", "name")} as event_name
+        from ${source}`;
+    // Counts the owed deliveries by receiver and event name.
+    const owing = await reader.rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from (${db.perReceiver("owed", withEventNames)}) owing
+          group by owing.receiver_key, owing.event_name
+          order by owing.receiver_key, owing.event_name`,
+      columns: {
+        receiverKey: text("owing.receiver_key"),
+        eventName: nullable(text("owing.event_name")),
+        deliveries: integer("count(*)"),
       },
-      sql`from ${db.table("receivers")} r order by r.receiver_key, r.app, r.release`,
-    );
+    });
+    // Lists which releases of which applications have registered each receiver.
+    const announced = await reader.rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.table("receivers")} receiver
+          order by receiver.receiver_key, receiver.app, receiver.release`,
+      columns: {
+        receiverKey: text("receiver.receiver_key"),
+        app: text("receiver.app"),
+        release: text("receiver.release"),
+        lastSeen: instant("receiver.last_seen"),
+      },
+    });
     return { owing, announced };
   }
 }
@@ -266,20 +324,29 @@ export function deliveriesToReopen(events: readonly Reopening[]): NewDelivery[] 
   return [...wanted.values()];
 }
 
-function pageOf({ receiverKey: only, after, limit }: FailedFilter): Page<QueuePosition> {
-  const { receiverKey, availableAt, id } = after ?? { receiverKey: only ?? "", availableAt: EARLIEST, id: "0" };
-  return { only, after: { receiverKey, availableAt, id: idCursor(id) }, limit };
+/**
+ * Whether a delivery is owed, written so that it matches no index. For rows that are found by id or event, the planner
+ * could otherwise prefer to scan the index of all owed rows.
+ */
+function isOwedWithoutIndex(delivery: string): Sql {
+  return raw(`${delivery}.status in ('pending', 'failed')`);
+}
+
+/** The page that a filter asks for. Without a cursor, it starts before every row. */
+function pageOf({ receiverKey: onlyReceiver, after, limit }: FailedFilter): Page<QueuePosition> {
+  const { receiverKey, availableAt, id } = after ?? { receiverKey: onlyReceiver ?? "", availableAt: EARLIEST, id: "0" };
+  return { onlyReceiver, after: { receiverKey, availableAt, id: idCursor(id) }, limit };
 }
 
 /** The columns that ended and failed rows share. */
-function summaryColumns(db: Dialect): ColumnsOf<Omit<EndedRecord, "completedAt">> {
+function summaryColumns(db: Dialect, delivery: string): ColumnsOf<Omit<EndedRecord, "completedAt">> {
   return {
-    id: text("d.id"),
-    eventId: text("d.event_id"),
-    eventName: nullable(text(ofEvent(db, "name"))),
-    receiverKey: text("d.receiver_key"),
-    target: text("d.target"),
-    attempts: integer("d.attempts"),
-    lastError: nullable(text("d.last_error")),
+    id: text(`${delivery}.id`),
+    eventId: text(`${delivery}.event_id`),
+    eventName: nullable(text(eventColumnOf(db, delivery, "name"))),
+    receiverKey: text(`${delivery}.receiver_key`),
+    target: text(`${delivery}.target`),
+    attempts: integer(`${delivery}.attempts`),
+    lastError: nullable(text(`${delivery}.last_error`)),
   };
 }

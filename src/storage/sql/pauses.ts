@@ -14,14 +14,22 @@ export function pausesOn(runner: Runner): StoragePauses {
       // Reading a missing table would abort the caller's transaction.
       hasTable ||= (await runner.on("read the pauses", within).run("hasPauses", {})).length > 0;
       if (!hasTable) return { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
-      // The join returns the time even if there is no pause.
+      // Reads every pause and the database's time. If there is no pause, the left join still returns a row for the time.
       const rows = await new Reader(runner, "read the pauses", "relay", within).rows({
-        nowMs: epochMs(runner.dialect.clock(now)),
-        scope: text<PauseRecord["scope"]>("p.scope"),
-        name: text("p.name"),
-        version: integer("p.version"),
-        state: nullable(json<State>("p.state")),
-      }, sql`from (select 1) one left join ${runner.dialect.table("pauses")} p on true order by p.scope, p.name`);
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (select 1) one_row
+            left join ${runner.dialect.table("pauses")} pause on true
+            order by pause.scope, pause.name`,
+        columns: {
+          nowMs: epochMs(runner.dialect.clock(now)),
+          scope: text<PauseRecord["scope"]>("pause.scope"),
+          name: text("pause.name"),
+          version: integer("pause.version"),
+          state: nullable(json<State>("pause.state")),
+        },
+      });
       const records = rows.flatMap(({ scope, name, version, state }) =>
         state ? { ...state, scope, name, version } : []
       );

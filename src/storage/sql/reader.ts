@@ -1,61 +1,62 @@
 import type { StorageTransaction } from "../transaction.ts";
-import type { Column, ColumnsOf } from "./columns.ts";
+import type { Dialect } from "./dialect.ts";
 import type { Now } from "./queries/query.ts";
-import type { ReadRoute, ReadSession, Runner } from "./runner.ts";
+import type { Read, ReadRoute, ReadSession, Runner } from "./runner.ts";
 import type { Sql } from "./template.ts";
 
-/** Runs the reads that are written once for all backends. In each method, `rest` is the SQL after the select list. */
+/** A read whose result depends on which deliveries are running. */
+interface ReadWithRunning<Row> {
+  /** A row source of `delivery` that includes every leased row that the read looks at. */
+  readonly source: Sql;
+  readonly now: Now;
+  /** Gets the condition that the owed row `delivery` is running. May be called twice. */
+  readonly read: (isRunning: Sql) => Promise<Row[]>;
+  /**
+   * Whether a result row involves an expired lease. If this is given, the read first runs without examining expired
+   * leases, and runs again only if it met one.
+   */
+  readonly hasExpiredLease?: ((row: Row) => boolean) | undefined;
+}
+
+/** Runs the selects that are written once for all backends, from the parts in `Dialect`. They lock no rows. */
 export class Reader {
-  readonly #runner: Runner;
+  readonly #dialect: Dialect;
   readonly #session: ReadSession;
 
-  /** @param what completes "Cannot ..." in an error */
+  /**
+   * @param what completes "Cannot ..." in an error
+   * @param within runs the reads in this transaction
+   */
   constructor(runner: Runner, what: string, route: ReadRoute = "work", within?: StorageTransaction) {
-    this.#runner = runner;
+    this.#dialect = runner.dialect;
     this.#session = runner.session(what, route, within);
   }
 
-  /** Returns each row in the shape of `columns`. */
-  rows<Row extends object | []>(columns: ColumnsOf<Row>, rest: Sql): Promise<Row[]> {
-    return this.#select(columns, rest, false);
+  /** Returns each row as an object with the names of the read's `columns`. */
+  rows<Row>(read: Read<Row>): Promise<Row[]> {
+    return this.#session.select(read);
   }
 
-  /** Like `rows`, for very many in any order. They are sent as one, because drivers have a high overhead per row. */
-  manyRows<Row extends object | []>(columns: ColumnsOf<Row>, rest: Sql): Promise<Row[]> {
-    return this.#select(columns, rest, true);
-  }
-
-  /** Returns one column. */
-  async values<T>(column: Column<T>, rest: Sql): Promise<T[]> {
-    return (await this.rows([column], rest)).map(([value]) => value);
+  /** Like `rows`, but faster for thousands of rows, which it may return in any order. */
+  manyRows<Row>(read: Read<Row>): Promise<Row[]> {
+    return this.#session.selectPacked?.(read) ?? this.rows(read);
   }
 
   /**
-   * Runs `read` with the condition that owed row `d` is running: its lease is live, or a transaction holds it.
+   * Runs a read that tells running deliveries from those whose worker has gone.
    *
-   * @param leases a row source that includes the leased rows, and the time
-   * @param hasExpired whether a result that counts only live leases could be wrong. Saves examining the others.
+   * A live lease means running. But an expired one can too: a receiver's open transaction locks its delivery, which
+   * blocks lease renewals and other workers' claims alike. Postgres sees that lock within the read. MySQL and SQLite
+   * need further statements, which `ReadSession.examineLeases` arranges.
    */
-  async withRunning<Row>(
-    { among, now }: { readonly among: Sql; readonly now: Now },
-    read: (isRunning: Sql) => Promise<Row[]>,
-    hasExpired?: (rows: readonly Row[]) => boolean,
-  ): Promise<Row[]> {
+  async withRunning<Row>({ source, now, read, hasExpiredLease }: ReadWithRunning<Row>): Promise<Row[]> {
     const { examineLeases } = this.#session;
-    if (examineLeases === undefined || hasExpired !== undefined) {
-      const rows = await read(this.#runner.dialect.isRunning(now));
-      if (examineLeases === undefined || !hasExpired?.(rows)) return rows;
+    const isKnownToRun = this.#dialect.isRunning("delivery", now);
+    if (examineLeases === undefined) return await read(isKnownToRun);
+    if (hasExpiredLease !== undefined) {
+      const rows = await read(isKnownToRun);
+      if (!rows.some(hasExpiredLease)) return rows;
     }
-    return await read(await examineLeases(among, now));
-  }
-
-  async #select<Row>(shape: ColumnsOf<Row>, rest: Sql, isPacked: boolean): Promise<Row[]> {
-    const columns = Object.values<Column<unknown>>(shape);
-    const decoded = (await this.#session.select(columns, rest, isPacked)).map((row) =>
-      columns.map(({ isTime, decode }, i) => decode(isTime && row[i] !== null ? this.#runner.instant(row[i]) : row[i]))
-    );
-    if (Array.isArray(shape)) return decoded as Row[];
-    const fields = Object.keys(shape);
-    return decoded.map((row) => Object.fromEntries(fields.map((field, i) => [field, row[i]]))) as Row[];
+    return await read(await examineLeases(source, now));
   }
 }

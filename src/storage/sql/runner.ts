@@ -2,7 +2,7 @@
 import type { Instant } from "../../util/instant.ts";
 import type { EventRecord } from "../records.ts";
 import type { StorageTransaction } from "../transaction.ts";
-import type { Column } from "./columns.ts";
+import type { ColumnsOf } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import type { PositionalName, Queries, QueryName } from "./queries/all.ts";
 import type { Now } from "./queries/query.ts";
@@ -37,12 +37,23 @@ export type ReadRoute =
   /** An operator, for any other. */
   | "work";
 
+/** A select that is written once for all backends. */
+export interface Read<Row> {
+  /** Gets the select list for `columns`. The text must start with `select`, and have no `--` comments. */
+  readonly sql: (columns: Sql) => Sql;
+  readonly columns: ColumnsOf<Row>;
+}
+
 /** Runs reads for `Reader`. */
 export interface ReadSession {
-  /** Returns each value as text or null. If `isPacked`, the rows may be sent as one, and in any order. */
-  select(columns: readonly Column<unknown>[], rest: Sql, isPacked: boolean): Promise<readonly Columns[]>;
-  /** Returns an exact `Dialect.isRunning` for the rows of a source. Absent if that is always exact. */
-  readonly examineLeases?: (among: Sql, now: Now) => Promise<Sql>;
+  select<Row>(read: Read<Row>): Promise<Row[]>;
+  /** Has the database send all rows as one value, in any order, because drivers have a high overhead per row. */
+  selectPacked?<Row>(read: Read<Row>): Promise<Row[]>;
+  /**
+   * Returns the condition that a `delivery` of the row source is running, even if its lease has expired. Absent if
+   * `Dialect.isRunning` already tells that; see `Reader.withRunning`.
+   */
+  readonly examineLeases?: (source: Sql, now: Now) => Promise<Sql>;
 }
 
 /** Binds and runs a backend's queries. It owns their pools, transactions, deadlines and errors. */

@@ -1,5 +1,5 @@
 import { isEventId } from "../../util/uuid.ts";
-import type { DeliverySample, ErrorCounts, MessageSample, StorageSamples } from "../samples.ts";
+import type { DeliverySample, ErrorCount, ErrorCounts, MessageSample, StorageSamples } from "../samples.ts";
 import { type ColumnsOf, epochMs, integer, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { statusOf } from "./fragments.ts";
@@ -13,17 +13,14 @@ const WHAT = "summarize the outbox";
 /** Messages with one error are split by id into this many counts, because the examples are the only links to them. */
 const MESSAGE_EXAMPLES = 20;
 
-/** When delivery `d` ended, or else when it is available. */
-const AT = "coalesce(d.completed_at, d.available_at)";
-
-/** How to count the errors of rows `d`, which have a `status` and a `last_error`. */
-interface ErrorRows {
-  readonly source: Sql;
-  readonly owner: string;
-  readonly at: string;
-  readonly example: Sql;
-  /** What else tells one count from another, and the target to report for it. */
-  readonly split: { readonly key: Sql; readonly value: Sql };
+/** A group of deliveries or messages with the same error; see `ErrorCount`. */
+interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
+  readonly error: string | null;
+  readonly target: string;
+  readonly count: number;
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly exampleId: string;
 }
 
 /** Implements `StorageSamples`. */
@@ -32,113 +29,202 @@ export function samplesOn(runner: Runner): StorageSamples {
   const on = runner.on(WHAT);
   const reader = new Reader(runner, WHAT, "byIndexes");
 
-  async function errorCounts({ source, owner, at, example, split }: ErrorRows): Promise<ErrorCounts[]> {
-    const error = db.grouped("d.last_error");
-    const rows = await reader.manyRows([
-      text(db.bytewise(owner)),
-      text<ErrorCounts["status"]>("d.status"),
-      nullable(text(error.value)),
-      text(split.value),
-      integer("count(*)"),
-      epochMs(`min(${at})`),
-      epochMs(`max(${at})`),
-      text(sql`max(${example})`),
-    ], sql`from ${source} group by ${db.bytewise(owner)}, d.status, ${error.key}, ${split.key}`);
-    return Array.from(
-      Map.groupBy(rows, ([owner, status]) => `${status} ${owner}`).values(),
-      (own) => ({ owner: own[0]![0], status: own[0]![1], errors: own.map(([, , ...count]) => count) }),
-    );
-  }
-
   return {
-    clock: async (now) => (await reader.values(epochMs(db.clock(now)), raw("")))[0]!,
+    async clock(now) {
+      const [clock] = await reader.rows({
+        sql: (columns) => sql`select ${columns}`,
+        columns: { nowMs: epochMs(db.clock(now)) },
+      });
+      return clock!.nowMs;
+    },
     queues: (_size, now, receiverKey) => parsed(on.values("sampleQueues", receiverKey, now)),
     outcomes: (receiverKey, { sinceMs, widthMs, count }) =>
       parsed(on.values("sampleOutcomes", receiverKey, sinceMs, widthMs, count)),
     chain: (id, size) => parsed(on.values("sampleChain", size, id, isEventId(id) ? id : null)),
     activity: (size) => parsed(on.values("sampleActivity", size)),
 
-    deliveryErrors: (receiverKey) =>
-      errorCounts({
-        source: db.failures(receiverKey),
-        owner: "d.receiver_key",
-        at: AT,
-        example: raw("d.id"),
-        split: db.grouped("d.target"),
-      }),
-
-    messageErrors: () =>
-      errorCounts({
-        source: failedMessages(db),
-        owner: "d.consumer",
-        at: "d.at",
-        example: db.bytewise("d.message_id"),
-        split: { key: raw(`d.id % ${MESSAGE_EXAMPLES}`), value: raw("''") },
-      }),
-
-    head(receiverKey, size, now) {
-      const head = sql`from ${db.owed} and d.receiver_key = ${receiverKey} order by ${db.queueAt}, d.id limit ${size}`;
-      const among = sql`(select d.id, d.leased_until, d.available_at ${head}) d where true`;
-      return reader.withRunning({ among, now }, (isRunning) => reader.rows(deliveryColumns(statusOf(isRunning)), head));
+    /** Counts the failed, dead and orphaned deliveries by receiver, status, error and target. */
+    async deliveryErrors(receiverKey) {
+      const receiver = db.bytewise("delivery.receiver_key");
+      const error = db.grouped("delivery.last_error");
+      const target = db.grouped("delivery.target");
+      const groups = await reader.manyRows<ErrorGroup>({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.failures(receiverKey)}
+            group by ${receiver}, delivery.status, ${error.key}, ${target.key}`,
+        columns: {
+          owner: text(receiver),
+          status: text("delivery.status"),
+          error: nullable(text(error.value)),
+          target: text(target.value),
+          count: integer("count(*)"),
+          firstMs: epochMs(`min(${endedOrAvailableAt("delivery")})`),
+          lastMs: epochMs(`max(${endedOrAvailableAt("delivery")})`),
+          exampleId: text("max(delivery.id)"),
+        },
+      });
+      return byOwnerAndStatus(groups);
     },
 
+    /** Counts the failed and dead messages by consumer, status and error; see also `MESSAGE_EXAMPLES`. */
+    async messageErrors() {
+      const consumer = db.bytewise("failure.consumer");
+      const error = db.grouped("failure.last_error");
+      const groups = await reader.manyRows<ErrorGroup>({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (${failedMessages(db)}) failure
+            group by ${consumer}, failure.status, ${error.key}, ${raw(`failure.id % ${MESSAGE_EXAMPLES}`)}`,
+        columns: {
+          owner: text(consumer),
+          status: text("failure.status"),
+          error: nullable(text(error.value)),
+          target: text("''"),
+          count: integer("count(*)"),
+          firstMs: epochMs("min(failure.died_or_due_at)"),
+          lastMs: epochMs("max(failure.died_or_due_at)"),
+          exampleId: text(sql`max(${db.bytewise("failure.message_id")})`),
+        },
+      });
+      return byOwnerAndStatus(groups);
+    },
+
+    /** Reads a receiver's first owed deliveries in claim order. Only their leases are examined, not the whole queue's. */
+    head(receiverKey, size, now) {
+      const selectHead = (columns: Sql): Sql =>
+        sql`
+          select ${columns}
+          from ${db.owed}
+            and delivery.receiver_key = ${receiverKey}
+          order by ${db.queueAt("delivery")}, delivery.id
+          limit ${size}`;
+      const leases = selectHead(raw("delivery.id, delivery.leased_until, delivery.available_at"));
+      return reader.withRunning({
+        source: sql`(${leases}) delivery where true`,
+        now,
+        read: (isRunning) =>
+          reader.rows<DeliverySample>({
+            sql: selectHead,
+            columns: { ...deliveryColumns("delivery"), status: text(statusOf("delivery", isRunning)) },
+          }),
+      });
+    },
+
+    /** Reads a receiver's first blocked ordering keys, each with the earliest dead delivery that blocks it. */
     blockedKeys: (receiverKey, size) =>
-      reader.rows(
-        {
-          key: text("b.name"),
-          eventId: text(sql`(select d.event_id from ${db.table("deliveries")} d where d.id = b.id)`),
-          deliveryId: text("b.id"),
+      reader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select ${db.keyWithoutTarget("delivery")} as plain_key, min(delivery.id) as delivery_id
+              from ${db.blocking}
+                and delivery.receiver_key = ${receiverKey}
+              group by plain_key
+              order by plain_key
+              limit ${size}
+            ) blocked
+            order by blocked.plain_key`,
+        columns: {
+          key: text("blocked.plain_key"),
+          eventId: text(deliveryColumnById(db, "blocked.delivery_id", "event_id")),
+          deliveryId: text("blocked.delivery_id"),
         },
-        sql`from (
-          select ${db.keyInOrder} as name, min(d.id) as id from ${db.blocking} and d.receiver_key = ${receiverKey}
-          group by 1 order by 1 limit ${size}) b
-        order by b.name`,
-      ),
+      }),
 
+    /** Reads the newest `size` failures of each receiver and status. */
     failures: (receiverKey, size) =>
-      reader.rows(
-        {
-          ...deliveryColumns(raw("d.status")),
-          // Read last, so that the sort does not carry every error.
-          error: nullable(text(sql`(select f.last_error from ${db.table("deliveries")} f where f.id = d.id)`)),
+      reader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select delivery.id, delivery.event_id, delivery.receiver_key, delivery.status,
+                delivery.completed_at, delivery.available_at,
+                row_number() over (
+                  partition by delivery.receiver_key, delivery.status
+                  order by delivery.id desc
+                ) as nth_newest
+              from ${db.failures(receiverKey)}
+            ) failure
+            where failure.nth_newest <= ${size}`,
+        columns: {
+          ...deliveryColumns("failure"),
+          // Looked up only for the rows that are returned, so that the sort does not carry every error's text.
+          error: nullable(text(deliveryColumnById(db, "failure.id", "last_error"))),
         },
-        sql`from (
-          select d.id, d.event_id, d.receiver_key, d.status, d.completed_at, d.available_at,
-            row_number() over (partition by d.receiver_key, d.status order by d.id desc) as n
-          from ${db.failures(receiverKey)}) d
-        where d.n <= ${size}`,
-      ),
+      }),
 
+    /** Reads the newest `size` dead messages, followed by the newest `size` that await a retry. */
     messages: (size) =>
       reader.rows<MessageSample>({
-        consumer: text("d.consumer"),
-        messageId: text("d.message_id"),
-        status: text("d.status"),
-        atMs: epochMs("d.at"),
-        error: nullable(text("d.last_error")),
-      }, sql`from ${failedMessages(db, sql`order by d.id desc limit ${size}`)} order by d.status, d.id desc`),
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (${failedMessages(db, size)}) failure
+            order by failure.status, failure.id desc`,
+        columns: {
+          consumer: text("failure.consumer"),
+          messageId: text("failure.message_id"),
+          status: text("failure.status"),
+          atMs: epochMs("failure.died_or_due_at"),
+          error: nullable(text("failure.last_error")),
+        },
+      }),
   };
 }
 
-function deliveryColumns(status: Sql): ColumnsOf<DeliverySample> {
+function byOwnerAndStatus(groups: readonly ErrorGroup[]): ErrorCounts[] {
+  const collected = Map.groupBy(groups, ({ owner, status }) => `${status} ${owner}`);
+  return Array.from(collected.values(), (members) => {
+    const { owner, status } = members[0]!;
+    return { owner, status, errors: members.map(errorCountOf) };
+  });
+}
+
+function errorCountOf({ error, target, count, firstMs, lastMs, exampleId }: ErrorGroup): ErrorCount {
+  return [error, target, count, firstMs, lastMs, exampleId];
+}
+
+function endedOrAvailableAt(delivery: string): string {
+  return `coalesce(${delivery}.completed_at, ${delivery}.available_at)`;
+}
+
+function deliveryColumns(delivery: string): ColumnsOf<DeliverySample> {
   return {
-    id: text("d.id"),
-    eventId: text("d.event_id"),
-    receiverKey: text("d.receiver_key"),
-    status: text(status),
-    atMs: epochMs(AT),
-    error: nullable(text("d.last_error")),
+    id: text(`${delivery}.id`),
+    eventId: text(`${delivery}.event_id`),
+    receiverKey: text(`${delivery}.receiver_key`),
+    status: text(`${delivery}.status`),
+    atMs: epochMs(endedOrAvailableAt(delivery)),
+    error: nullable(text(`${delivery}.last_error`)),
   };
 }
 
-/** The table `d` of the messages that are dead or await a retry. `limit` applies to each kind. */
-function failedMessages(db: Dialect, limit = raw("")): Sql {
-  return sql`(
+/** Looks up one column of a delivery that has not succeeded. `id` is an SQL expression. */
+function deliveryColumnById(db: Dialect, id: string, column: "event_id" | "last_error"): Sql {
+  return sql`(select by_id.${raw(column)} from ${db.table("deliveries")} by_id where by_id.id = ${raw(id)})`;
+}
+
+/** Selects the messages that are dead or await a retry: all of them, or the newest `limit` of each kind. */
+function failedMessages(db: Dialect, limit?: number): Sql {
+  const onlyNewest = limit === undefined ? raw("") : sql`order by message.id desc limit ${limit}`;
+  return sql`
     select * from (
-      select d.id, d.consumer, d.message_id, 'dead' as status, d.died_at as at, d.error as last_error
-      from ${db.table("dead_messages")} d ${limit}) dead
+      select message.id, message.consumer, message.message_id, 'dead' as status,
+        message.died_at as died_or_due_at, message.error as last_error
+      from ${db.table("dead_messages")} message
+      ${onlyNewest}
+    ) dead
     union all
     select * from (
-      select d.id, d.consumer, d.message_id, 'failed' as status, d.available_at, d.last_error
-      from ${db.owedMessages} and d.last_error is not null ${limit}) failed) d`;
+      select message.id, message.consumer, message.message_id, 'failed' as status,
+        message.available_at as died_or_due_at, message.last_error
+      from ${db.owedMessages}
+        and message.last_error is not null
+      ${onlyNewest}
+    ) failed`;
 }

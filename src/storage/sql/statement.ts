@@ -88,7 +88,7 @@ function markerOf(name: string): string {
 }
 
 /** Removes `--` comments and indentation, which an unprepared statement would send each time. Keeps quoted text. */
-function compact(text: string): string {
+export function compact(text: string): string {
   return text.replace(/("[^"]*"|'[^']*')|(?:\s|--.*)+/g, (_, quoted?: string) => quoted ?? " ").trim();
 }
 

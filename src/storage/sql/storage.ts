@@ -151,42 +151,47 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     return rows.map((row) => this.#runner.event(row));
   }
 
+  /** Reads the matching deliveries, in any status, and sorts them by id. */
   async findDeliveries(filter: DeliveryFilter, now?: Instant, within?: StorageTransaction): Promise<DeliveryRecord[]> {
     const { eventId, receiverKey, deliveryId } = filter;
     if (deliveryId !== undefined && !isDeliveryId(deliveryId)) return [];
     const db = this.#runner.dialect;
     const reader = new Reader(this.#runner, "find deliveries", "lookup", within);
     const listOf = (id: string | undefined) => typeof id === "string" ? [id] : undefined;
-    const among = sql`${db.deliveries({ ids: listOf(deliveryId), eventIds: listOf(eventId) })} and ${
-      isOfReceiver(receiverKey)
-    }`;
-    const rows = await reader.withRunning(
-      { among, now },
-      (isRunning) => reader.rows(deliveryColumns(isRunning), sql`from ${among}`),
-      (rows) => rows.some(({ status, leasedUntil }) => status !== "claimed" && leasedUntil !== null),
-    );
+    const source = sql`${db.deliveries({ ids: listOf(deliveryId), eventIds: listOf(eventId) })}
+      and ${isOfReceiver("delivery", receiverKey)}`;
+    const rows = await reader.withRunning({
+      source,
+      now,
+      read: (isRunning) =>
+        reader.rows({
+          sql: (columns) => sql`select ${columns} from ${source}`,
+          columns: deliveryColumns("delivery", isRunning),
+        }),
+      hasExpiredLease: ({ status, leasedUntil }) => status !== "claimed" && leasedUntil !== null,
+    });
     return rows.sort((a, b) => byId(a.id, b.id));
   }
 }
 
-function deliveryColumns(isRunning: Sql): ColumnsOf<DeliveryRecord> {
+function deliveryColumns(delivery: string, isRunning: Sql): ColumnsOf<DeliveryRecord> {
   return {
-    id: text("d.id"),
-    eventId: text("d.event_id"),
-    receiverKey: text("d.receiver_key"),
-    target: text("d.target"),
-    status: text(statusOf(isRunning)),
-    attempts: integer("d.attempts"),
-    maxAttempts: integer("d.max_attempts"),
-    lapses: integer("d.lapses"),
-    availableAt: instant("d.available_at"),
-    dueAt: nullable(instant("d.due_at")),
-    owedSince: instant("d.owed_since"),
-    claimedBy: nullable(text("d.claimed_by")),
-    // It outlives its claim only for fencing.
-    claimedAt: nullable(instant("case when d.claimed_by is not null then d.claimed_at end")),
-    leasedUntil: nullable(instant("d.leased_until")),
-    completedAt: nullable(instant("d.completed_at")),
-    lastError: nullable(text("d.last_error")),
+    id: text(`${delivery}.id`),
+    eventId: text(`${delivery}.event_id`),
+    receiverKey: text(`${delivery}.receiver_key`),
+    target: text(`${delivery}.target`),
+    status: text(statusOf(delivery, isRunning)),
+    attempts: integer(`${delivery}.attempts`),
+    maxAttempts: integer(`${delivery}.max_attempts`),
+    lapses: integer(`${delivery}.lapses`),
+    availableAt: instant(`${delivery}.available_at`),
+    dueAt: nullable(instant(`${delivery}.due_at`)),
+    owedSince: instant(`${delivery}.owed_since`),
+    claimedBy: nullable(text(`${delivery}.claimed_by`)),
+    // `claimed_at` stays after a claim ends, so that the next claim can exceed it. Hide it once the worker is cleared.
+    claimedAt: nullable(instant(`case when ${delivery}.claimed_by is not null then ${delivery}.claimed_at end`)),
+    leasedUntil: nullable(instant(`${delivery}.leased_until`)),
+    completedAt: nullable(instant(`${delivery}.completed_at`)),
+    lastError: nullable(text(`${delivery}.last_error`)),
   };
 }

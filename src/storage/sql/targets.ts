@@ -1,7 +1,7 @@
 import { targetDigest } from "../shared/keys.ts";
 import type { ClaimTargetsRequest, StorageTargets } from "../targets.ts";
 import { countIf, instant } from "./columns.ts";
-import { isFree, isScheduled } from "./fragments.ts";
+import { hasNoLiveLease, isScheduled } from "./fragments.ts";
 import { Reader } from "./reader.ts";
 import { parsed } from "./rows.ts";
 import type { Runner } from "./runner.ts";
@@ -52,22 +52,36 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
         next: rows.find((row) => typeof row === "string") ?? null,
       };
     },
+    /** Walks the receiver's queue in claim order, because the target indexes omit rows without a target. */
     async firstUntargeted(receiverKey, now, within) {
-      const [at] = await new Reader(runner, "find deliveries without a target", "background", within).values(
-        instant(db.queueAt),
-        sql`from ${db.owed} and d.receiver_key = ${receiverKey} and d.target = '' and ${db.queueAt} <= ${db.clock(now)}
-          and ${isFree(db, now)} order by ${db.queueAt}, d.id limit 1`,
-      );
-      return at ?? null;
+      const [first] = await new Reader(runner, "find deliveries without a target", "background", within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.owed}
+              and delivery.receiver_key = ${receiverKey}
+              and delivery.target = ''
+              and ${db.queueAt("delivery")} <= ${db.clock(now)}
+              and ${hasNoLiveLease(db, "delivery", now)}
+            order by ${db.queueAt("delivery")}, delivery.id
+            limit 1`,
+        columns: { availableAt: instant(db.queueAt("delivery")) },
+      });
+      return first?.availableAt ?? null;
     },
+    /** Counts one target's owed deliveries, except those scheduled for later, and its running ones. */
     async count(receiverKey, target, now) {
       const reader = new Reader(runner, "count deliveries", "background");
-      const among = db.owedToTarget(receiverKey, targetDigest(target));
-      const owed = countIf(sql`not ${isScheduled(db, now)}`);
-      const [counts] = await reader.withRunning(
-        { among, now },
-        (isRunning) => reader.rows({ owed, claimed: countIf(isRunning) }, sql`from ${among}`),
-      );
+      const source = db.owedToTarget(receiverKey, targetDigest(target));
+      const [counts] = await reader.withRunning({
+        source,
+        now,
+        read: (isRunning) =>
+          reader.rows({
+            sql: (columns) => sql`select ${columns} from ${source}`,
+            columns: { owed: countIf(sql`not ${isScheduled(db, "delivery", now)}`), claimed: countIf(isRunning) },
+          }),
+      });
       return counts!;
     },
   };

@@ -1,18 +1,32 @@
-/** The parts of the shared reads, as SQLite spells them. */
-import type { Column } from "../sql/columns.ts";
-import type { Dialect, Named, Page, Phase, SearchPath } from "../sql/dialect.ts";
+/**
+ * The parts of the shared reads, as SQLite spells them; `Dialect` says what each returns. `indexed by` forces an index,
+ * and needs the predicate of a partial one in the `where`. `not indexed` leaves only the primary key.
+ */
+import {
+  type Dialect,
+  type IdFilter,
+  type Page,
+  type Phase,
+  type SearchPath,
+  TARGET_SUFFIX_LENGTH,
+} from "../sql/dialect.ts";
 import { consumersOf } from "../sql/fragments.ts";
 import type { List, Now } from "../sql/queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
+import { HAS_ENDED } from "./statements/fragments/deliveries.ts";
+import { CLOCK } from "./statements/fragments/time.ts";
 import { receiversIn } from "./statements/samples.ts";
-import { CLOCK, HAS_ENDED, tablesOf } from "./statements/fragments.ts";
+import { tablesOf } from "./statements/tables.ts";
 
-/** Each row is one JSON array of texts; see `statementsFor`. */
-export function selectOf(columns: readonly Column<unknown>[], rest: Sql, isPacked: boolean): Sql {
-  const list = joined(columns.map(({ expression }) => sql`cast(${expression} as text)`), ", ");
-  const rows = sql`select json_array(${list}) as row ${rest}`;
-  return isPacked ? sql`select '[' || coalesce(group_concat(row), '') || ']' as row from (${rows})` : rows;
+/** The row sources from which a page is read. */
+interface PageSources {
+  /** The rows that follow the position within a receiver. */
+  readonly afterPosition: Sql;
+  /** The rows at any position. */
+  readonly all: Sql;
+  /** The columns of the index. */
+  readonly order: Sql;
 }
 
 /** Takes the names of a prefix. */
@@ -20,117 +34,170 @@ export function sqliteDialect(names: Names): Dialect {
   const tables = tablesOf(names);
   const table = (name: string): Sql => raw(names(name));
   const events = table("events");
-  const through = (index: string): Sql => raw(`${tables.deliveries} d indexed by ${index}`);
-  const byId = raw(`${tables.deliveries} d not indexed`);
-  const owed = sql`${through(tables.owedIndex)} where d.completed_at is null`;
-  const ended = sql`${through(tables.endedIndex)} where ${raw(HAS_ENDED)}`;
-  const deadOrOrphaned = sql`${ended} and d.status in ('dead', 'orphaned')`;
+  const deliveries = table("deliveries");
+  const owed = sql`${deliveries} delivery indexed by ${raw(tables.owedIndex)} where delivery.completed_at is null`;
+  const ended = sql`${deliveries} delivery indexed by ${raw(tables.endedIndex)} where ${raw(HAS_ENDED)}`;
+  const deadOrOrphaned = sql`${ended} and delivery.status in ('dead', 'orphaned')`;
 
-  function deliveries({ ids, eventIds }: Named): Sql {
-    const isOfEvents = when(eventIds, (list) => among("d.event_id", list));
-    if (!ids) return sql`${eventIds ? through(tables.eventIndex) : raw(`${tables.deliveries} d`)} where ${isOfEvents}`;
-    return sql`${byId} where d.id in (select cast(value as integer) from json_each(${JSON.stringify(ids)}))
-      and ${isOfEvents}`;
+  function deliveriesByIds({ ids, eventIds }: IdFilter): Sql {
+    const isOfEvents = when(eventIds, (list) => isOneOf("delivery.event_id", list));
+    if (ids) {
+      return sql`${deliveries} delivery not indexed
+        where delivery.id in (select cast(listed.value as integer) from json_each(${JSON.stringify(ids)}) listed)
+          and ${isOfEvents}`;
+    }
+    if (eventIds) return sql`${deliveries} delivery indexed by ${raw(tables.eventIndex)} where ${isOfEvents}`;
+    return sql`${deliveries} delivery where true`;
   }
 
-  function inPhases(phases: readonly Phase[]): Sql[] {
+  /** One row source for each index that holds some of these phases. */
+  function sourcesOfPhases(phases: readonly Phase[]): Sql[] {
     const statuses = phases.filter((phase) => phase !== "owed");
-    const asAsked = sql`${ended} and ${among("d.status", statuses)}`;
-    return !phases.includes("owed") ? [asAsked] : statuses.length === 0 ? [owed] : [owed, asAsked];
-  }
-
-  /** SQLite keeps the ids sorted, so this loads each page once, and a search visits no row beyond its limit. */
-  function inIdOrder(sources: readonly Sql[], narrow: Sql): Sql {
-    const ids = sources.map((source) => sql`select d.id from ${source} and ${narrow}`);
-    return sql`${byId} where d.id in (${joined(ids, " union all ")})`;
-  }
-
-  function searched(path: SearchPath, narrow: Sql): Sql {
-    if (path.by === "ids") return deliveries(path);
-    if (path.by === "scan") return sql`${byId} where true`;
-    if (path.by === "phase") return inIdOrder(inPhases(path.phases), narrow);
-    const eventIds = path.by === "event" ? path.eventId : sql`select id from ${events} where key = ${path.key}`;
-    return inIdOrder([sql`${through(tables.eventIndex)} where d.event_id in (${eventIds})`], narrow);
+    const endedInStatuses = sql`${ended} and ${isOneOf("delivery.status", statuses)}`;
+    if (!phases.includes("owed")) return [endedInStatuses];
+    return statuses.length === 0 ? [owed] : [owed, endedInStatuses];
   }
 
   /**
-   * Reads the rest of the position's receiver, then later ones; one comparison of row values would rescan the receiver
-   * for each page.
+   * Collects the ids of several row sources from their indexes, and then fetches the rows. SQLite keeps an `in` list
+   * sorted, so it loads each page of the table once, and a read in id order fetches no row beyond its limit.
    */
-  function page(rest: Sql, later: Sql, order: string, { only, after, limit }: Page<{ receiverKey: string }>): Sql {
-    const ids = (source: Sql): Sql =>
-      sql`select id from (select d.id from ${source} order by ${raw(order)} limit ${limit})`;
-    const { receiverKey } = after;
-    const isLater = only === undefined
-      ? sql`d.receiver_key > ${receiverKey}`
-      : sql`d.receiver_key = ${only} and ${only} > ${receiverKey}`;
+  function inIdOrder(sources: readonly Sql[], earlyFilter: Sql): Sql {
+    const ids = sources.map((source) => sql`select delivery.id from ${source} and ${earlyFilter}`);
+    return sql`${deliveries} delivery not indexed where delivery.id in (${joined(ids, " union all ")})`;
+  }
+
+  function sourceOnPath(path: SearchPath, earlyFilter: Sql): Sql {
+    const ofEvents = (eventIds: Sql): Sql =>
+      sql`${deliveries} delivery indexed by ${raw(tables.eventIndex)} where delivery.event_id in (${eventIds})`;
+    switch (path.by) {
+      case "ids":
+        return deliveriesByIds(path);
+      case "event":
+        return inIdOrder([ofEvents(sql`${path.eventId}`)], earlyFilter);
+      case "key": {
+        const eventIds = sql`select event.id from ${events} event where event.key = ${path.key}`;
+        return inIdOrder([ofEvents(eventIds)], earlyFilter);
+      }
+      case "phase":
+        return inIdOrder(sourcesOfPhases(path.phases), earlyFilter);
+      case "scan":
+        return sql`${deliveries} delivery not indexed where true`;
+    }
+  }
+
+  /**
+   * Reads the remaining rows of the position's receiver, and then the rows of later receivers. With a single comparison
+   * of row values, SQLite would scan that receiver from its start for each page.
+   */
+  function pageFrom(
+    { afterPosition, all, order }: PageSources,
+    { onlyReceiver, after, limit }: Page<{ receiverKey: string }>,
+  ): Sql {
+    const isOfLaterReceiver = onlyReceiver === undefined
+      ? sql`delivery.receiver_key > ${after.receiverKey}`
+      : sql`delivery.receiver_key = ${onlyReceiver} and ${onlyReceiver} > ${after.receiverKey}`;
     return sql`(
-      ${ids(sql`${rest} and d.receiver_key = ${receiverKey} and ${when(only, (key) => sql`${key} = ${receiverKey}`)}`)}
-      union all ${ids(sql`${later} and ${isLater}`)} limit ${limit}) p
-      cross join ${byId} on d.id = p.id order by ${raw(order)}`;
+      select id from (
+        select delivery.id
+        from ${afterPosition}
+          and delivery.receiver_key = ${after.receiverKey}
+          and ${when(onlyReceiver, (key) => sql`${key} = ${after.receiverKey}`)}
+        order by ${order}
+        limit ${limit}
+      )
+      union all
+      select id from (
+        select delivery.id
+        from ${all}
+          and ${isOfLaterReceiver}
+        order by ${order}
+        limit ${limit}
+      )
+      limit ${limit}
+    ) page
+    cross join ${deliveries} delivery not indexed on delivery.id = page.id
+    order by ${order}`;
   }
 
   return {
     table,
+    perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+
     clock,
     uuid: (id) => sql`${id}`,
     rowId,
     opaque: (value) => sql`${value}`,
-    asText: raw,
-    hex: (bytes) => raw(`hex(${bytes})`),
-    among,
-    bytewise: raw,
-    grouped: (text) => ({ key: raw(text), value: raw(text) }),
-    likeIgnoringCase: (text, pattern) =>
-      sql`${raw(`${text} is not null and lower(${text})`)} like ${pattern} escape '\\'`,
-    hasEventName: (name) => sql`exists (select 1 from ${events} e where e.id = d.event_id and e.name = ${name})`,
-    isRunning: (now) => sql`d.leased_until > ${clock(now)}`,
-    queueAt: raw("d.available_at"),
-    endedStatus: raw("d.status"),
-    keyInOrder: raw("iif(d.target = '', d.order_key, substr(d.order_key, 1, length(d.order_key) - 65))"),
-    position: raw("e.rowid"),
 
-    // The unary plus rules out a range scan.
+    asText: raw,
+    hex: (expression) => raw(`hex(${expression})`),
+    isOneOf,
+    // The default collation already compares bytes.
+    bytewise: raw,
+    grouped: (expression) => ({ key: raw(expression), value: raw(expression) }),
+    likeIgnoringCase: (expression, pattern) =>
+      sql`${raw(expression)} is not null and lower(${raw(expression)}) like ${pattern} escape '\\'`,
+    hasEventName: (delivery, name) =>
+      sql`exists (select 1 from ${events} event where event.id = ${raw(delivery)}.event_id and event.name = ${name})`,
+    isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
+    queueAt: (delivery) => raw(`${delivery}.available_at`),
+    endedStatus: (delivery) => raw(`${delivery}.status`),
+    keyWithoutTarget: (delivery) =>
+      raw(`iif(
+        ${delivery}.target = '',
+        ${delivery}.order_key,
+        substr(${delivery}.order_key, 1, length(${delivery}.order_key) - ${TARGET_SUFFIX_LENGTH})
+      )`),
+    // The clock has only milliseconds, so many events share a `recorded_at`.
+    writePosition: (event) => raw(`${event}.rowid`),
+
+    // The unary plus hides the range from the index, so that SQLite looks up the listed ids instead of scanning it.
     events: ({ above, below }, ids) =>
       ids
-        ? sql`${events} e where +e.id > ${above} and +e.id < ${below} and ${among("e.id", ids)}`
-        : sql`${events} e where e.id > ${above} and e.id < ${below}`,
-    correlatedEvents: (id) => sql`${events} e where e.correlation_id = ${id}`,
+        ? sql`${events} event where +event.id > ${above} and +event.id < ${below} and ${isOneOf("event.id", ids)}`
+        : sql`${events} event where event.id > ${above} and event.id < ${below}`,
+    correlatedEvents: (id) => sql`${events} event where event.correlation_id = ${id}`,
     owed,
-    perReceiver: (rows, select) => select(rows === "owed" ? owed : deadOrOrphaned),
+    // Listing the receivers lets SQLite seek each one's dead and orphaned rows, and skip its cancelled ones.
     failures(receiverKey) {
       const isSelected = when(receiverKey, (key) => sql`key = ${key}`);
       const keys = sql`${raw(receiversIn(tables, "owed", "ended"))} select key from k where ${isSelected}`;
-      return sql`${inIdOrder([owed, deadOrOrphaned], sql`d.receiver_key in (${keys})`)} and d.status <> 'pending'`;
+      return sql`${inIdOrder([owed, deadOrOrphaned], sql`delivery.receiver_key in (${keys})`)}
+        and delivery.status <> 'pending'`;
     },
-    blocking: sql`${
-      through(tables.blockingIndex)
-    } where d.status = 'dead' and d.order_key is not null and d.passed_at is null`,
+    blocking: sql`${deliveries} delivery indexed by ${raw(tables.blockingIndex)}
+      where delivery.status = 'dead' and delivery.order_key is not null and delivery.passed_at is null`,
     owedToTarget: (receiverKey, digest) =>
-      sql`${through(tables.targetIndex)} where d.receiver_key = ${receiverKey} and d.completed_at is null
-        and d.target_digest <> x'' and d.target_digest = unhex(${digest})`,
-    deliveries,
-    unsuccessful: deliveries,
-    search: (path, narrow) => ({ rows: searched(path, narrow), id: raw("d.id") }),
-    owedMessages: raw(`${tables.inbox} d indexed by ${tables.inboxOwedIndex} where d.completed_at is null`),
-    inKeyOrder: (name) => sql`${table(name)} d not indexed where true`,
-    ofEachConsumer: (name, condition) =>
-      sql`${table(name)} d where d.consumer in (${consumersOf(table(name))}) and ${condition}`,
+      sql`${deliveries} delivery indexed by ${raw(tables.targetIndex)}
+        where delivery.receiver_key = ${receiverKey}
+          and delivery.completed_at is null
+          and delivery.target_digest <> x''
+          and delivery.target_digest = unhex(${digest})`,
+    deliveries: deliveriesByIds,
+    unsuccessful: deliveriesByIds,
+    search: (path, earlyFilter) => ({ source: sourceOnPath(path, earlyFilter), id: raw("delivery.id") }),
+    owedMessages: raw(`${tables.inbox} message indexed by ${tables.inboxOwedIndex} where message.completed_at is null`),
+    inKeyOrder: (name, alias) => sql`${table(name)} ${raw(alias)} not indexed where true`,
+    // The indexes start with the consumer, so this lists the consumers and looks the rows up under each.
+    ofEachConsumer: (name, alias, condition) =>
+      sql`${table(name)} ${raw(alias)}
+        where ${raw(alias)}.consumer in (${consumersOf(table(name))})
+          and ${condition}`,
 
-    queuePage(source, from) {
-      const rest = sql`${source} and (d.available_at, d.id) > (${from.after.availableAt}, ${rowId(from.after.id)})`;
-      return page(rest, source, "d.receiver_key, d.available_at, d.id", from);
-    },
-    endedPage(status, from) {
-      const rest = sql`${ended} and d.status = ${status} and d.id > ${rowId(from.after.id)}`;
-      // With `=`, the planner would drop the status from ORDER BY, which then no longer matches the index.
-      return page(
-        rest,
-        sql`${ended} and d.status between ${status} and ${status}`,
-        "d.receiver_key, d.status, d.id",
-        from,
-      );
-    },
+    queuePage: (source, page) =>
+      pageFrom({
+        afterPosition: sql`${source}
+          and (delivery.available_at, delivery.id) > (${page.after.availableAt}, ${rowId(page.after.id)})`,
+        all: source,
+        order: raw("delivery.receiver_key, delivery.available_at, delivery.id"),
+      }, page),
+    endedPage: (status, page) =>
+      pageFrom({
+        afterPosition: sql`${ended} and delivery.status = ${status} and delivery.id > ${rowId(page.after.id)}`,
+        // With `=`, the planner would drop the status from the order, which then no longer matches the index.
+        all: sql`${ended} and delivery.status between ${status} and ${status}`,
+        order: raw("delivery.receiver_key, delivery.status, delivery.id"),
+      }, page),
   };
 }
 
@@ -142,6 +209,6 @@ function rowId(id: string): Sql {
   return sql`cast(${id} as integer)`;
 }
 
-function among(text: string | Sql, list: List): Sql {
-  return sql`${raw(text)} in (select value from json_each(${JSON.stringify(list)}))`;
+function isOneOf(expression: string | Sql, list: List): Sql {
+  return sql`${raw(expression)} in (select listed.value from json_each(${JSON.stringify(list)}) listed)`;
 }

@@ -13,12 +13,12 @@ import {
   type Steps,
   stepsOf,
 } from "../sql/runner.ts";
-import { raw, sql } from "../sql/template.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Database } from "./connection/database.ts";
-import { selectOf, sqliteDialect } from "./dialect.ts";
+import { sqliteDialect } from "./dialect.ts";
 import type { Row, Statement, Value } from "./drivers/client.ts";
-import { arrayOf, columnsOf, instant } from "./rows.ts";
+import { readSessionOn } from "./reads.ts";
+import { columnsOf, instant } from "./rows.ts";
 import { IS_FILE_HELD } from "./statements/fragments.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import { SqliteTransaction } from "./transaction.ts";
@@ -52,19 +52,10 @@ export class SqliteRunner implements Runner {
   }
 
   session(_what: string, _route: ReadRoute, within?: StorageTransaction): ReadSession {
-    return {
-      select: async (columns, rest, isPacked) => {
-        const args: Value[] = [];
-        const text = selectOf(columns, rest, isPacked).render((value) => `?${args.push(valueOf(value))}`);
-        const statement = { sql: text, args };
-        const rows = within
-          ? (await this.inside(within, (tx) => tx.run([statement]))).flat()
-          : await this.#read(statement);
-        return isPacked ? arrayOf(rows[0]!) as Columns[] : rows.map(arrayOf);
-      },
-      examineLeases: (_among, now) =>
-        Promise.resolve(sql`(${this.dialect.isRunning(now)} or d.leased_until is not null and ${raw(IS_FILE_HELD)})`),
-    };
+    return readSessionOn(this.dialect, async (statement) => {
+      if (within === undefined) return await this.#read(statement);
+      return (await this.inside(within, (tx) => tx.run([statement]))).flat();
+    });
   }
 
   event(row: Columns): EventRecord {

@@ -28,7 +28,7 @@ export const retryMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sql/operations.ts", SQLITE, [
     [
       "a retry skips scheduled rows",
-      'includeScheduled ? raw("false") : isScheduled(db, now)',
+      'includeScheduled ? raw("false") : isScheduled(db, "delivery", now)',
       'raw("false")',
       SCHEDULED,
     ],

@@ -1,5 +1,5 @@
 /** Builds and runs Postgres statements with named parameters and result columns; see `sql/statement.ts`. */
-import { rowDecoder } from "../../sql/columns.ts";
+import { type Column, rowDecoder } from "../../sql/columns.ts";
 import type { Queries, QueryName } from "../../sql/queries/all.ts";
 import type { Steps } from "../../sql/runner.ts";
 import {
@@ -9,6 +9,7 @@ import {
   type StatementDefinition,
   type StatementSyntax,
 } from "../../sql/statement.ts";
+import type { Sql } from "../../sql/template.ts";
 import type { Parameter, Prepare, Row as DriverRow, Run, Session, Statement } from "../drivers/client.ts";
 import { digest } from "../identifiers.ts";
 import { replanned } from "../replanned.ts";
@@ -48,11 +49,15 @@ const SYNTAX: StatementSyntax = {
   // ORMs return rows as objects, so each column needs its own name. Without the prefix, `order by id` would sort by the
   // text of the result column instead of the table's column.
   selectList: (columns) =>
-    Object.entries(columns).map(([field, { expression, isTime }]) => {
-      const sql = expression.constantText();
-      return `${isTime ? encodeInstant(sql) : `(${sql})::text`} as result_${field}`;
-    }).join(", "),
+    Object.entries(columns)
+      .map(([field, column]) => `${columnAsText(column, (sql) => sql.constantText())} as result_${field}`)
+      .join(", "),
 };
+
+/** Selects a column as text, so that no driver's type parsers apply. */
+export function columnAsText({ expression, isTime }: Column<unknown>, render: (sql: Sql) => string): string {
+  return isTime ? encodeInstant(render(expression)) : `(${render(expression)})::text`;
+}
 
 /** Builds a statement. */
 export function statement<Arguments = NoArguments, Row = NoColumns>(
