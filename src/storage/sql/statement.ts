@@ -25,7 +25,7 @@ export type NoColumns = Record<string, never>;
  * A statement as it is written.
  *
  * @example
- * ```ts ignore
+ * ```js
  * statement({
  *   parameters: { worker: parameter.text },
  *   sql: ({ worker }, columns) => `
