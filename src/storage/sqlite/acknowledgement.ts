@@ -1,14 +1,18 @@
+/**
+ * An acknowledgement records a delivery's success in the transaction that holds the receiver's own writes, so that both
+ * commit or neither does. The transaction locks the whole file, so a claim that holds at its start cannot be taken over.
+ *
+ * The receiver works in a savepoint. If it fails, its writes are undone and the failure is recorded under the same lock.
+ */
 import { WorkFailed } from "../../errors.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
 import { mayBeOutage } from "../shared/errors.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
-import type { Statement } from "./drivers/client.ts";
 import type { Database, OwnTransaction } from "./connection/database.ts";
 import { isConstraint, isExpired } from "./drivers/errors.ts";
 import { settleAll, settleAllIn } from "./settle.ts";
 import { FIRST_SAVEPOINT, SqliteTransaction } from "./transaction.ts";
-import { fencesText } from "./values.ts";
 import { realTimers } from "../../util/clock.ts";
 
 /** Lets the receiver's own timeout fire first, because that one records the outcome. */
@@ -20,24 +24,26 @@ const EXPIRED = "The libSQL server timed out the receiver's transaction and roll
 const ENDED = "Cannot use the receiver's transaction: the attempt has ended; await what is done in it";
 
 /**
- * Opens a receiver's transaction and checks its claims. Returns null if any claim is lost. For a single delivery, the
- * success is written before the work; rolling back to the savepoint undoes both and keeps the write lock. On a server
- * the success is written last instead, which detects a server-side rollback before COMMIT.
+ * Opens a receiver's transaction and checks its claims. Returns null if any claim is lost.
+ *
+ * For a single delivery, the check also writes the success, ahead of the work, which saves a statement. If the work
+ * fails, the rollback to the savepoint undoes both. On a server the success is written last instead, because that write
+ * reveals before COMMIT whether the server has rolled the transaction back.
  */
 export async function openAcknowledgement<Tx>(
   database: Database<Tx>,
   fences: readonly Fence[],
   { timeoutMs, success }: AcknowledgementLimits,
-): Promise<InnerAcknowledgement<Tx> | null> {
+): Promise<SavepointAcknowledgement<Tx> | null> {
   const own = await database.begin(`savepoint ${FIRST_SAVEPOINT}`);
   try {
     const outer = SqliteTransaction.own(own.open);
-    const isAhead = fences.length === 1 && success && database.location?.kind !== "remote";
-    const ahead = isAhead ? { fence: fences[0]!, settlement: success } : null;
+    const writesSuccessFirst = fences.length === 1 && success && database.location?.kind !== "remote";
+    const ahead = writesSuccessFirst ? { fence: fences[0]!, settlement: success } : null;
     const isHeld = ahead === null
       ? await holdsClaims(database, outer, fences)
       : await writeSuccessAhead(database, outer, ahead);
-    if (isHeld) return new OwnAcknowledgement(database, own, outer, fences, timeoutMs, ahead);
+    if (isHeld) return new TransactionAcknowledgement(database, own, outer, fences, timeoutMs, ahead);
     await own.rollback();
     return null;
   } catch (error) {
@@ -51,9 +57,9 @@ export async function openAcknowledgementWithin<Tx>(
   database: Database<Tx>,
   fences: readonly Fence[],
   outer: SqliteTransaction<Tx>,
-): Promise<InnerAcknowledgement<Tx> | null> {
+): Promise<SavepointAcknowledgement<Tx> | null> {
   if (!(await holdsClaims(database, outer, fences))) return null;
-  return new InnerAcknowledgement(database, outer, await outer.beginSavepoint(), fences);
+  return new SavepointAcknowledgement(database, outer, await outer.beginSavepoint(), fences);
 }
 
 async function holdsClaims<Tx>(
@@ -61,7 +67,7 @@ async function holdsClaims<Tx>(
   tx: SqliteTransaction<Tx>,
   fences: readonly Fence[],
 ): Promise<boolean> {
-  const [rows] = await tx.run([{ sql: sql.lockFence, args: [fencesText(fences)] }]);
+  const [rows] = await tx.run([sql.lockFence.bind({ fences })]);
   return rows!.length === fences.length;
 }
 
@@ -72,12 +78,8 @@ async function writeSuccessAhead<Tx>(
   success: FencedSettlement,
 ): Promise<boolean> {
   const write = isForgotten(success) ? sql.forgetAhead : sql.succeedAhead;
-  const [rows] = await tx.run([{ sql: write, args: argsOf(success.fence) }]);
+  const [rows] = await tx.run([write.bind(success.fence)]);
   return rows!.length === 1;
-}
-
-function argsOf({ id, claimedBy, claimedAt }: Fence): Statement["args"] {
-  return [BigInt(id), claimedBy, claimedAt];
 }
 
 function isSuccess({ settlement }: FencedSettlement): boolean {
@@ -89,16 +91,18 @@ function wereApplied(results: readonly Answer[]): boolean {
 }
 
 /** Runs the receiver's work in a savepoint, keeps or undoes it, and records the outcome under the same lock. */
-class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
+class SavepointAcknowledgement<Tx> implements Acknowledgement<Tx> {
+  /** The receiver's scope, inside the savepoint. */
   readonly tx: SqliteTransaction<Tx>;
   protected readonly database: Database<Tx>;
+  /** The enclosing scope, in which outcomes are recorded. */
   protected readonly outer: SqliteTransaction<Tx>;
   readonly #fences: readonly Fence[];
   readonly #savepoint: string;
   /** The success that was written ahead of the work. */
-  readonly #ahead: FencedSettlement | null;
+  readonly #successAhead: FencedSettlement | null;
   readonly #openedAt = performance.now();
-  #isOver = false;
+  #hasFinished = false;
 
   constructor(
     database: Database<Tx>,
@@ -111,7 +115,7 @@ class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
     this.outer = outer;
     this.#fences = fences;
     this.#savepoint = savepoint;
-    this.#ahead = ahead;
+    this.#successAhead = ahead;
     this.tx = outer.scope(fences);
   }
 
@@ -121,10 +125,10 @@ class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 
   async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
-    if (this.#isOver) return settlements.map(() => "lost");
-    const results = await this.record(this.fenced(settlements));
+    if (this.#hasFinished) return settlements.map(() => "lost");
+    const results = await this.record(this.withFences(settlements));
     this.tx.state.invalidate(ENDED);
-    this.#isOver = true;
+    this.#hasFinished = true;
     if (wereApplied(results)) await this.outer.releaseSavepoint(this.#savepoint);
     else await this.outer.undoSavepoint(this.#savepoint);
     return results;
@@ -132,12 +136,12 @@ class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
   async abandon(): Promise<void> {
     this.tx.state.invalidate(ENDED);
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasFinished) return;
+    this.#hasFinished = true;
     await this.outer.undoSavepoint(this.#savepoint);
   }
 
-  protected fenced(settlements: readonly Settlement[]): FencedSettlement[] {
+  protected withFences(settlements: readonly Settlement[]): FencedSettlement[] {
     return this.#fences.map((fence, index) => ({ fence, settlement: settlements[index]! }));
   }
 
@@ -147,10 +151,10 @@ class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
       const { failure } = this.tx.state;
       if (failure) throw new WorkFailed(failure.cause);
       if (this.tx.isDoomed) throw new WorkFailed(new Error("What was fired in the receiver's transaction was refused"));
-      if (this.#ahead !== null) {
-        const { fence } = this.#ahead;
-        if (!isForgotten(this.#ahead) && needsFreshTimestamp(this.#openedAt)) {
-          await this.outer.run([{ sql: this.database.sql.stampSuccess, args: argsOf(fence) }]);
+      if (this.#successAhead !== null) {
+        const { fence } = this.#successAhead;
+        if (!isForgotten(this.#successAhead) && needsFreshTimestamp(this.#openedAt)) {
+          await this.outer.run([this.database.sql.stampSuccess.bind(fence)]);
         }
         this.database.leases.ended(fence);
         return ["applied"];
@@ -164,11 +168,12 @@ class InnerAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 }
 
-class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
+/** An acknowledgement that also owns the transaction around its savepoint: it commits it, and limits its duration. */
+class TransactionAcknowledgement<Tx> extends SavepointAcknowledgement<Tx> {
   readonly #own: OwnTransaction<Tx>;
   readonly #timeout: ReturnType<typeof setTimeout>;
   /** Why the transaction ended; undefined while it is open. */
-  #ended: string | undefined;
+  #endReason: string | undefined;
 
   constructor(
     database: Database<Tx>,
@@ -184,25 +189,26 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
     const limitMs = timeoutMs + GRACE_MS;
     const reason = `Cannot use the receiver's transaction: it was rolled back after ${limitMs} ms`;
     // In real time, so that fake timers cannot let a hung receiver hold the lock forever.
-    this.#timeout = realTimers.setTimeout(() => void this.#end(reason), limitMs);
+    this.#timeout = realTimers.setTimeout(() => void this.#rollBack(reason), limitMs);
   }
 
   override async finishAll(settlements: readonly Settlement[]): Promise<Answer[]> {
-    const fenced = this.fenced(settlements);
-    const failure = this.#ended === undefined && this.database.translateError(this.tx.databaseFailure);
+    const fenced = this.withFences(settlements);
+    const failure = this.#endReason === undefined && this.database.translateError(this.tx.databaseFailure);
     if (!this.#own.open.isOpen) {
-      await this.#end("Cannot use the receiver's transaction: a failed statement has ended it");
+      await this.#rollBack("Cannot use the receiver's transaction: a failed statement has ended it");
     }
+    // A failure of the database, such as a full disk, is not recorded as the receiver's.
     if (mayBeOutage(failure)) {
-      await this.#end(ENDED);
+      await this.#rollBack(ENDED);
       throw failure;
     }
-    if (this.#ended !== undefined) return await this.#finishAfterRollback(fenced, this.#ended);
+    if (this.#endReason !== undefined) return await this.#finishAfterRollback(fenced, this.#endReason);
     try {
       const results = await this.record(fenced);
       this.tx.state.invalidate(ENDED);
       if (!wereApplied(results)) {
-        await this.#end(ENDED);
+        await this.#rollBack(ENDED);
         return results;
       }
       realTimers.clearTimeout(this.#timeout);
@@ -213,14 +219,14 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
       if (error instanceof WorkFailed) throw error;
       // A deferred constraint violation is the receiver's failure, and leaves the transaction open.
       if (fenced.some(isSuccess) && isConstraint(error) && this.#own.open.isOpen) throw new WorkFailed(error);
-      await this.#end(isExpired(error) ? EXPIRED : ENDED);
+      await this.#rollBack(isExpired(error) ? EXPIRED : ENDED);
       if (isExpired(error)) return await this.#finishAfterRollback(fenced, EXPIRED);
       throw this.database.translateError(error);
     }
   }
 
   override async abandon(): Promise<void> {
-    await this.#end(ENDED);
+    await this.#rollBack(ENDED);
   }
 
   /** After a rollback only a failure can be recorded, provided the claim is still held. */
@@ -229,15 +235,15 @@ class OwnAcknowledgement<Tx> extends InnerAcknowledgement<Tx> {
     return await settleAll(this.database, fenced, delayStartOf(fenced) ?? null);
   }
 
-  async #end(reason: string): Promise<void> {
-    if (this.#ended !== undefined) return;
+  async #rollBack(reason: string): Promise<void> {
+    if (this.#endReason !== undefined) return;
     this.#markEnded(reason);
     await this.#own.rollback();
   }
 
   #markEnded(reason: string): void {
     realTimers.clearTimeout(this.#timeout);
-    this.#ended = reason;
+    this.#endReason = reason;
     this.outer.state.invalidate(reason);
   }
 }

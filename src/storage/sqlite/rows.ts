@@ -17,16 +17,6 @@ export function columnsOf(row: Row): unknown[] {
   return columns;
 }
 
-/** The columns of a row, by name. */
-export function jsonOf(row: Row): Readonly<Record<string, unknown>> {
-  return JSON.parse(String(row.row));
-}
-
-/** Collects rows that each consist of one `claimKey`. */
-export function claimKeysOf(rows: readonly Row[]): Set<string> {
-  return new Set(rows.map((row) => String(row.row)));
-}
-
 /** The result of a candidate query such as `claim`. */
 export interface Candidates {
   /** The database time of the query. */

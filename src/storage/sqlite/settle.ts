@@ -1,11 +1,10 @@
 import type { Instant } from "../../util/instant.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { claimKey, isForgotten } from "../shared/settle.ts";
+import { byClaim, claimKey, isForgotten } from "../shared/settle.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
-import { arrayOf } from "./rows.ts";
+import { CLAIMS, outcomeOf } from "./statements/settle.ts";
 import type { Statements } from "./statements/statements.ts";
-import { claimsText, idsText, settlementsText } from "./values.ts";
 
 /** Runs statements, in a new or an open transaction. */
 type Run = (statements: readonly Statement[]) => Promise<Row[][]>;
@@ -41,6 +40,7 @@ export async function settleAllIn<Tx>(
   return await settle(database, run, run, settlements, now);
 }
 
+/** Writes all outcomes in one batch. A second read follows only if some claim no longer held its row. */
 async function settle<Tx>(
   { sql, leases }: Database<Tx>,
   write: Run,
@@ -51,17 +51,13 @@ async function settle<Tx>(
   if (settlements.length === 0) return [];
   const [unheldRows] = await write(statementsOf(sql, settlements, now));
   for (const { fence } of settlements) leases.ended(fence);
-  const claims = new Set(arrayOf(unheldRows![0]!));
-  if (claims.size === 0) return settlements.map(() => "applied");
-  const unheld = new Set(settlements.filter(({ fence }) => claims.has(claimKey(fence))));
-  const ids = idsText([...unheld].map(({ fence }) => fence.id));
-  const [found] = await read([{ sql: sql.classify, args: [ids] }]);
-  const holders = new Map<string, Holder>();
-  for (const row of found!) {
-    const [id, by, at] = arrayOf(row);
-    holders.set(String(id), { by, at });
-  }
-  return settlements.map((one) => unheld.has(one) ? classify(one.fence, holders.get(one.fence.id)) : "applied");
+  const unheldKeys = new Set(sql.unheld.decode(unheldRows!)[0]!.claimKeys);
+  if (unheldKeys.size === 0) return settlements.map(() => "applied");
+
+  const unheld = new Set(settlements.map(fenceOf).filter((fence) => unheldKeys.has(claimKey(fence))));
+  const [rows] = await read([sql.classify.bind({ ids: Array.from(unheld, ({ id }) => id) })]);
+  const lastClaims = new Map(sql.classify.decode(rows!).map((row) => [row.id, row]));
+  return settlements.map(({ fence }) => unheld.has(fence) ? whyUnheld(fence, lastClaims.get(fence.id)) : "applied");
 }
 
 /** The first statement returns the claims that are no longer held; the others write. */
@@ -70,28 +66,37 @@ function statementsOf(sql: Statements, settlements: readonly FencedSettlement[],
   const forgotten = succeeded.filter(isForgotten);
   const kept = succeeded.filter((one) => !isForgotten(one));
   const others = settlements.filter(({ settlement }) => settlement.kind !== "succeeded");
-  const all = claimsText(settlements.map(fenceOf));
-  // Usually all succeeded, so the serialized list can be reused.
-  const textOf = (some: typeof kept) => some.length === settlements.length ? all : claimsText(some.map(fenceOf));
-  const statements: Statement[] = [{ sql: sql.unheld, args: [all] }];
-  if (kept.length > 0) statements.push({ sql: sql.succeed, args: [textOf(kept), now] });
-  if (forgotten.length > 0) statements.push({ sql: sql.forgetSucceeded, args: [textOf(forgotten)] });
-  if (others.length > 0) statements.push({ sql: sql.settle, args: [settlementsText(others), now] });
+  const allClaims = encodeClaims(settlements);
+  // Usually all succeeded, so the list is encoded only once.
+  const claimsOf = (some: readonly FencedSettlement[]): string =>
+    some.length === settlements.length ? allClaims : encodeClaims(some);
+
+  const statements = [sql.unheld.bind({ claims: allClaims })];
+  if (kept.length > 0) statements.push(sql.succeed.bind({ claims: claimsOf(kept), now }));
+  if (forgotten.length > 0) statements.push(sql.forgetSucceeded.bind({ claims: claimsOf(forgotten) }));
+  if (others.length > 0) statements.push(sql.settle.bind({ outcomes: others.map(outcomeOf), now }));
   return statements;
+}
+
+function encodeClaims(settlements: readonly FencedSettlement[]): string {
+  return String(CLAIMS.encode(byClaim(settlements.map(fenceOf))));
 }
 
 function fenceOf({ fence }: FencedSettlement): Fence {
   return fence;
 }
 
-/** A row's last claim, which remains after settlement or release. */
-interface Holder {
-  readonly by: unknown;
-  readonly at: unknown;
+/** A row's last claim, which stays in the row after it is settled. */
+interface LastClaim {
+  readonly claimedBy: string | null;
+  readonly claimedAt: Instant | null;
 }
 
-function classify(fence: Fence, holder: Holder | undefined): Answer {
-  if (holder === undefined) return "gone";
-  const isSameClaim = holder.by === fence.claimedBy && holder.at === fence.claimedAt.toString();
-  return isSameClaim ? "already" : "lost";
+/**
+ * Tells whether the row was deleted ("gone"), was settled under this very claim, as when a reply was lost ("already"), or
+ * was taken from this claim ("lost").
+ */
+function whyUnheld(fence: Fence, last: LastClaim | undefined): Answer {
+  if (last === undefined) return "gone";
+  return last.claimedBy === fence.claimedBy && last.claimedAt === fence.claimedAt ? "already" : "lost";
 }

@@ -30,7 +30,6 @@ import type { Database } from "./connection/database.ts";
 import { SqliteInbox } from "./inbox.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
-import { claimKeysOf } from "./rows.ts";
 import { scriptOf } from "./migrations/migrator.ts";
 import { SqliteOperations } from "./operations.ts";
 import { SqliteRunner } from "./runner.ts";
@@ -184,7 +183,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     let renewed = new Set<string>();
     try {
       const [rows] = await this.#database.write([this.#database.renewal(renewals, now ?? null)]);
-      renewed = claimKeysOf(rows!);
+      renewed = this.#database.renewedClaims(rows!);
       return new Set(renewals.filter(({ fence }) => renewed.has(claimKey(fence))).map(({ fence }) => fence.id));
     } finally {
       onResult(renewed);

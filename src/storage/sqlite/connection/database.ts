@@ -6,6 +6,7 @@ import { yieldIfDue } from "../../../util/event_loop.ts";
 import { completesWithin, withTimeout } from "../../../util/timeout.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import { ownClaims } from "../../shared/claimed.ts";
+import { type AppliedMigration, type MigrationTable, readPending } from "../../shared/migrations.ts";
 import type { Migration, Renewal } from "../../storage.ts";
 import type { DatabaseLocation, OpenTransaction, Row, SqliteClient, Statement } from "../drivers/client.ts";
 import {
@@ -17,15 +18,13 @@ import {
   mayHaveApplied,
 } from "../drivers/errors.ts";
 import { LeaseTracker } from "./lease_tracker.ts";
-import { applyMissing, createMigrations, migrationsFor, pendingOf } from "../migrations/migrator.ts";
+import { applyMissing, createMigrations, migrationsFor } from "../migrations/migrator.ts";
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
 import { retryWhileBusy } from "./retry.ts";
 import type { Leave } from "./write_queue.ts";
-import { claimKeysOf } from "../rows.ts";
 import { type Statements, statementsFor } from "../statements/statements.ts";
 import type { SqliteTransaction } from "../transaction.ts";
-import { microseconds, renewalsText } from "../values.ts";
 
 /** A transaction opened by the storage. It holds the write queue until it ends. */
 export interface OwnTransaction<Tx> {
@@ -157,7 +156,7 @@ export class Database<Tx> {
         return await client.batch(all);
       };
       const results = await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
-      if (renewals.length > 0) this.leases.renewed(renewals, claimKeysOf(results.pop()!));
+      if (renewals.length > 0) this.leases.renewed(renewals, this.renewedClaims(results.pop()!));
       return results;
     } catch (error) {
       this.#failWaitersOnTimeout(ready, error);
@@ -233,7 +232,7 @@ export class Database<Tx> {
     let isCommitSent = false;
     try {
       const heldMs = realTimers.now() - began;
-      if (heldMs > LONG_TRANSACTION_MS) await open.run([{ sql: this.sql.extend, args: [microseconds(heldMs)] }]);
+      if (heldMs > LONG_TRANSACTION_MS) await open.run([this.sql.extend.bind({ heldMs })]);
       await this.renewDue(open, began);
       const attempt = async (): Promise<void> => {
         this.#opener.assertSameFile(ready);
@@ -259,12 +258,17 @@ export class Database<Tx> {
     const renewals = this.leases.due(began);
     if (renewals.length === 0) return;
     const [rows] = await open.run([this.renewal(renewals)]);
-    this.leases.renewed(renewals, claimKeysOf(rows!));
+    this.leases.renewed(renewals, this.renewedClaims(rows!));
   }
 
   /** The statement that renews leases. */
   renewal(renewals: readonly Renewal[], now: bigint | null = null): Statement {
-    return { sql: this.sql.renew, args: [renewalsText(renewals), now] };
+    return this.sql.renew.bind({ renewals, now });
+  }
+
+  /** The `claimKey`s of the leases that a `renewal` has extended, given its result. */
+  renewedClaims(rows: readonly Row[]): Set<string> {
+    return new Set(this.sql.renew.decode(rows).map(({ claimKey }) => claimKey));
   }
 
   /** Renews the claims that `tx` acknowledges, so that its next statement cannot treat them as lapsed. */
@@ -285,7 +289,7 @@ export class Database<Tx> {
         const renewals = this.leases.due(began);
         if (renewals.length > 0) {
           const renewed = await client.batch([this.renewal(renewals)]).catch(() => undefined);
-          if (renewed) this.leases.renewed(renewals, claimKeysOf(renewed[0]!));
+          if (renewed) this.leases.renewed(renewals, this.renewedClaims(renewed[0]!));
         }
       }
     });
@@ -321,14 +325,13 @@ export class Database<Tx> {
       await this.ready();
       return [];
     }
-    return await pendingOf(
-      async (table) => {
-        const known = await this.#read(opened, { sql: this.sql.schemaOf, args: [this.#options.prefix + table] });
-        return known.length === 0 ? [] : await this.#read(opened, { sql: this.sql.appliedMigrations[table], args: [] });
-      },
-      this.migrations,
-      this.#options.storage,
-    );
+    const readApplied = async (table: MigrationTable): Promise<AppliedMigration[]> => {
+      const found = await this.#read(opened, this.sql.hasTable.bind({ name: this.#options.prefix + table }));
+      if (found.length === 0) return [];
+      const query = this.sql.appliedMigrations[table];
+      return query.decode(await this.#read(opened, query.bind({})));
+    };
+    return await readPending(this.migrations, `the ${this.#options.storage} database`, readApplied);
   }
 
   /** Releases the database. `closesClient` is true when a factory created the client. */

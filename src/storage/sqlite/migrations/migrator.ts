@@ -20,11 +20,11 @@ import { inboxPrune } from "./006_inbox_prune.ts";
 import { targets } from "./007_targets.ts";
 import { heartbeats } from "./008_heartbeats.ts";
 import { latencyIndex } from "./009_latency_index.ts";
-import type { OpenTransaction, Row } from "../drivers/client.ts";
+import type { OpenTransaction } from "../drivers/client.ts";
 import type { Statements } from "../statements/statements.ts";
-import { jsonOf } from "../rows.ts";
+import { CLOCK } from "../statements/fragments/time.ts";
 
-/** The number of migrations in 0.1.0. */
+/** The number of migrations in 0.1.0. Later ones are recorded in a second table; see `tableOfMigration`. */
 const BASELINE = 2;
 
 /** DDL for the tables of applied migrations. Runs before the first migration, under the same lock. */
@@ -56,12 +56,13 @@ export function migrationsFor(names: Names): readonly Migration[] {
 
 /** A script that applies and records the migrations after version `after`. Names and checksums need no escaping. */
 export function scriptOf(names: Names, migrations: readonly Migration[], after: number): string {
-  const steps = migrations.filter(({ version }) => version > after).map((migration) =>
-    `-- Migration ${migration.version} ${migration.name}\n${migration.sql.trim()}\n` +
-    `insert into ${names(tableOfMigration(migration.version, BASELINE))} (version, name, checksum, applied_at) ` +
-    `values (${migration.version}, ` +
-    `'${migration.name}', '${checksumOf(migration)}', cast(round(unixepoch('subsec') * 1000) as integer) * 1000);\n`
-  );
+  const steps = migrations.filter(({ version }) => version > after).map((migration) => {
+    const { version, name, sql } = migration;
+    const table = names(tableOfMigration(version, BASELINE));
+    const record = `insert into ${table} (version, name, checksum, applied_at) ` +
+      `values (${version}, '${name}', '${checksumOf(migration)}', ${CLOCK});`;
+    return `-- Migration ${version} ${name}\n${sql.trim()}\n${record}\n`;
+  });
   return `begin immediate;\n${createMigrations(names)};\n\n${steps.join("\n")}\ncommit;\n`;
 }
 
@@ -76,23 +77,17 @@ export async function applyMissing(
   const objects = new Set(rows!.map(({ row }) => String(row)));
   const existing: ExistingSchema = { label: `the ${storage} database`, option: "prefix", objects };
   requireOwnRecords(`${prefix}migrations`, existing);
-  const read = async (table: MigrationTable) => (await open.run([{ sql: sql.appliedMigrations[table], args: [] }]))[0]!;
-  const missing = await pendingOf(read, migrations, storage);
+  const readApplied = async (table: MigrationTable): Promise<AppliedMigration[]> => {
+    const query = sql.appliedMigrations[table];
+    const [applied] = await open.run([query.bind({})]);
+    return query.decode(applied!);
+  };
+  const missing = await readPending(migrations, existing.label, readApplied);
   for (const migration of missing) {
     const { version, name } = migration;
     if (!isAlreadyApplied(migration, existing)) await open.script(migration.sql);
-    const args = [BigInt(version), name, checksumOf(migration)];
-    await open.run([{ sql: sql.recordMigration[tableOfMigration(version, BASELINE)], args }]);
+    const record = sql.recordMigration[tableOfMigration(version, BASELINE)];
+    await open.run([record.bind({ version, name, checksum: checksumOf(migration) })]);
   }
   return missing;
-}
-
-/** Returns the pending migrations. `read` gives a table's rows of `appliedMigrations`. */
-export async function pendingOf(
-  read: (table: MigrationTable) => Promise<readonly Row[]>,
-  migrations: readonly Migration[],
-  storage: string,
-): Promise<Migration[]> {
-  const readApplied = async (table: MigrationTable) => (await read(table)).map(jsonOf) as unknown as AppliedMigration[];
-  return await readPending(migrations, `the ${storage} database`, readApplied);
 }

@@ -4,7 +4,7 @@ import { isDeliveryId } from "../../shared/keys.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Value } from "../drivers/client.ts";
-import { CLOCK } from "./fragments/time.ts";
+import { CLOCK, microseconds } from "./fragments/time.ts";
 
 /** A parameter whose argument is a `T`. */
 export type Type<T> = ParameterType<T, Value>;
@@ -33,6 +33,9 @@ export const duration: Type<number> = {
   sql: (placeholder) => `cast(round(${placeholder} * 1000) as integer)`,
   encode: number.encode,
 };
+
+/** Like `duration`, but converted before it is bound, so there is less SQL to prepare. It must fit in 64 bits. */
+export const shortDuration: Type<number> = encodedBy(microseconds);
 
 /** The database's time, unless a test passes its own. It is constant within a statement. */
 export const clock: Type<Now> = {

@@ -1,92 +1,236 @@
-import { CLAIM, FENCE, part, RENEWAL, SETTLEMENT } from "../shapes.ts";
-import { CLOCK, nowOr, type Tables } from "./fragments.ts";
+/**
+ * The statements that record the outcome of a claimed delivery, or extend or release its lease. Every write of an
+ * outcome checks the claim's fence under the file's write lock; see `fragments/leases.ts`.
+ *
+ * `not indexed` still allows lookups by id, and leaves the planner no other choice. It cannot see how short a JSON list
+ * is, and might otherwise read the whole index of owed rows.
+ */
+import type { Fence, FencedSettlement } from "../../settlement.ts";
+import { type ClaimedTogether, columnsOf, failureJson, type SettlementColumns } from "../../shared/settle.ts";
+import { instant, json, nullable, text } from "../../sql/columns.ts";
+import type { Renewal } from "../../storage.ts";
 import { appendFailure } from "./failures.ts";
+import { FENCE_PARAMETERS, FENCES, hasFence, isHeld, isHeldByClaim, isParked } from "./fragments/leases.ts";
+import { CLOCK, microseconds } from "./fragments/time.ts";
 import * as parameter from "./parameter.ts";
+import { shapeOf } from "./shapes.ts";
 import { statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** The statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */
+/** Fences, grouped by the claim that made them. Statements take this list already encoded, so that they can share it. */
+export const CLAIMS = shapeOf<ClaimedTogether>()({
+  claimedAt: (claim) => claim.claimedAt,
+  claimedBy: (claim) => claim.claimedBy,
+  ids: (claim) => claim.ids.map(BigInt),
+});
+
+/** What `settle` writes to the row of one claim. */
+interface Outcome extends SettlementColumns {
+  readonly fence: Fence;
+  /** The JSON of a new entry for the attempt history. */
+  readonly failure: string | null;
+}
+
+/** Prepares a settlement for the statement `settle`. */
+export function outcomeOf({ fence, settlement }: FencedSettlement): Outcome {
+  return { fence, failure: failureJson(settlement), ...columnsOf(settlement) };
+}
+
+const OUTCOMES = shapeOf<Outcome>()({
+  id: (outcome) => BigInt(outcome.fence.id),
+  claimedAt: (outcome) => outcome.fence.claimedAt,
+  claimedBy: (outcome) => outcome.fence.claimedBy,
+  status: (outcome) => outcome.status,
+  attemptsUsed: (outcome) => outcome.attempts,
+  delay: (outcome) => outcome.delayMs === null ? null : microseconds(outcome.delayMs),
+  dueAt: (outcome) => outcome.dueAt,
+  error: (outcome) => outcome.error,
+  completes: (outcome) => outcome.completes,
+  failure: (outcome) => outcome.failure,
+});
+
+const RENEWALS = shapeOf<Renewal>()({
+  id: (renewal) => BigInt(renewal.fence.id),
+  claimedAt: (renewal) => renewal.fence.claimedAt,
+  claimedBy: (renewal) => renewal.fence.claimedBy,
+  lease: (renewal) => microseconds(renewal.leaseMs),
+  parks: (renewal) => renewal.parked ?? false,
+});
+
+/** CTEs that expand a list of `CLAIMS` into the table `fence (id, claimed_at, claimed_by)`. */
+function fenceTable(claims: string): string {
+  const { claimedAt, claimedBy, ids } = CLAIMS.fieldsOf("value");
+  return `
+    -- Materialized, so that a claim's fields are parsed once, not for each of its rows.
+    claim as materialized (
+      select ${claimedAt} as claimed_at, ${claimedBy} as claimed_by, ${ids} as ids
+      from json_each(${claims})
+    ),
+    fence as (
+      select listed.value as id, claim.claimed_at, claim.claimed_by
+      from claim
+      cross join json_each(claim.ids) listed
+    )`;
+}
+
+/** Whether a row is held by one of the claims in a table of fences. */
+function isHeldByOneOf(row: string, fences: string): string {
+  return `(${row}.id, ${row}.claimed_at, ${row}.claimed_by) in (select id, claimed_at, claimed_by from ${fences})
+    and ${isHeld(row)}`;
+}
+
+/** The same text as `claimKey`. An id would not do: a request may list one row under two claims. */
+function claimKeyOf(id: string, claimedAt: string): string {
+  return `${id} || ' ' || ${claimedAt}`;
+}
+
+/** Builds the statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */
 export function settleStatements({ deliveries, owedIndex }: Tables) {
-  // Same format as `claimKey`. A request may list a row under two claims, of which only one is held.
-  const claim = "cast(id as text) || ' ' || claimed_at as row";
-  const settled = (name: typeof SETTLEMENT[number]) => part("s.value", SETTLEMENT, name);
-  const fence = (name: typeof FENCE[number]) => part("f.value", FENCE, name);
-  const renewed = (name: typeof RENEWAL[number]) => part("r.value", RENEWAL, name);
-
-  // The fence is (claimed_by, claimed_at) plus a lease, expired or not. A null lease means settled or released.
-  const isHeld = "completed_at is null and leased_until is not null";
-  // ?1 JSON of claims and their row ids. Materialized, so that a claim's fields are parsed once rather than per row.
-  const claimed = (name: typeof CLAIM[number]) => part("c.value", CLAIM, name);
-  const fences = `
-    with c as materialized (
-      select ${claimed("claimedAt")} as at, ${claimed("claimedBy")} as worker, ${claimed("ids")} as ids
-      from json_each(?1) c),
-    f as (select i.value as id, c.at, c.worker from c cross join json_each(c.ids) i)`;
-  const underItsClaim = `where (id, claimed_at, claimed_by) in (select id, at, worker from f) and ${isHeld}`;
-  const ofOneClaim = "where id = ?1 and claimed_by = ?2 and claimed_at = ?3";
-
   return {
-    // Returns the `claimKey`s that are no longer held. Runs before the writes, under the same lock. RETURNING each
-    // written row instead would cost nearly as much as the write.
-    unheld: `${fences}
-    select json_group_array(f.id || ' ' || f.at) as row from f where not exists (
-      select 1 from ${deliveries} where id = f.id and claimed_at = f.at and claimed_by = f.worker and ${isHeld})`,
-    succeed: `${fences}
-    update ${deliveries} not indexed set status = 'succeeded', attempts = attempts + 1, completed_at = ${nowOr(2)},
-      leased_until = null
-    ${underItsClaim}`,
-    forgetSucceeded: `${fences}
-    delete from ${deliveries} not indexed ${underItsClaim}`,
-    // All other outcomes. Delays are added to the database clock, so relay clock skew has no effect.
-    settle: `
-    update ${deliveries} as d not indexed set status = coalesce(${settled("status")}, status),
-      attempts = attempts + (${settled("attempts")}),
-      available_at = coalesce(${settled("dueAt")}, ${nowOr(2)} + (${settled("delay")}), available_at),
-      due_at = coalesce(${settled("dueAt")}, due_at),
-      completed_at = case when ${settled("completes")} then ${nowOr(2)} end,
-      failures = ${appendFailure("failures", `(${settled("failure")})`, nowOr(2))},
-      last_error = coalesce(${settled("error")}, last_error), leased_until = null
-    from json_each(?1) s
-    where d.id = ${settled("id")} and claimed_at = ${settled("claimedAt")} and claimed_by = ${settled("claimedBy")}
-      and ${isHeld}`,
-    // Explains claims that were not held: the row is gone, was settled under this claim (a response was lost), or was
-    // claimed again.
-    classify: `
-    select json_array(cast(id as text), claimed_by, cast(claimed_at as text)) as row
-    from ${deliveries} where id in (select value from json_each(?1))`,
+    /**
+     * Returns the claims that no longer hold their rows. It runs before the writes below and under the same lock, so
+     * they apply to exactly the other claims. A RETURNING clause would nearly double the cost of those writes.
+     */
+    unheld: statement({
+      parameters: { claims: parameter.text },
+      sql: ({ claims }, columns) => {
+        const fence = { id: "fence.id", claimedAt: "fence.claimed_at", claimedBy: "fence.claimed_by" };
+        return `
+          with ${fenceTable(claims)}
+          select ${columns}
+          from fence
+          where not exists (select 1 from ${deliveries} delivery where ${isHeldByClaim("delivery", fence)})`;
+      },
+      columns: { claimKeys: json<string[]>(`json_group_array(${claimKeyOf("fence.id", "fence.claimed_at")})`) },
+    }),
 
-    // ?1 id, ?2 claimed by, ?3 claimed at. Writes the success before the receiver's work; `stampSuccess` corrects the
-    // time after slow work. Single-row, because preparing the list form costs more than the write.
-    succeedAhead: `
-    update ${deliveries} set status = 'succeeded', attempts = attempts + 1, completed_at = ${CLOCK}, leased_until = null
-    ${ofOneClaim} and ${isHeld} returning 1 as row`,
-    forgetAhead: `
-    delete from ${deliveries} ${ofOneClaim} and ${isHeld} returning 1 as row`,
-    stampSuccess: `update ${deliveries} set completed_at = ${CLOCK} ${ofOneClaim} and status = 'succeeded'`,
+    /** Records successes. */
+    succeed: statement({
+      parameters: { claims: parameter.text, now: parameter.clock },
+      sql: ({ claims, now }) => `
+        with ${fenceTable(claims)}
+        update ${deliveries} as delivery not indexed
+        set status = 'succeeded', attempts = attempts + 1, completed_at = ${now}, leased_until = null
+        where ${isHeldByOneOf("delivery", "fence")}`,
+    }),
 
-    // No row lock is needed: the transaction locks the whole file.
-    lockFence: `
-    select 'held' as row from json_each(?1) f cross join ${deliveries} d
-    where d.id = ${fence("id")} and claimed_at = ${fence("claimedAt")} and claimed_by = ${fence("claimedBy")}
-      and completed_at is null and leased_until is not null`,
+    /** Deletes successful deliveries of which no record is to be kept. */
+    forgetSucceeded: statement({
+      parameters: { claims: parameter.text },
+      sql: ({ claims }) => `
+        with ${fenceTable(claims)}
+        delete from ${deliveries} as delivery not indexed
+        where ${isHeldByOneOf("delivery", "fence")}`,
+    }),
 
-    // Also runs with this process's commits; see `LeaseTracker`. Never shortens a lease, which would free a claim made
-    // with a test's future clock. Only parked rows move in the queue.
-    renew: `
-    update ${deliveries} as d not indexed set
-      leased_until = max(leased_until, ${nowOr(2)} + (${renewed("lease")})),
-      available_at = case when ${renewed("parked")} then max(leased_until, ${nowOr(2)} + (${renewed("lease")}))
-        else available_at end
-    from json_each(?1) r
-    where d.id = ${renewed("id")} and claimed_at = ${renewed("claimedAt")} and claimed_by = ${renewed("claimedBy")}
-      and completed_at is null and leased_until is not null
-    returning ${claim}`,
-    // ?1 the transaction's duration in microseconds. No process could renew during that time, so leases are extended by
-    // it; otherwise the next claim would take running rows. Parked rows stay parked.
-    extend: `
-    update ${deliveries} set leased_until = leased_until + ?1,
-      available_at = case when available_at = leased_until then available_at + ?1 else available_at end
-    where id in (select id from ${deliveries} indexed by ${owedIndex}
-      where completed_at is null and leased_until > ${CLOCK} - ?1)`,
+    /** Records all other outcomes. Delays are added to the database's clock, so a relay's clock may be wrong. */
+    settle: statement({
+      parameters: { outcomes: OUTCOMES, now: parameter.clock },
+      sql: ({ outcomes, now }) => {
+        const outcome = OUTCOMES.fieldsOf("listed.value");
+        return `
+          update ${deliveries} as delivery not indexed
+          set status = coalesce(${outcome.status}, status),
+            attempts = attempts + (${outcome.attemptsUsed}),
+            available_at = coalesce(${outcome.dueAt}, ${now} + (${outcome.delay}), available_at),
+            due_at = coalesce(${outcome.dueAt}, due_at),
+            completed_at = case when ${outcome.completes} then ${now} end,
+            failures = ${appendFailure("failures", `(${outcome.failure})`, now)},
+            last_error = coalesce(${outcome.error}, last_error),
+            leased_until = null
+          from json_each(${outcomes}) listed
+          where ${isHeldByClaim("delivery", outcome)}`;
+      },
+    }),
+
+    /** Reads the last claim of each row, from which the caller can tell why its own claim was `unheld`. */
+    classify: statement({
+      parameters: { ids: parameter.ids },
+      sql: ({ ids }, columns) => `
+        select ${columns}
+        from ${deliveries}
+        where id in (select value from json_each(${ids}))`,
+      columns: { id: text("id"), claimedBy: nullable(text("claimed_by")), claimedAt: nullable(instant("claimed_at")) },
+    }),
+
+    /**
+     * Writes a success at the start of a receiver's transaction, and returns a row if the claim held. Nobody sees the
+     * success unless the receiver's work commits. It takes one row, since preparing `succeed` costs more than the write.
+     */
+    succeedAhead: statement({
+      parameters: FENCE_PARAMETERS,
+      sql: (fence) => `
+        update ${deliveries} as delivery
+        set status = 'succeeded', attempts = attempts + 1, completed_at = ${CLOCK}, leased_until = null
+        where ${isHeldByClaim("delivery", fence)}
+        returning 1`,
+    }),
+
+    /** Like `succeedAhead`, for a delivery of which no record is to be kept. */
+    forgetAhead: statement({
+      parameters: FENCE_PARAMETERS,
+      sql: (fence) => `
+        delete from ${deliveries} as delivery
+        where ${isHeldByClaim("delivery", fence)}
+        returning 1`,
+    }),
+
+    /** Corrects the time that `succeedAhead` wrote, after slow work. */
+    stampSuccess: statement({
+      parameters: FENCE_PARAMETERS,
+      sql: (fence) => `
+        update ${deliveries} as delivery
+        set completed_at = ${CLOCK}
+        where ${hasFence("delivery", fence)} and delivery.status = 'succeeded'`,
+    }),
+
+    /** Returns a row for each claim that still holds. It takes no lock: the caller's transaction has the whole file's. */
+    lockFence: statement({
+      parameters: { fences: FENCES },
+      sql: ({ fences }) => `
+        select 1
+        from json_each(${fences}) listed
+        cross join ${deliveries} delivery
+        where ${isHeldByClaim("delivery", FENCES.fieldsOf("listed.value"))}`,
+    }),
+
+    /**
+     * Extends leases, and returns the claims that still held. It also runs with this process's commits; see
+     * `LeaseTracker`. It never shortens a lease, which would free a claim that a test made with a future clock.
+     */
+    renew: statement({
+      parameters: { renewals: RENEWALS, now: parameter.clock },
+      sql: ({ renewals, now }, columns) => {
+        const renewal = RENEWALS.fieldsOf("listed.value");
+        const leaseEnd = `max(leased_until, ${now} + (${renewal.lease}))`;
+        return `
+          update ${deliveries} as delivery not indexed
+          set leased_until = ${leaseEnd},
+            -- A row that goes to a task queue becomes due when its lease ends, so that claims need not read past it.
+            available_at = case when ${renewal.parks} then ${leaseEnd} else available_at end
+          from json_each(${renewals}) listed
+          where ${isHeldByClaim("delivery", renewal)}
+          returning ${columns}`;
+      },
+      columns: { claimKey: text(claimKeyOf("id", "claimed_at")) },
+    }),
+
+    /**
+     * Runs before a long transaction commits, and adds its duration to every lease that was live at its start. No process
+     * could renew while it held the file, so the next claim would otherwise take rows that are still running.
+     */
+    extend: statement({
+      parameters: { heldMs: parameter.shortDuration },
+      sql: ({ heldMs }) => `
+        update ${deliveries} as delivery
+        set leased_until = leased_until + ${heldMs},
+          available_at = case when ${isParked("delivery")} then available_at + ${heldMs} else available_at end
+        where delivery.id in (
+          select leased.id
+          from ${deliveries} leased indexed by ${owedIndex}
+          where leased.completed_at is null and leased.leased_until > ${CLOCK} - ${heldMs}
+        )`,
+    }),
 
     /**
      * Releases a worker's claims other than `heldIds`. Clears `claimed_by`, so that a late settlement is answered with

@@ -1,11 +1,12 @@
 /**
  * All of this backend's SQL, except migrations.
  *
- * Results are one JSON column with integers as text, so the driver's integer mode is irrelevant and nothing above 2^53
- * is rounded. Batches are one JSON parameter, because preparing statements dominates the cost. A null `now` parameter
- * selects the database clock.
+ * libSQL prepares a statement each time it runs, which often costs more than running it. So statements are kept few and
+ * short, and a batch is passed as one JSON parameter; see `shapes.ts`.
+ *
+ * Three idioms fix a statement's plan: `indexed by` names the index to use, `not indexed` allows only lookups by id, and
+ * `cross join` makes its left side the outer loop.
  */
-import { perMigrationTable } from "../../shared/migrations.ts";
 import type { QuerySql } from "../../sql/runner.ts";
 import type { Names } from "../identifiers.ts";
 import { claimStatements } from "./claim.ts";
@@ -17,7 +18,8 @@ import { inboxStatements } from "./inbox.ts";
 import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
-import { CLOCK, tablesOf } from "./fragments.ts";
+import { migrationStatements } from "./migrations.ts";
+import { tablesOf } from "./tables.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
@@ -37,7 +39,6 @@ export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 /** Builds the statements for the tables of a prefix. */
 export function statementsFor(names: Names) {
   const tables = tablesOf(names);
-  const { migrations } = tables;
   return {
     ...fireStatements(tables),
     ...claimStatements(tables),
@@ -59,14 +60,9 @@ export function statementsFor(names: Names) {
     ...successStatements(tables),
     ...inboxStatements(tables),
     ...messageStatements(tables),
+    ...migrationStatements(names),
 
-    // Takes the write lock without changing anything. Fails if the schema is missing.
-    lock: `delete from ${migrations} where false`,
-    schemaOf: "select name as row from sqlite_master where type = 'table' and name = ?1",
-    appliedMigrations: perMigrationTable((table) => `
-    select json_object('version', version, 'name', name, 'checksum', checksum) as row
-    from ${names(table)} order by version`),
-    recordMigration: perMigrationTable((table) => `
-    insert into ${names(table)} (version, name, checksum, applied_at) values (?1, ?2, ?3, ${CLOCK})`),
+    /** Takes the write lock and changes nothing. Fails if the schema is missing. It is plain text, for use in scripts. */
+    lock: `delete from ${tables.migrations} where false`,
   } satisfies QuerySql<string> & SqliteQueries;
 }
