@@ -48,7 +48,7 @@ export const acknowledgeAllCases: Cases = {
     await given.settled(claimed[0]!, succeeded);
     const batch = await open(given, claimed.slice(1, 3));
     assert.deepEqual(await batch.finishAll([succeeded, succeeded]), ["applied", "applied"]);
-    assert.deepEqual(await ends(given), ["succeeded 1", "succeeded 1", "succeeded 1", "pending 0"]);
+    assert.deepEqual(await ends(given), ["succeeded 1", "succeeded 1", "succeeded 1", "claimed 0"]);
   },
 
   "item failures are recorded in the same commit": async (given) => {
