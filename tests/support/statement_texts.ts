@@ -12,6 +12,7 @@ const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     "": { receiverCount: 1, depth: 1, backoff: "respected" },
     "IgnoringBackoff": { receiverCount: 1, depth: 1, backoff: "ignored" },
   },
+  recentTargets: { "": { window: 1 } },
   claimOfMany: { "": { depth: 1 } },
   claimTargets: { "": { depth: 1, backoff: "ignored" } },
   prunable: { ".succeeded": "succeeded", ".settled": "settled", ".own": "own", ".ordinary": "ordinary" },

@@ -7,9 +7,11 @@ import { select } from "./select.ts";
 import type { MysqlQueries, MysqlSession } from "./session.ts";
 import { raw, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
+import { backlogQueries } from "./statements/backlog.ts";
 import { erasureQueries } from "./statements/erasure.ts";
 import { eventOf } from "./statements/fragments.ts";
 import { inboxQueries } from "./statements/inbox.ts";
+import { limitQueries } from "./statements/limits.ts";
 import { operationQueries } from "./statements/operations.ts";
 import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
@@ -72,6 +74,8 @@ function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
     ...operationQueries(tables),
     ...sampleQueries(tables),
     ...erasureQueries(tables),
+    ...backlogQueries(tables),
+    ...limitQueries(tables),
     ...relayQueries(tables),
     ...targetQueries(tables),
     ...inboxQueries(tables),

@@ -35,7 +35,7 @@ import { MysqlMigrator } from "./migrations/migrator.ts";
 import { firstDue, nextDue, nextDueInOrder } from "./next_due.ts";
 import { MysqlOperations } from "./operations.ts";
 import { claimNamedInOrder, claimOrdered, claimTargetsInOrder } from "./ordering.ts";
-import { pruneTargets } from "./statements/prune.ts";
+import { pruneTargets } from "./statements/prune_targets.ts";
 import { mysqlRunner } from "./runner.ts";
 import { reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";

@@ -333,11 +333,10 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   protected async pruneTargets(now?: Instant): Promise<number> {
     const { mayPruneTargets, pruneTargetLimits, pruneTargetPauses } = this.#statements;
     const run = this.#runner.background("prune the records of targets");
-    const [allowed] = await run(mayPruneTargets, []);
+    const [privileges] = await query(run, mayPruneTargets, {});
     let count = 0;
-    for (const [i, statement] of [pruneTargetLimits, pruneTargetPauses].entries()) {
-      if (allowed![i] === "true") count += (await run(statement, [stampOrNull(now)])).length;
-    }
+    if (privileges!.mayDeleteLimits) count += (await query(run, pruneTargetLimits, { now })).length;
+    if (privileges!.mayDeletePauses) count += (await query(run, pruneTargetPauses, { now })).length;
     return count;
   }
 

@@ -7,6 +7,9 @@ import { sql } from "./template.ts";
 
 const WHAT = "read the backlog";
 
+/** How far `countClaimed` reads into a receiver's queue. Unordered deliveries are claimed from its front. */
+export const COUNTED_QUEUE_ROWS = 1000;
+
 /** Implements `StorageBacklog`. */
 export function backlogOn(runner: Runner): StorageBacklog {
   const on = runner.on(WHAT);
@@ -24,13 +27,18 @@ export function backlogOn(runner: Runner): StorageBacklog {
       });
       return new Map(receivers.map(({ receiverKey, failing }) => [receiverKey, failing]));
     },
-    claimed: async (receivers, now) =>
-      new Map((await on.rows("countClaimed", receivers, now)).map(([key, count]) => [String(key), Number(count)])),
+
+    async claimed(receiverKeys, now) {
+      const receivers = await on.run("countClaimed", { receiverKeys, now });
+      return new Map(receivers.map(({ receiverKey, count }) => [receiverKey, count]));
+    },
+
     async predecessor(deliveryId, blocksOnDead) {
       if (!isDeliveryId(deliveryId)) return null;
-      const [[dead, owed] = []] = await on.rows("predecessor", deliveryId);
-      if (blocksOnDead && dead) return { id: String(dead), isDead: true };
-      return owed ? { id: String(owed), isDead: false } : null;
+      const [ahead] = await on.run("predecessor", { deliveryId });
+      if (ahead === undefined) return null;
+      if (blocksOnDead && ahead.deadId !== null) return { id: ahead.deadId, isDead: true };
+      return ahead.candidateId === null ? null : { id: ahead.candidateId, isDead: false };
     },
   };
 }

@@ -4,7 +4,6 @@ import { type ColumnsOf, epochMs, integer, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { statusOf } from "./fragments.ts";
 import { Reader } from "./reader.ts";
-import { parsed } from "./rows.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";
 
@@ -37,11 +36,36 @@ export function samplesOn(runner: Runner): StorageSamples {
       });
       return clock!.nowMs;
     },
-    queues: (_size, now, receiverKey) => parsed(on.values("sampleQueues", receiverKey, now)),
-    outcomes: (receiverKey, { sinceMs, widthMs, count }) =>
-      parsed(on.values("sampleOutcomes", receiverKey, sinceMs, widthMs, count)),
-    chain: (id, size) => parsed(on.values("sampleChain", size, id, isEventId(id) ? id : null)),
-    activity: (size) => parsed(on.values("sampleActivity", size)),
+
+    queues: (_size, now, receiverKey) => on.run("sampleQueues", { receiverKey, now }),
+
+    async outcomes(receiverKey, { sinceMs, widthMs, count }) {
+      const rows = await on.run("sampleOutcomes", { receiverKey, sinceMs, widthMs, bucketCount: count });
+      return rows.map((row) => [
+        row.receiverKey,
+        row.bucket,
+        row.status,
+        row.count,
+        row.totalLatencyMs,
+        row.maxLatencyMs,
+        row.lastMs,
+      ]);
+    },
+
+    async chain(correlationId, limit) {
+      // An application may choose any text as a correlation id. Only a UUID can also name an event.
+      const rootEventId = isEventId(correlationId) ? correlationId : null;
+      const events = await on.run("sampleChain", { correlationId, rootEventId, limit });
+      return events.map((event) => ({
+        ...event,
+        deliveries: event.deliveries.map(({ receiverKey, status, count }) => [receiverKey, status, count]),
+      }));
+    },
+
+    async activity(limit) {
+      const deliveries = await on.run("sampleActivity", { limit });
+      return deliveries.map(({ receiverKey, status, sinceMs, lagMs }) => [receiverKey, status, sinceMs, lagMs]);
+    },
 
     /** Counts the failed, dead and orphaned deliveries by receiver, status, error and target. */
     async deliveryErrors(receiverKey) {

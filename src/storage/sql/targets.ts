@@ -3,7 +3,6 @@ import type { ClaimTargetsRequest, StorageTargets } from "../targets.ts";
 import { countIf, instant } from "./columns.ts";
 import { hasNoLiveLease, isScheduled } from "./fragments.ts";
 import { Reader } from "./reader.ts";
-import { parsed } from "./rows.ts";
 import type { Runner } from "./runner.ts";
 import { sql } from "./template.ts";
 
@@ -16,18 +15,6 @@ export const SWEPT_KEYS = 32;
 /** How many limit records one `prune` deletes. */
 export const PRUNED_LIMITS = 1000;
 
-/** Encodes the receivers of `recentTargets`. */
-export function recentReceiversText(receivers: Parameters<StorageTargets["recent"]>[0]): string {
-  return JSON.stringify(
-    receivers.map((r) => ({ k: r.key, o: r.isOrdered, b: r.blocksOnDead, ms: r.lookbackMs, ahead: r.lookaheadMs })),
-  );
-}
-
-type RecentRow = [string, string, string, string | null, string, boolean | 0 | 1, number];
-
-/** A due target, or the cursor if the window was full. */
-type SweptRow = [target: string, availableAt: string, hasMore: boolean | 0 | 1] | string;
-
 /** Implements the reads of `StorageTargets`. */
 export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune"> {
   const what = "find due targets";
@@ -35,23 +22,27 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
   let isIndexed = false;
   return {
     async isIndexed(within) {
-      return isIndexed ||= (await runner.on(what, within).values("hasTargetIndexes")).length > 0;
+      return isIndexed ||= (await runner.on(what, within).run("hasTargetIndexes", {})).length > 0;
     },
+
     async recent(receivers, window, now, within) {
-      const rows = runner.on(what, within).values("recentTargets", now, recentReceiversText(receivers), window);
-      return (await parsed<RecentRow>(rows)).map(([id, receiverKey, target, orderKey, at, isDue, waitMs]) => (
-        { id, receiverKey, target, orderKey, availableAt: BigInt(at), isDue: Boolean(isDue), waitMs }
+      const watched = receivers.map(({ key, isOrdered, blocksOnDead, lookbackMs, lookaheadMs }) => (
+        { key, isOrdered, blocksOnDead, lookbackMs: finiteOrNull(lookbackMs), lookaheadMs: finiteOrNull(lookaheadMs) }
       ));
+      return await runner.on(what, within).run("recentTargets", { receivers: watched, window, now });
     },
-    async sweep({ key, isOrdered, blocksOnDead }, after, window, now, within) {
-      const on = runner.on(what, within);
-      const rows = await parsed<SweptRow>(on.values("sweepTargets", now, key, after, window, isOrdered, blocksOnDead));
+
+    async sweep({ key, isOrdered, blocksOnDead }, afterDigest, window, now, within) {
+      const sweep = { receiverKey: key, isOrdered, blocksOnDead, afterDigest, window, now };
+      const rows = await runner.on(what, within).run("sweepTargets", sweep);
       return {
-        targets: rows.filter((row) => typeof row !== "string")
-          .map(([target, at, hasMore]) => ({ target, availableAt: BigInt(at), hasMore: Boolean(hasMore) })),
-        next: rows.find((row) => typeof row === "string") ?? null,
+        targets: rows.flatMap(({ target, availableAt, hasMore }) =>
+          target === null || availableAt === null ? [] : { target, availableAt, hasMore }
+        ),
+        next: rows.find(({ nextCursor }) => nextCursor !== null)?.nextCursor ?? null,
       };
     },
+
     /** Walks the receiver's queue in claim order, because the target indexes omit rows without a target. */
     async firstUntargeted(receiverKey, now, within) {
       const [first] = await new Reader(runner, "find deliveries without a target", "background", within).rows({
@@ -69,6 +60,7 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
       });
       return first?.availableAt ?? null;
     },
+
     /** Counts one target's owed deliveries, except those scheduled for later, and its running ones. */
     async count(receiverKey, target, now) {
       const reader = new Reader(runner, "count deliveries", "background");
@@ -85,6 +77,10 @@ export function targetsOn(runner: Runner): Omit<StorageTargets, "claim" | "prune
       return counts!;
     },
   };
+}
+
+function finiteOrNull(ms: number | undefined): number | null {
+  return ms !== undefined && Number.isFinite(ms) ? ms : null;
 }
 
 /** An order key that had a due head or ended the window. `position` counts from 1 in the scan, and is 0 for a named key. */

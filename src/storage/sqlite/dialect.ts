@@ -15,8 +15,8 @@ import type { List, Now } from "../sql/queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
 import { HAS_ENDED } from "./statements/fragments/deliveries.ts";
+import { receiversWith } from "./statements/fragments/receivers.ts";
 import { CLOCK } from "./statements/fragments/time.ts";
-import { receiversIn } from "./statements/samples.ts";
 import { tablesOf } from "./statements/tables.ts";
 
 /** The row sources from which a page is read. */
@@ -160,8 +160,11 @@ export function sqliteDialect(names: Names): Dialect {
     owed,
     // Listing the receivers lets SQLite seek each one's dead and orphaned rows, and skip its cancelled ones.
     failures(receiverKey) {
-      const isSelected = when(receiverKey, (key) => sql`key = ${key}`);
-      const keys = sql`${raw(receiversIn(tables, "owed", "ended"))} select key from k where ${isSelected}`;
+      const keys = sql`
+        with recursive ${raw(receiversWith(tables, "active_receivers", ["owed", "ended"]))}
+        select receiver.receiver_key
+        from active_receivers receiver
+        where ${when(receiverKey, (key) => sql`receiver.receiver_key = ${key}`)}`;
       return sql`${inIdOrder([owed, deadOrOrphaned], sql`delivery.receiver_key in (${keys})`)}
         and delivery.status <> 'pending'`;
     },

@@ -274,7 +274,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   protected async pruneTargets(now?: Instant): Promise<number> {
     const { pruneTargetLimits, pruneTargetPauses } = this.#database.sql;
-    const statements = [pruneTargetLimits, pruneTargetPauses].map((sql) => ({ sql, args: [now ?? null] }));
+    const statements = [pruneTargetLimits.bind({ now }), pruneTargetPauses.bind({ now })];
     return (await this.#database.write(statements)).flat().length;
   }
 

@@ -10,29 +10,39 @@ const SHARED = "share the caps";
 /** The checks that enforce receivers' limits. */
 export const limitMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/statements/limits.ts", POSTGRES, [
-    ["Postgres: a limit's write checks the version", "where l.version = $2::text::bigint", "", RACE],
+    ["Postgres: a limit's write checks the version", "where record.version = ${expectedVersion}", "", RACE],
     [
       "Postgres: a lapsed delivery keeps its slot",
-      "d.leased_until is not null",
-      "d.leased_until > ${clock(2)}",
+      'where ${holdsSlot("delivery", "record")}',
+      'where ${holdsSlot("delivery", "record")} and delivery.leased_until > ${now}',
       LAPSED,
     ],
     [
       "Postgres: a limit's write never waits",
-      "where ${tryLockKey(",
-      "where true or ${tryLockKey(",
+      "where ${tryLockKey(limits, receiverKey)}",
+      "",
       "transaction obeys limits",
     ],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/limits.ts", SQLITE, [
-    ["SQLite: a limit's write checks the version", " where version = ?2", "", RACE],
-    ["SQLite: a lapsed delivery keeps its slot", "d.leased_until is not null", "d.leased_until > ${nowOr(2)}", LAPSED],
+    ["SQLite: a limit's write checks the version", "where version = ${expectedVersion}", "", RACE],
+    [
+      "SQLite: a lapsed delivery keeps its slot",
+      '"record")}) holder',
+      '"record")}) holder where holder.leased_until > ${now}',
+      LAPSED,
+    ],
   ]),
   ...mutantsOf("src/storage/postgres/statements/limits.ts", "tests/postgres/storage/conformance.test.ts", [
-    ["Postgres: a target's limit checks the version", "where l.version = ((", "where true or l.version = ((", VERSIONS],
+    [
+      "Postgres: a target's limit checks the version",
+      "where record.version = ((",
+      "where true or record.version = ((",
+      VERSIONS,
+    ],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/limits.ts", "tests/core/storage/libsql_conformance.test.ts", [
-    ["SQLite: a target's limit checks the version", "where l.version is null", "where true", VERSIONS],
+    ["SQLite: a target's limit checks the version", "where record.version is null", "where true", VERSIONS],
   ]),
   ...mutantsOf("src/delivery/limits/allowance.ts", SQLITE, [
     ["admission checks the global slots", "freeSlots(limits, others), ", "", SHARED],

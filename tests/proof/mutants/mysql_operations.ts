@@ -118,16 +118,18 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "dead delivery that blocks its key",
       OUTBOX,
     ],
+  ]),
+  ...mutantsOf("src/storage/mysql/statements/prune_targets.ts", RACES, [
     [
       "MySQL: a prune of limits checks the version",
-      "versions.get(key!) === version",
-      "versions.has(key!)",
+      "versions.get(receiverKey) === version",
+      "versions.has(receiverKey)",
       "a prune of a target's limit",
     ],
-    ["MySQL: a prune of limits locks its records", ', "lock")', ")", "a prune of a target's limit"],
+    ["MySQL: a prune of limits locks its records", ', "lock")', ', "read")', "a prune of a target's limit"],
     [
       "MySQL: a prune of pauses checks the version",
-      " and version = ${BigInt(version!)}",
+      " and version = ${version}",
       "",
       "a prune of a target's pause",
     ],

@@ -1,153 +1,232 @@
 /**
- * The records of global limits. A caller's transaction can hold one for a long time, so a write that finds its record
- * locked loses instead of waiting.
+ * The queries for limits that hold across processes. A row of `receiver_limits` is the usage record of a receiver or
+ * target: `holders` lists the deliveries that were given a concurrency slot, and `starts` counts recent starts.
+ *
+ * A relay reads a record without a lock, decides what may start, and writes the record only if its version is unchanged.
+ * An application that delivers inside its own transaction keeps the record locked until it commits. So a write that finds
+ * its record locked does nothing, instead of waiting.
  */
 import { createHash, randomBytes } from "node:crypto";
+import { epochMs, flag, integer, json, nullable, text } from "../../sql/columns.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
-import type { RelayQueries } from "../../sql/queries/relay.ts";
-import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, columns, DATABASE_CLOCK, raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
+import type { LimitQueries, LimitWrite, SlotHolder, Starts } from "../../sql/queries/relay.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { deleteRows, listedDeliveries, textList } from "./lists.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, DATABASE_CLOCK, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
+import { listedDeliveries, textList } from "./fragments/lists.ts";
+import { deleteRows } from "./fragments/rows.ts";
 
+/** The error of `for update nowait` on a locked row. */
 const LOCK_NOWAIT = 3572;
 
 /** A compare-and-set of one record. */
-interface LimitWrite {
-  readonly key: string;
-  /** The version that was read. */
-  readonly version: string;
-  /** The version to give a record that does not exist yet. */
+interface RecordWrite extends LimitWrite {
+  readonly receiverKey: string;
+  /** The version to give the record if it does not exist yet. */
   readonly firstVersion: SqlValue;
-  /** JSON text. */
-  readonly holders: string;
-  /** JSON text. */
-  readonly starts: string;
   readonly expiresAtMs: number | null;
 }
 
-/** The queries of `StorageLimits`. */
-export function limitQueries(
-  tables: MysqlTables,
-): MysqlQueries<Pick<RelayQueries, "readLimits" | "writeLimits" | "writeTargetLimits">> {
+/** Builds the queries for global limits. */
+export function limitQueries(tables: MysqlTables): MysqlQueries<LimitQueries> {
   return {
-    // A record that is written between the two reads fails the compare-and-set that follows.
-    async readLimits(session, receivers, now) {
-      const rows = await session.query(sql`
-        select ${columns("v.item", "l.version", "l.starts", sql`${clock(now)} div 1000`, "l.holders")}
-        from ${textList(receivers)} left join ${tables.limits} l force index (primary) on l.receiver_key = v.item`);
-      const holders = rows.map((row): string[] => JSON.parse(row[4] ?? "[]"));
-      const isLapsed = await leasesOf(session, tables, holders.flat(), now);
-      return rows.map(([key, version, starts, nowMs], index) => {
-        const held = holders[index]!.filter((id) => isLapsed.has(id)).map((id) => [id, isLapsed.get(id)]);
-        return [JSON.stringify([key, Number(version), JSON.parse(starts ?? "[]"), Number(nowMs), held])];
+    /**
+     * Reads each key's record, and then which of its holders are still claimed. The two reads need no common snapshot: if
+     * a record is written between them, the caller's compare-and-set fails.
+     */
+    async readLimits(session, { receiverKeys, now }) {
+      const records = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${textList("requested", receiverKeys)}
+          left join ${tables.limits} record force index (primary) on record.receiver_key = requested.item`,
+        columns: {
+          receiverKey: text("requested.item"),
+          version: integer("coalesce(record.version, 0)"),
+          nowMs: epochMs(clock(now)),
+          starts: nullable(json<Starts>("record.starts")),
+          listedIds: nullable(json<List>("record.holders")),
+        },
       });
+      const holders = await holdersAmong(session, tables, records.flatMap(({ listedIds }) => listedIds ?? []), now);
+      return records.map(({ starts, listedIds, ...record }) => ({
+        ...record,
+        starts: starts ?? [],
+        holders: (listedIds ?? []).flatMap((id) => holders.get(id) ?? []),
+      }));
     },
 
-    writeLimits: (session, key, version, holders, starts) =>
-      compareAndSet(session, tables, [
-        { key, version, firstVersion: BigInt(version) + 1n, holders, starts, expiresAtMs: null },
-      ]),
+    /** Writes a receiver's own record, which never expires. */
+    writeLimits: (session, write) =>
+      compareAndSet(session, tables, [{ ...write, firstVersion: write.expectedVersion + 1, expiresAtMs: null }]),
 
-    // A first version comes from the clock, so that a writer who read a pruned record cannot match its successor.
-    writeTargetLimits(session, records) {
-      const byKey: Record<string, { version: number; holders: unknown; starts: unknown; expires: number }> = JSON.parse(
-        records,
-      );
-      const writes = Object.entries(byKey).map(([key, { version, holders, starts, expires }]): LimitWrite => ({
-        key,
-        version: String(version),
-        firstVersion: DATABASE_CLOCK,
-        holders: JSON.stringify(holders),
-        starts: JSON.stringify(starts),
-        expiresAtMs: expires,
-      }));
+    /**
+     * Writes targets' records. These can be pruned and created again. If versions restarted at 1, a writer who read the
+     * old record could match the new one. So a new record's version is the time in microseconds.
+     */
+    writeTargetLimits(session, { writesByKey }) {
+      const writes = Object.entries(writesByKey)
+        .map(([receiverKey, write]) => ({ ...write, receiverKey, firstVersion: DATABASE_CLOCK }));
       return compareAndSet(session, tables, writes);
     },
   };
 }
 
-/** Maps those of the deliveries that still hold a slot to whether their lease has lapsed. */
-export async function leasesOf(
+/**
+ * Those of the deliveries that still hold a slot, by id. A delivery keeps its slot after its lease has lapsed, because its
+ * handler may still be running.
+ */
+export async function holdersAmong(
   session: MysqlSession,
   tables: MysqlTables,
   ids: List,
   now: Now,
-): Promise<Map<string, boolean>> {
+): Promise<Map<string, SlotHolder>> {
   if (ids.length === 0) return new Map();
-  const rows = await session.query(sql`select ${columns("d.id", sql`d.leased_until <= ${clock(now)}`)}
-    from ${listedDeliveries(tables, ids)} where d.completed_at is null and d.leased_until is not null`);
-  return new Map(rows.map(([id, isLapsed]) => [id!, isLapsed === "1"]));
-}
-
-/** Returns the versions of the records that exist, by key. With `lock`, locks them, and omits those that are locked. */
-export async function versionsOf(
-  session: MysqlSession,
-  { limits }: MysqlTables,
-  keys: List,
-  lock?: "lock",
-): Promise<Map<string, string>> {
-  if (keys.length === 0) return new Map();
-  const rows = await session.query(sql`select ${columns("l.receiver_key", "l.version")}
-    from ${textList(keys)} straight_join ${limits} l force index (primary) on l.receiver_key = v.item
-    ${raw(lock ? "for update of l skip locked" : "")}`);
-  return new Map(rows.map(([key, version]) => [key!, version!]));
-}
-
-/** Returns the key of each record that it wrote. */
-function compareAndSet(session: MysqlSession, tables: MysqlTables, writes: readonly LimitWrite[]): Promise<string[][]> {
-  return session.atomically(async (tx) => {
-    const locked = await versionsOf(tx, tables, keysOf(writes), "lock");
-    const current = writes.filter(({ key, version }) => locked.get(key) === version);
-    if (current.length > 0) {
-      const rows = current.map(({ key, holders, starts, expiresAtMs }) => [key, holders, starts, expiresAtMs]);
-      await tx.execute(sql`update ${valuesTable("v (receiver_key, holders, starts, expires_at_ms)", rows)}
-        straight_join ${tables.limits} l force index (primary) on l.receiver_key = v.receiver_key
-        set l.version = l.version + 1, l.holders = v.holders, l.starts = v.starts, l.expires_at_ms = v.expires_at_ms`);
-    }
-    const created = await create(tx, tables, await absent(tx, tables, writes.filter(({ key }) => !locked.has(key))));
-    return [...current, ...created].map(({ key }) => [key]);
+  const holders = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${listedDeliveries(tables, "delivery", ids)}
+      where delivery.completed_at is null
+        and delivery.leased_until is not null`,
+    columns: { id: text("delivery.id"), isLapsed: flag(sql`delivery.leased_until <= ${clock(now)}`) },
   });
+  return new Map(holders.map((holder) => [holder.id, holder]));
 }
 
 /**
- * Inserts the records that no other transaction is inserting, and returns them.
- *
- * An insert cannot skip another's uncommitted row, and would wait for it. So each writer first inserts a row of its own
- * into `locks`, and gives up if it then finds another's. That row stays locked until the transaction ends.
+ * The versions of the records that exist, by key. With `"lock"`, it locks those records, and leaves out the ones that
+ * another transaction has locked.
  */
-async function create(tx: MysqlSession, tables: MysqlTables, writes: readonly LimitWrite[]): Promise<LimitWrite[]> {
+export async function versionsOf(
+  session: MysqlSession,
+  { limits }: MysqlTables,
+  records: readonly { readonly receiverKey: string }[],
+  mode: "read" | "lock",
+): Promise<Map<string, number>> {
+  if (records.length === 0) return new Map();
+  const lockClause = mode === "lock" ? sql`for update of record skip locked` : sql``;
+  const rows = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${textList("listed", records.map(({ receiverKey }) => receiverKey))}
+      straight_join ${limits} record force index (primary) on record.receiver_key = listed.item
+      ${lockClause}`,
+    columns: { receiverKey: text("record.receiver_key"), version: integer("record.version") },
+  });
+  return new Map(rows.map(({ receiverKey, version }) => [receiverKey, version]));
+}
+
+/** Updates the records that have their expected version, and creates the missing ones. Returns the writes it applied. */
+function compareAndSet(
+  session: MysqlSession,
+  tables: MysqlTables,
+  writes: readonly RecordWrite[],
+): Promise<RecordWrite[]> {
+  return session.atomically(async (tx) => {
+    const lockedVersions = await versionsOf(tx, tables, writes, "lock");
+    const matching = writes.filter((write) => lockedVersions.get(write.receiverKey) === write.expectedVersion);
+    await updateRecords(tx, tables, matching);
+
+    // A record that was not locked is either missing, or locked by another transaction.
+    const notLocked = writes.filter(({ receiverKey }) => !lockedVersions.has(receiverKey));
+    const created = await createRecords(tx, tables, await withoutRecord(tx, tables, notLocked));
+    return [...matching, ...created];
+  });
+}
+
+/** Replaces the contents of records that this transaction has locked. */
+async function updateRecords(tx: MysqlSession, { limits }: MysqlTables, writes: readonly RecordWrite[]): Promise<void> {
+  if (writes.length === 0) return;
+  const rows = writes.map((write) => [
+    write.receiverKey,
+    JSON.stringify(write.holders),
+    JSON.stringify(write.starts),
+    write.expiresAtMs,
+  ]);
+  await tx.execute(sql`
+    update ${valuesTable("proposed (receiver_key, holders, starts, expires_at_ms)", rows)}
+    straight_join ${limits} record force index (primary) on record.receiver_key = proposed.receiver_key
+    set record.version = record.version + 1,
+      record.holders = proposed.holders,
+      record.starts = proposed.starts,
+      record.expires_at_ms = proposed.expires_at_ms`);
+}
+
+/**
+ * Inserts the records that no other transaction is inserting, and returns their writes.
+ *
+ * An insert cannot skip another transaction's uncommitted row, and would wait for it. So each writer first announces
+ * itself with a row in `locks`, under the record's digest and a random slot, which conflicts with no other row. It gives
+ * up a record if it then finds another writer's row. It deletes its own rows, which stay locked until its transaction ends.
+ */
+async function createRecords(
+  tx: MysqlSession,
+  tables: MysqlTables,
+  writes: readonly RecordWrite[],
+): Promise<RecordWrite[]> {
   if (writes.length === 0) return [];
-  const { limits, locks } = tables;
   const slot = randomBytes(16);
-  const digestOf = ({ key }: LimitWrite): Uint8Array => createHash("sha256").update(`\0limit\0${key}`).digest();
-  const intents = writes.map((write) => [digestOf(write), slot]);
-  await tx.execute(sql`insert into ${locks} (digest, slot, used_at)
-    values ${intents.map((intent) => sql`(${intent}, ${DATABASE_CLOCK})`)}`);
-  const isUncontested = async (some: readonly LimitWrite[]): Promise<boolean> => {
-    const digests = valuesTable("v (digest)", some.map((one) => [digestOf(one)]));
-    const probe = sql`select ${columns("count(*)")} from ${digests}
-      straight_join ${locks} k force index (primary) on k.digest = v.digest for update of k nowait`;
-    return await tx.tryQuery(probe, LOCK_NOWAIT) !== null;
-  };
-  const won: LimitWrite[] = [];
-  if (await isUncontested(writes)) won.push(...writes);
-  else for (const write of writes) if (await isUncontested([write])) won.push(write);
-  // Another writer may have committed since the first read.
-  const created = await absent(tx, tables, won);
+  const announcements = writes.map((write) => ({ digest: lockDigestOf(write), slot }));
+  await tx.execute(sql`
+    insert into ${tables.locks} (digest, slot, used_at)
+    values ${announcements.map(({ digest }) => sql`(${digest}, ${slot}, ${DATABASE_CLOCK})`)}`);
+
+  const uncontested = await withoutRival(tx, tables, writes);
+  // Another writer may have committed a record since the caller looked.
+  const created = await withoutRecord(tx, tables, uncontested);
   if (created.length > 0) {
-    await tx.execute(sql`insert into ${limits} (receiver_key, version, holders, starts, expires_at_ms)
-      values ${created.map((w): SqlText => sql`(${[w.key, w.firstVersion, w.holders, w.starts, w.expiresAtMs]})`)}`);
+    await tx.execute(sql`
+      insert into ${tables.limits} (receiver_key, version, holders, starts, expires_at_ms)
+      values ${created.map(newRecord)}`);
   }
-  await deleteRows(tx, locks, "digest, slot", intents);
+  await deleteRows(tx, tables.locks, announcements);
   return created;
 }
 
-async function absent(tx: MysqlSession, tables: MysqlTables, writes: readonly LimitWrite[]): Promise<LimitWrite[]> {
-  const existing = await versionsOf(tx, tables, keysOf(writes));
-  return writes.filter(({ key }) => !existing.has(key));
+function newRecord({ receiverKey, firstVersion, holders, starts, expiresAtMs }: RecordWrite): SqlText {
+  return sql`(${receiverKey}, ${firstVersion}, ${JSON.stringify(holders)}, ${JSON.stringify(starts)}, ${expiresAtMs})`;
 }
 
-function keysOf(writes: readonly LimitWrite[]): string[] {
-  return writes.map(({ key }) => key);
+/** The writes that no other transaction has announced. Tests them all at once, and one by one only if that fails. */
+async function withoutRival(
+  tx: MysqlSession,
+  { locks }: MysqlTables,
+  writes: readonly RecordWrite[],
+): Promise<readonly RecordWrite[]> {
+  // A plain read cannot see an uncommitted row, but an attempt to lock it fails.
+  async function canLockAnnouncements(tested: readonly RecordWrite[]): Promise<boolean> {
+    const probe = sql`
+      select cast(count(*) as binary)
+      from ${valuesTable("listed (digest)", tested.map((write) => [lockDigestOf(write)]))}
+      straight_join ${locks} announcement force index (primary) on announcement.digest = listed.digest
+      for update of announcement nowait`;
+    return await tx.tryQuery(probe, LOCK_NOWAIT) !== null;
+  }
+
+  if (await canLockAnnouncements(writes)) return writes;
+  const uncontested: RecordWrite[] = [];
+  for (const write of writes) {
+    if (await canLockAnnouncements([write])) uncontested.push(write);
+  }
+  return uncontested;
+}
+
+/** The writes whose record does not exist, as far as this transaction can see. */
+async function withoutRecord(
+  tx: MysqlSession,
+  tables: MysqlTables,
+  writes: readonly RecordWrite[],
+): Promise<RecordWrite[]> {
+  const existing = await versionsOf(tx, tables, writes, "read");
+  return writes.filter(({ receiverKey }) => !existing.has(receiverKey));
+}
+
+/** A record's key in `locks`. The prefix sets it apart from that table's other uses. */
+function lockDigestOf({ receiverKey }: RecordWrite): Uint8Array {
+  return createHash("sha256").update(`\0limit\0${receiverKey}`).digest();
 }

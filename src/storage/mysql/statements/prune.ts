@@ -1,14 +1,9 @@
-import type { Instant } from "../../../util/instant.ts";
 import type { Prunable, PruneArm, PruneRequest } from "../../operations.ts";
-import type { PauseRecord } from "../../pauses.ts";
 import { ERASURE_MARKS } from "../../shared/erased.ts";
-import { targetDigest } from "../../shared/keys.ts";
 import { type Choice, PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
 import type { OperationQueries, PruneQueries } from "../../sql/queries/operations.ts";
 import type { List, Now, Optional } from "../../sql/queries/query.ts";
-import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
-import { leasesOf, versionsOf } from "./limits.ts";
 import { deleteRows, deliveriesOfEvents, listedEvents } from "./lists.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, columns, joinSql, micros, raw, sql, type SqlText, when } from "../sql.ts";
@@ -111,55 +106,4 @@ function isPrunable({ deliveries }: MysqlTables, arm: PruneArm, stopping: Option
 
 function deliveryCount({ deliveries }: MysqlTables): SqlText {
   return sql`(select count(*) from ${deliveries} d force index (event) where d.event_id = e.id)`;
-}
-
-/** See `StorageTargets.prune`. */
-export async function pruneTargets(
-  session: MysqlSession,
-  tables: MysqlTables,
-  now: Instant | undefined,
-): Promise<number> {
-  return await pruneLimits(session, tables, now) + await prunePauses(session, tables, now);
-}
-
-/** Deletes the idle records of the first page that has any. */
-async function pruneLimits(session: MysqlSession, tables: MysqlTables, now: Now): Promise<number> {
-  for (let after = "";;) {
-    const rows = await session.query(sql`select ${columns("l.receiver_key", "l.version", "l.holders")}
-      from ${tables.limits} l where l.receiver_key > ${after} and l.expires_at_ms <= ${clock(now)} div 1000
-      order by l.receiver_key limit ${PRUNED_LIMITS}`);
-    const holders = rows.map(([, , ids]): string[] => JSON.parse(ids!));
-    const held = await leasesOf(session, tables, holders.flat(), now);
-    const idle = rows.filter((_, index) => !holders[index]!.some((id) => held.has(id)));
-    if (idle.length > 0) {
-      return await session.atomically(async (tx) => {
-        // A record that was written since it was read may have new holders.
-        const versions = await versionsOf(tx, tables, idle.map(([key]) => key!), "lock");
-        const unchanged = idle.filter(([key, version]) => versions.get(key!) === version).map(([key]) => [key]);
-        await deleteRows(tx, tables.limits, "receiver_key", unchanged);
-        return unchanged.length;
-      });
-    }
-    if (rows.length < PRUNED_LIMITS) return 0;
-    after = rows.at(-1)![0]!;
-  }
-}
-
-async function prunePauses(session: MysqlSession, { pauses, deliveries }: MysqlTables, now: Now): Promise<number> {
-  const rows = await session.query(
-    sql`select ${columns("p.name", "p.version", "p.state", clock(now))} from ${pauses} p where p.scope = 'receiver'`,
-  );
-  let deleted = 0;
-  for (const [name, version, state, at] of rows) {
-    const { target, untilMs }: Pick<PauseRecord, "target" | "untilMs"> = JSON.parse(state!);
-    if (target === undefined || untilMs === null || micros(untilMs) > BigInt(at!)) continue;
-    const waited = await session.query(sql`select ${columns("d.id")} from ${deliveries} d force index (target)
-      where d.receiver_key = ${target.receiverKey} and d.owed_target = ${targetDigest(target.name)}
-        and d.owed_since <= ${micros(untilMs)} limit 1`);
-    if (waited.length > 0) continue;
-    deleted += await session.execute(
-      sql`delete from ${pauses} where scope = 'receiver' and name = ${name} and version = ${BigInt(version!)}`,
-    );
-  }
-  return deleted;
 }

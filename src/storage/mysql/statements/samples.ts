@@ -1,130 +1,256 @@
+/**
+ * The dashboard's summaries. Columns hold microseconds, and results are in milliseconds.
+ *
+ * The index `queue` holds `(phase, receiver_key, queue_at, id)`. A delivery's `phase` is `owed`, or else its final status.
+ */
 import type { QueueSample } from "../../samples.ts";
+import { countIf, epochMs, integer, mapped, nullable, text } from "../../sql/columns.ts";
 import type { Optional } from "../../sql/queries/query.ts";
 import type { SampleQueries } from "../../sql/queries/samples.ts";
-import type { MysqlQueries, MysqlSession, TextRow } from "../session.ts";
-import { clock, columns, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import type { Status } from "../../states.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { jsonRows } from "./fragments.ts";
-import { runningAmong } from "./running.ts";
+import { select, selectUnion } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { runningAmong } from "./fragments/running.ts";
 
-/** When delivery `d` became due. */
-const DUE_SINCE = raw("greatest(d.owed_since, coalesce(d.due_at, d.owed_since))");
-/** Whether delivery `d` has not succeeded, as a range of the index `queue`. */
-const IS_UNSUCCESSFUL = raw("d.phase in ('owed', 'dead', 'orphaned', 'cancelled')");
-const NO_ROWS = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
-
-/** Implements `SampleQueries`. */
-export function sampleQueries(tables: MysqlTables): MysqlQueries<
-  SampleQueries
-> {
+/** Builds the queries for the dashboard. */
+export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> {
   const { events, deliveries, successes } = tables;
-  const queued = sql`${deliveries} d force index (queue)`;
-
-  /** The receivers that have rows in a phase, at one probe of the index each. */
-  async function receiversIn(session: MysqlSession, phase: string, only: Optional<string>): Promise<string[]> {
-    const rows = await session.query(sql`select ${columns("k.receiver_key")} from (
-      select d.phase, d.receiver_key from ${queued} where d.phase = ${phase} and ${isOf(only)}
-      group by d.phase, d.receiver_key) k`);
-    return rows.map(([key]) => key!);
-  }
-
   return {
-    async sampleQueues(session, receiver, now) {
-      const at = clock(now);
-      const isLater = sql`coalesce(d.due_at > ${at}, false)`;
-      const source = sql`${queued} where d.phase = 'owed' and ${isOf(receiver)}`;
-      const owed = columns(
-        "d.receiver_key",
-        "'owed'",
-        // Padded, so that the least text belongs to the oldest row.
-        sql`min(if(${isLater}, null, concat_ws(' ', lpad(${DUE_SINCE}, 19, '0'), lpad(d.id, 19, '0'), d.event_id)))`,
-        sql`sum(not ${isLater})`,
-        sql`sum(${await runningAmong(session, tables, source, now)})`,
-        "sum(d.status = 'failed')",
-        sql`sum(${isLater})`,
-        sql`sum(d.available_at > ${at})`,
-      );
-      const rows = await session.query(sql`select ${owed} from ${source} group by d.receiver_key
-        union all select ${columns("d.receiver_key", "d.phase", "null", "count(*)")}, null, null, null, null
-        from ${queued} where d.phase in ('dead', 'orphaned') and ${isOf(receiver)} group by d.phase, d.receiver_key`);
-      const byReceiver = Map.groupBy(rows, ([key]) => key!);
-      const keys = new Set([...byReceiver.keys(), ...await receiversIn(session, "cancelled", receiver)]);
-      return jsonRows(
-        [...keys].sort().map((key) =>
-          Object.assign({ receiverKey: key, ...NO_ROWS }, ...byReceiver.get(key)?.map(countsOf) ?? [])
-        ),
-      );
+    /**
+     * Counts each receiver's deliveries by state, and finds the one that has been due longest. One statement returns a row
+     * for each receiver and phase, so that the counts share a snapshot. `runningAmong` briefly locks expired claims.
+     */
+    async sampleQueues(session, { receiverKey, now }) {
+      const owedDeliveries = sql`${deliveries} delivery force index (queue)
+        where delivery.phase = 'owed' and ${matchesReceiver("delivery", receiverKey)}`;
+      const isRunning = await runningAmong(session, tables, { source: owedDeliveries, alias: "delivery", now });
+      const isScheduled = sql`coalesce(delivery.due_at > ${clock(now)}, false)`;
+      const phases = await selectUnion(session, [
+        {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${owedDeliveries}
+            group by delivery.receiver_key`,
+          columns: {
+            receiverKey: text("delivery.receiver_key"),
+            phase: text("'owed'"),
+            count: countIf(sql`not ${isScheduled}`),
+            running: countIf(isRunning),
+            failing: countIf("delivery.status = 'failed'"),
+            scheduled: countIf(isScheduled),
+            future: countIf(sql`delivery.available_at > ${clock(now)}`),
+            oldest: nullable(mapped(text(sql`min(if(${isScheduled}, null, ${ageKeyOf("delivery")}))`), parseAgeKey)),
+          },
+        },
+        {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${deliveries} ended force index (queue)
+            where ended.phase in ('dead', 'orphaned') and ${matchesReceiver("ended", receiverKey)}
+            group by ended.phase, ended.receiver_key`,
+          columns: {
+            receiverKey: text("ended.receiver_key"),
+            phase: text("ended.phase"),
+            count: integer("count(*)"),
+            running: integer("0"),
+            failing: integer("0"),
+            scheduled: integer("0"),
+            future: integer("0"),
+            oldest: nullable(mapped(text("null"), parseAgeKey)),
+          },
+        },
+      ]);
+      const phasesByReceiver = Map.groupBy(phases, (row) => row.receiverKey);
+      // A receiver that has only cancelled deliveries is listed too, with counts of 0.
+      const withCancelled = await receiversWith(session, tables, "cancelled", receiverKey);
+      const keys = [...new Set([...phasesByReceiver.keys(), ...withCancelled])].sort();
+      return keys.map((key): QueueSample => {
+        const byPhase = new Map(phasesByReceiver.get(key)?.map((row) => [row.phase, row]));
+        const owed = byPhase.get("owed");
+        return {
+          receiverKey: key,
+          owed: owed?.count ?? 0,
+          running: owed?.running ?? 0,
+          failing: owed?.failing ?? 0,
+          scheduled: owed?.scheduled ?? 0,
+          future: owed?.future ?? 0,
+          dead: byPhase.get("dead")?.count ?? 0,
+          orphaned: byPhase.get("orphaned")?.count ?? 0,
+          oldest: owed?.oldest ?? null,
+        };
+      });
     },
 
-    async sampleOutcomes(session, receiver, sinceMs, widthMs, buckets) {
-      const [since, width] = [micros(sinceMs), micros(widthMs)];
-      const outcomes = (status: SqlText, at: SqlText, count: number, latency: SqlText | 0, rows: SqlText): SqlText =>
-        sql`select d.receiver_key, (${at} - ${since}) div ${width} as bucket, ${status} as outcome,
-            sum(${count}) as n, sum(${latency}) as total, max(${latency}) as longest, max(${at}) as latest
-          from ${rows} and ${at} >= ${since} and ${at} < ${since + width * BigInt(buckets)} group by 1, 2, 3`;
-      // The index has a range for each receiver's successes in the period.
-      const succeeded = sql`${queued} where d.phase = 'succeeded'
-        and d.receiver_key in (${receiver ?? await receiversIn(session, "succeeded", null)})`;
-      const other = sql`${queued} where ${IS_UNSUCCESSFUL} and ${isOf(receiver)} and d.status <> 'pending'`;
-      const remembered = sql`${successes} d where ${isOf(receiver)}`;
-      const selected = [
-        "receiver_key",
-        "outcome",
-        "bucket",
-        "n",
-        "total div 1000",
-        "longest div 1000",
-        "latest div 1000",
-      ];
-      const rows = await session.query(sql`select ${columns(...selected)} from (
-        ${outcomes(raw("d.phase"), raw("d.queue_at"), 1, sql`d.queue_at - ${DUE_SINCE}`, succeeded)}
-        union all ${outcomes(raw("d.status"), raw("coalesce(d.completed_at, d.claimed_at)"), 1, 0, other)}
-        union all ${outcomes(sql`${"succeeded"}`, raw("d.last_succeeded_at"), 0, 0, remembered)}) o`);
-      return jsonRows(rows.map(([key, status, bucket, ...rest]) => [key, Number(bucket), status, ...rest.map(Number)]));
+    /**
+     * Counts outcomes by receiver, time bucket and status, from three sources:
+     *
+     * 1. Successes, whose `queue_at` is the time at which they succeeded. Listing their receivers lets MySQL read one
+     *    index range for each, which covers just the period.
+     * 2. Other outcomes. A delivery that awaits a retry counts at the time of its last claim.
+     * 3. Each receiver's last success, which is remembered after its row is deleted. It adds a time, but no count.
+     */
+    async sampleOutcomes(session, { receiverKey, sinceMs, widthMs, bucketCount }) {
+      const since = micros(sinceMs);
+      const width = micros(widthMs);
+      const until = since + width * BigInt(bucketCount);
+      const isInPeriod = (time: string): SqlText => sql`${raw(time)} >= ${since} and ${raw(time)} < ${until}`;
+      const bucketOf = (time: string): SqlText => sql`(${raw(time)} - ${since}) div ${width}`;
+      const happenedAt = "coalesce(delivery.completed_at, delivery.claimed_at)";
+      // A value gets the columns' character set. A plain literal would have the connection's.
+      const succeeded: Status = "succeeded";
+      const keysWithSuccesses = receiverKey ?? await receiversWith(session, tables, "succeeded");
+      return await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from (
+            select success.receiver_key, ${bucketOf("success.queue_at")} as bucket, success.phase as outcome,
+              count(*) as delivery_count,
+              sum(success.queue_at - ${dueSince("success")}) as total_latency,
+              max(success.queue_at - ${dueSince("success")}) as max_latency,
+              max(success.queue_at) as last_at
+            from ${deliveries} success force index (queue)
+            where success.phase = 'succeeded'
+              and success.receiver_key in (${keysWithSuccesses})
+              and ${isInPeriod("success.queue_at")}
+            group by success.receiver_key, bucket, outcome
+            union all
+            select delivery.receiver_key, ${bucketOf(happenedAt)} as bucket, delivery.status as outcome,
+              count(*), 0, 0, max(${raw(happenedAt)})
+            from ${deliveries} delivery force index (queue)
+            where delivery.phase in ('owed', 'dead', 'orphaned', 'cancelled')
+              and ${matchesReceiver("delivery", receiverKey)}
+              and delivery.status <> 'pending'
+              and ${isInPeriod(happenedAt)}
+            group by delivery.receiver_key, bucket, outcome
+            union all
+            select remembered.receiver_key, ${bucketOf("remembered.last_succeeded_at")} as bucket, ${succeeded},
+              0, 0, 0, max(remembered.last_succeeded_at)
+            from ${successes} remembered
+            where ${matchesReceiver("remembered", receiverKey)}
+              and ${isInPeriod("remembered.last_succeeded_at")}
+            group by remembered.receiver_key, bucket
+          ) totals`,
+        columns: {
+          receiverKey: text("totals.receiver_key"),
+          bucket: integer("totals.bucket"),
+          status: text<Status>("totals.outcome"),
+          count: integer("totals.delivery_count"),
+          totalLatencyMs: integer("totals.total_latency div 1000"),
+          maxLatencyMs: integer("totals.max_latency div 1000"),
+          lastMs: epochMs("totals.last_at"),
+        },
+      });
     },
 
-    async sampleChain(session, size, correlationId, eventId) {
-      const header = columns("e.id", "e.name", "e.key", "e.causation_id", "e.recorded_at div 1000");
-      const chain = await session.query(sql`(select ${header} from ${events} e force index (correlation)
-          where e.correlation_id = ${correlationId} order by e.id limit ${size})
-        union select ${header} from ${events} e where e.id = ${eventId}`);
-      const counts = await session.query(sql`select ${columns("d.event_id", "d.receiver_key", "d.status", "count(*)")}
-        from ${deliveries} d force index (event) where d.event_id in (${chain.map(([id]) => id)})
-        group by d.event_id, d.receiver_key, d.status order by d.receiver_key, d.status`);
-      const byEvent = Map.groupBy(counts, ([id]) => id);
-      return jsonRows(chain.map(([id, name, key, causationId, atMs]) => ({
-        id,
-        name,
-        key,
-        causationId,
-        atMs: Number(atMs),
-        deliveries: byEvent.get(id)?.map(([, receiver, status, count]) => [receiver, status, Number(count)]) ?? [],
-      })));
+    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    async sampleChain(session, { correlationId, rootEventId, limit }) {
+      const chain = await select(session, {
+        sql: (columns) =>
+          sql`
+          (
+            select ${columns}
+            from ${events} event force index (correlation)
+            where event.correlation_id = ${correlationId}
+            order by event.id
+            limit ${limit}
+          )
+          union
+          select ${columns}
+          from ${events} event
+          where event.id = ${rootEventId}`,
+        columns: {
+          id: text("event.id"),
+          name: text("event.name"),
+          key: nullable(text("event.key")),
+          causationId: nullable(text("event.causation_id")),
+          atMs: epochMs("event.recorded_at"),
+        },
+      });
+      const counts = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${deliveries} delivery force index (event)
+          where delivery.event_id in (${chain.map(({ id }) => id)})
+          group by delivery.event_id, delivery.receiver_key, delivery.status
+          order by delivery.receiver_key, delivery.status`,
+        columns: {
+          eventId: text("delivery.event_id"),
+          receiverKey: text("delivery.receiver_key"),
+          status: text<Status>("delivery.status"),
+          count: integer("count(*)"),
+        },
+      });
+      const countsByEvent = Map.groupBy(counts, ({ eventId }) => eventId);
+      return chain.map((event) => ({ ...event, deliveries: countsByEvent.get(event.id) ?? [] }));
     },
 
-    async sampleActivity(session, size) {
-      const lag = sql`(d.completed_at - ${DUE_SINCE}) div 1000`;
-      const rows = await session.query(sql`select ${columns("d.receiver_key", "d.status", "d.owed_since div 1000", lag)}
-        from ${deliveries} d force index (primary) order by d.id desc limit ${size}`);
-      return jsonRows(rows.map(([receiver, status, ...times]) => [receiver, status, ...times.map(numberOrNull)]));
-    },
+    /** Reads the newest deliveries. */
+    sampleActivity: (session, { limit }) =>
+      select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${deliveries} delivery force index (primary)
+          order by delivery.id desc
+          limit ${limit}`,
+        columns: {
+          receiverKey: text("delivery.receiver_key"),
+          status: text<Status>("delivery.status"),
+          sinceMs: epochMs("delivery.owed_since"),
+          lagMs: nullable(integer(sql`(delivery.completed_at - ${dueSince("delivery")}) div 1000`)),
+        },
+      }),
   };
 }
 
-function isOf(receiver: Optional<string>): SqlText {
-  return when(receiver, (key) => sql`d.receiver_key = ${key}`);
+/** The receivers that have deliveries in a phase. Grouping by the index's first columns takes one lookup for each. */
+async function receiversWith(
+  session: MysqlSession,
+  { deliveries }: MysqlTables,
+  phase: "succeeded" | "cancelled",
+  onlyKey?: Optional<string>,
+): Promise<string[]> {
+  const receivers = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from (
+        select delivery.phase, delivery.receiver_key
+        from ${deliveries} delivery force index (queue)
+        where delivery.phase = ${phase} and ${matchesReceiver("delivery", onlyKey)}
+        group by delivery.phase, delivery.receiver_key
+      ) receiver`,
+    columns: { key: text("receiver.receiver_key") },
+  });
+  return receivers.map(({ key }) => key);
 }
 
-/** Decodes one phase of a receiver's queue. */
-function countsOf([, phase, first, ...counts]: TextRow): Partial<Record<keyof QueueSample, unknown>> {
-  const [owed, running, failing, scheduled, future] = counts.map(Number);
-  if (phase !== "owed") return { [phase!]: owed };
-  const [since, id, eventId] = first?.split(" ") ?? [];
-  const oldest = first && { sinceMs: Number(BigInt(since!) / 1000n), eventId, deliveryId: String(BigInt(id!)) };
-  return { owed, running, failing, scheduled, future, oldest };
+/** Whether a row belongs to the receiver. Without a key, every row matches. */
+function matchesReceiver(alias: string, receiverKey: Optional<string>): SqlText {
+  return when(receiverKey, (key) => sql`${raw(alias)}.receiver_key = ${key}`);
 }
 
-/** Decodes a nullable number. */
-function numberOrNull(column: string | null | undefined): number | null {
-  return column === null ? null : Number(column);
+/** When a delivery first became due: when it became owed, or at its scheduled time if that is later. */
+function dueSince(alias: string): SqlText {
+  return raw(`greatest(${alias}.owed_since, coalesce(${alias}.due_at, ${alias}.owed_since))`);
+}
+
+/**
+ * A delivery's due time, id and event as one text. The numbers are padded so that the text sorts as they do, and `min`
+ * therefore returns all three values of the oldest delivery.
+ */
+function ageKeyOf(alias: string): SqlText {
+  const delivery = raw(alias);
+  return sql`concat_ws(' ', lpad(${dueSince(alias)}, 19, '0'), lpad(${delivery}.id, 19, '0'), ${delivery}.event_id)`;
+}
+
+function parseAgeKey(ageKey: string): QueueSample["oldest"] {
+  const [since, paddedId, eventId] = ageKey.split(" ") as [string, string, string];
+  return { sinceMs: Number(BigInt(since) / 1000n), eventId, deliveryId: String(BigInt(paddedId)) };
 }

@@ -1,89 +1,191 @@
+/**
+ * The queries with which a relay learns which fan-out targets have due deliveries. `recentTargets` notices new work
+ * quickly, and `sweepTargets` visits every target in turn to find the rest. They lock nothing; a claim follows them.
+ *
+ * `queue_at`, `owed_target` and `target_at` are generated columns; see `fragments/queues.ts`.
+ */
+import { type ColumnsOf, flag, instant, integer, nullable, text } from "../../sql/columns.ts";
+import type { SweptRow, TargetQueries, WatchedReceiver } from "../../sql/queries/relay.ts";
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
-import type { RelayQueries } from "../../sql/queries/relay.ts";
-import { headsOf, scanKeys } from "../key_scan.ts";
-import type { MysqlQueries } from "../session.ts";
-import { clock, columns, micros, raw, sql, unionAll, valuesTable, when } from "../sql.ts";
+import type { DueTarget, RecentDelivery } from "../../targets.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { isFree, owedTo, owedToTarget } from "./fragments.ts";
+import { headsOf, scanKeys } from "../key_scan.ts";
+import { type Select, select, selectUnion } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, micros, raw, sql, type SqlText, valuesTable, when } from "../sql.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { isNextForKey, isUnblocked } from "./fragments/order_keys.ts";
+import { isOwedTo, isOwedToTarget } from "./fragments/queues.ts";
 
-/** The queries that find due targets. */
-export type TargetQueries = Pick<
-  RelayQueries,
-  "hasTargetIndexes" | "recentTargets" | "sweepTargets"
->;
+type Sweep = TargetQueries["sweepTargets"]["arguments"];
+
+interface FoundTarget extends DueTarget {
+  readonly digest: string;
+}
 
 /** Builds the queries that find due targets. */
 export function targetQueries(tables: MysqlTables): MysqlQueries<TargetQueries> {
-  const { deliveries } = tables;
   return {
-    // The first migration creates them.
-    hasTargetIndexes: () => Promise.resolve([[1]]),
+    /** Always returns a row, because the first migration creates the indexes. */
+    hasTargetIndexes: () => Promise.resolve([{}]),
 
-    async recentTargets(session, now, receiversJson, window) {
-      const at = clock(now);
-      const receivers: { k: string; o: boolean; b: boolean; ms?: number; ahead?: number }[] = JSON.parse(receiversJson);
-      const selects = receivers.flatMap(({ k: key, o: isOrdered, b: blocksOnDead, ms, ahead }) => {
-        const wait = sql`if(${!isOrdered || isNextForKey(tables, "d", [{ key, blocksOnDead }])},
-          greatest(0, ceil((greatest(d.queue_at, coalesce(d.leased_until, 0)) - ${at}) / 1000)), null)`;
-        const row = columns(sql`json_array(cast(d.id as char), d.receiver_key, d.target, d.order_key,
-          cast(d.queue_at as char), d.queue_at <= ${at}, ${wait})`);
-        return [
-          sql`select ${row} from ${owedTo(tables, key)} and d.queue_at <= ${at}
-            and ${when(ms, (ms) => sql`d.queue_at >= ${at} - ${micros(ms)}`)}
-            order by d.queue_at desc, d.id desc limit ${window}`,
-          sql`select ${row} from ${owedTo(tables, key)} and d.queue_at > ${at}
-            and ${when(ahead, (ms) => sql`d.queue_at <= ${at} + ${micros(ms)}`)}
-            order by d.queue_at, d.id limit ${UPCOMING_ROWS}`,
-        ];
-      });
-      return selects.length === 0 ? [] : await session.query(unionAll(selects));
-    },
+    /** Reads the recent and upcoming deliveries of all receivers in one statement. */
+    recentTargets: (session, { receivers, window, now }) =>
+      selectUnion(session, receivers.flatMap((receiver) => recentOf(tables, receiver, window, clock(now)))),
 
-    async sweepTargets(session, now, receiverKey, after, window, isOrdered, blocksOnDead) {
-      const at = clock(now);
-      const digests = (await session.query(sql`select ${columns("t.owed_target")} from (
-        select d.owed_target from ${deliveries} d force index (target)
-        where d.receiver_key = ${receiverKey} and d.owed_target > ${after}
-        group by d.receiver_key, d.owed_target order by d.receiver_key, d.owed_target limit ${window}) t`)).flat();
+    /** Lists the next targets, and returns the due ones. If the window was filled, an extra row carries the cursor. */
+    async sweepTargets(session, sweep) {
+      const digests = await nextDigests(session, tables, sweep);
       if (digests.length === 0) return [];
+      const due = await dueAmong(session, tables, sweep, digests);
+      const claimable = sweep.isOrdered ? await withClaimableKey(session, tables, sweep, due) : due;
 
-      const inOrder = owedToTarget(tables, receiverKey, raw("v.digest"));
-      const order = raw("order by d.receiver_key, d.owed_target, d.target_at, d.id limit 1");
-      const successor = sql`(select d.target_at from ${inOrder}
-        and (d.target_at > f.target_at or d.target_at = f.target_at and d.id > f.id) ${order})`;
-      let due = await session.query(
-        sql`select ${columns("v.digest", "f.target", "f.target_at", sql`${successor} <= ${at}`)}
-        from ${valuesTable("v (digest)", digests.map((digest) => [digest]))}
-        straight_join ${deliveries} f force index (primary) on f.id = (select d.id from ${inOrder} and ${
-          isFree(at)
-        } ${order})
-        where f.target_at <= ${at}`,
-      );
-
-      if (isOrdered) {
-        const keys = await scanKeys(
-          session,
-          tables,
-          due.map(([digest]) => ({ receiverKey, digest: digest! })),
-          SWEPT_KEYS,
-        );
-        const unblocked = isUnblocked(tables, "delivery", [{ key: receiverKey, blocksOnDead }]);
-        const heads = await headsOf(
-          session,
-          tables,
-          keys,
-          sql`delivery.queue_at <= ${at} and ${hasNoLiveLease("delivery", at)} and ${unblocked}`,
-          keys.length,
-        );
-        const claimable = new Set(
-          [...heads, ...keys.filter(({ position }) => position === SWEPT_KEYS)].map(({ scan }) => scan),
-        );
-        due = due.filter((_, scan) => claimable.has(scan));
+      const rows = claimable.map((target): SweptRow => ({ ...target, nextCursor: null }));
+      if (digests.length === sweep.window) {
+        rows.push({ target: null, availableAt: null, hasMore: false, nextCursor: digests.at(-1)! });
       }
-      const targets = due.map(([, target, availableAt, hasMore]) => [target, availableAt, hasMore === "1"]);
-      return [...targets, ...digests.slice(window - 1)].map((value) => [JSON.stringify(value)]);
+      return rows;
     },
   };
+}
+
+/**
+ * Two selects that read a receiver's queue on both sides of the present: the `window` deliveries that became due last,
+ * and the few that become due next.
+ */
+function recentOf(
+  tables: MysqlTables,
+  receiver: WatchedReceiver,
+  window: number,
+  now: SqlText,
+): Select<RecentDelivery>[] {
+  const hasItsTurn = receiver.isOrdered ? isNextForKey(tables, "delivery", [receiver]) : raw("true");
+  const columns: ColumnsOf<RecentDelivery> = {
+    id: text("delivery.id"),
+    receiverKey: text("delivery.receiver_key"),
+    target: text("delivery.target"),
+    orderKey: nullable(text("delivery.order_key")),
+    availableAt: instant("delivery.queue_at"),
+    isDue: flag(sql`delivery.queue_at <= ${now}`),
+    // The time until it is both due and unleased. Null if it waits for another delivery of its ordering key.
+    waitMs: nullable(integer(sql`case
+      when ${hasItsTurn}
+      then greatest(0, ceil((greatest(delivery.queue_at, coalesce(delivery.leased_until, 0)) - ${now}) / 1000))
+    end`)),
+  };
+  return [
+    {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${tables.deliveries} delivery force index (queue)
+        where ${isOwedTo("delivery", receiver.key)}
+          and delivery.queue_at <= ${now}
+          and ${when(receiver.lookbackMs, (ms) => sql`delivery.queue_at >= ${now} - ${micros(ms)}`)}
+        order by delivery.queue_at desc, delivery.id desc
+        limit ${window}`,
+      columns,
+    },
+    {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${tables.deliveries} delivery force index (queue)
+        where ${isOwedTo("delivery", receiver.key)}
+          and delivery.queue_at > ${now}
+          and ${when(receiver.lookaheadMs, (ms) => sql`delivery.queue_at <= ${now} + ${micros(ms)}`)}
+        order by delivery.queue_at, delivery.id
+        limit ${UPCOMING_ROWS}`,
+      columns,
+    },
+  ];
+}
+
+/**
+ * The digests of the next `window` targets that are owed anything. Grouping by the index's first columns lets MySQL jump
+ * from target to target (a loose index scan), however many deliveries each has.
+ */
+async function nextDigests(
+  session: MysqlSession,
+  { deliveries }: MysqlTables,
+  { receiverKey, afterDigest, window }: Sweep,
+): Promise<string[]> {
+  const targets = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from (
+        select delivery.owed_target
+        from ${deliveries} delivery force index (target)
+        where delivery.receiver_key = ${receiverKey}
+          and delivery.owed_target > ${afterDigest}
+        group by delivery.receiver_key, delivery.owed_target
+        order by delivery.receiver_key, delivery.owed_target
+        limit ${window}
+      ) visited`,
+    columns: { digest: text("visited.owed_target") },
+  });
+  return targets.map(({ digest }) => digest);
+}
+
+/**
+ * The targets whose oldest unleased delivery is due. Both subqueries sort by the whole index, because MySQL does not treat
+ * a correlated column as a constant, and would otherwise sort all of a target's rows.
+ */
+function dueAmong(
+  session: MysqlSession,
+  { deliveries }: MysqlTables,
+  { receiverKey, now }: Sweep,
+  digests: readonly string[],
+): Promise<FoundTarget[]> {
+  return select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${valuesTable("visited (digest)", digests.map((digest) => [digest]))}
+      straight_join ${deliveries} oldest force index (primary) on oldest.id = (
+        select delivery.id
+        from ${deliveries} delivery force index (target)
+        where ${isOwedToTarget("delivery", receiverKey, raw("visited.digest"))}
+          and ${hasNoLiveLease("delivery", clock(now))}
+        order by delivery.receiver_key, delivery.owed_target, delivery.target_at, delivery.id
+        limit 1
+      )
+      where oldest.target_at <= ${clock(now)}`,
+    columns: {
+      digest: text("visited.digest"),
+      target: text("oldest.target"),
+      availableAt: instant("oldest.target_at"),
+      hasMore: flag(sql`(
+        select successor.target_at
+        from ${deliveries} successor force index (target)
+        where ${isOwedToTarget("successor", receiverKey, raw("visited.digest"))}
+          and (successor.target_at > oldest.target_at
+            or successor.target_at = oldest.target_at and successor.id > oldest.id)
+        order by successor.receiver_key, successor.owed_target, successor.target_at, successor.id
+        limit 1
+      ) <= ${clock(now)}`),
+    },
+  });
+}
+
+/**
+ * An ordered receiver's due delivery may be waiting for its key. This keeps the targets that have a key that can start,
+ * and those that have too many keys to check.
+ */
+async function withClaimableKey(
+  session: MysqlSession,
+  tables: MysqlTables,
+  { receiverKey, blocksOnDead, now }: Sweep,
+  targets: readonly FoundTarget[],
+): Promise<FoundTarget[]> {
+  const keys = await scanKeys(session, tables, targets.map(({ digest }) => ({ receiverKey, digest })), SWEPT_KEYS);
+  const isClaimable = sql`delivery.queue_at <= ${clock(now)}
+    and ${hasNoLiveLease("delivery", clock(now))}
+    and ${isUnblocked(tables, "delivery", [{ key: receiverKey, blocksOnDead }])}`;
+  const claimableKeys = await headsOf(session, tables, keys, isClaimable, keys.length);
+  const endsOfFullScans = keys.filter(({ position }) => position === SWEPT_KEYS);
+  // Each target has one scan, so a key's `scan` is the index of its target.
+  const keptIndexes = new Set([...claimableKeys, ...endsOfFullScans].map(({ scan }) => scan));
+  return targets.filter((_, index) => keptIndexes.has(index));
 }

@@ -1,38 +1,75 @@
-import { clock, isRunning, type Schema } from "./fragments.ts";
+import { COUNTED_QUEUE_ROWS } from "../../sql/backlog.ts";
+import { integer, nullable, text } from "../../sql/columns.ts";
+import { isRunning } from "./fragments/leases.ts";
+import { candidateIdOf } from "./fragments/order_keys.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds a schema's statements that explain a backlog. */
-export function backlogStatements({ owed, named }: Schema) {
-  // BETWEEN keeps the planner off the primary key, as in `claim_ordered.ts`.
-  const firstOfKey = (condition: string): string =>
-    `(
-  select p.id from ${owed}.deliveries p
-  where p.receiver_key = d.receiver_key and p.order_key between d.order_key and d.order_key and ${condition}
-  order by p.order_key, p.id limit 1)`;
+/** Builds the statements that explain why deliveries wait. They lock nothing. `owed` is the schema's quoted name. */
+export function backlogStatements(owed: string) {
+  const candidateId = candidateIdOf(owed, { receiverKey: "delivery.receiver_key", orderKey: "delivery.order_key" });
   return {
-    // $1 JSON of receiver keys, $2 now.
-    countClaimed: named(
-      "count_claimed",
-      `
-select k, (select count(*) from (
-  (select d.id, ${isRunning(clock(2))} as running from ${owed}.deliveries d
-   where d.receiver_key = k and d.completed_at is null order by d.available_at, d.id limit 1000)
-  union
-  select d.id, ${isRunning(clock(2))} from ${owed}.deliveries d
-  where d.receiver_key = k and d.completed_at is null and d.running_key is not null) x
-  where x.running)::text
-from unnest(array(select json_array_elements_text($1::text::json))) k`,
-    ),
+    /**
+     * Counts each receiver's running deliveries. No index holds leases, so this looks in two places instead of reading
+     * the whole backlog: the front of the queue, and the small index of ordered deliveries that have been claimed.
+     */
+    countClaimed: statement({
+      name: "count_claimed",
+      parameters: { receiverKeys: parameter.array("text"), now: parameter.clock },
+      sql: ({ receiverKeys }, columns) => `
+        select ${columns}
+        from unnest(${receiverKeys}) receiver(key)`,
+      columns: ({ now }) => ({
+        receiverKey: text("receiver.key"),
+        count: integer(`(
+          select count(*)
+          from (
+            (
+              select delivery.id, ${isRunning("delivery", now)} as is_running
+              from ${owed}.deliveries delivery
+              where delivery.receiver_key = receiver.key
+                and delivery.completed_at is null
+              order by delivery.available_at, delivery.id
+              limit ${COUNTED_QUEUE_ROWS}
+            )
+            union
+            select delivery.id, ${isRunning("delivery", now)}
+            from ${owed}.deliveries delivery
+            where delivery.receiver_key = receiver.key
+              and delivery.completed_at is null
+              and delivery.running_key is not null
+          ) examined
+          where examined.is_running
+        )`),
+      }),
+    }),
 
-    // $1 delivery. Returns the dead row ahead of it, and the key's candidate if that is another row.
-    predecessor: named(
-      "predecessor",
-      `
-select ${firstOfKey("p.id < d.id and p.status = 'dead' and p.passed_at is null")}::text, nullif(coalesce((
-  select p.id from ${owed}.deliveries p
-  where p.receiver_key = d.receiver_key and p.running_key = d.order_key and p.completed_at is null
-    and p.leased_until is not null
-  order by p.leased_until desc limit 1), ${firstOfKey("p.completed_at is null")}), d.id)::text
-from ${owed}.deliveries d where d.id = $1::text::bigint`,
-    ),
-  };
+    /**
+     * Finds what an ordered delivery may be waiting for: the first dead delivery before it that no operator has
+     * unblocked, and its key's candidate (the started delivery, or else the first owed one), if that is another row.
+     */
+    predecessor: statement({
+      name: "predecessor",
+      parameters: { deliveryId: parameter.bigint },
+      sql: ({ deliveryId }, columns) => `
+        select ${columns}
+        from ${owed}.deliveries delivery
+        where delivery.id = ${deliveryId}`,
+      columns: {
+        deadId: nullable(text(`(
+          select dead.id
+          from ${owed}.deliveries dead
+          where dead.receiver_key = delivery.receiver_key
+            -- With an equality, the planner would sort by id alone, and might scan the primary key.
+            and dead.order_key between delivery.order_key and delivery.order_key
+            and dead.id < delivery.id
+            and dead.status = 'dead'
+            and dead.passed_at is null
+          order by dead.order_key, dead.id
+          limit 1
+        )`)),
+        candidateId: nullable(text(`nullif(${candidateId}, delivery.id)`)),
+      },
+    }),
+  } satisfies SomeStatements;
 }

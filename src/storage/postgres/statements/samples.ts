@@ -1,89 +1,231 @@
-import { clock, isRunning, keysOf, type Schema } from "./fragments.ts";
+/** The dashboard's summaries. They lock nothing, and run under the planner settings that `routes.ts` gives them. */
+import type { QueueSample } from "../../samples.ts";
+import { epochMs, integer, json, nullable, text } from "../../sql/columns.ts";
+import type { DeliveryCount } from "../../sql/queries/samples.ts";
+import { optional } from "../../sql/statement.ts";
+import type { Status } from "../../states.ts";
+import { receiversWith } from "./fragments/deliveries.ts";
+import { isRunning } from "./fragments/leases.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds a schema's statements for `StorageSamples`. */
-export function sampleStatements({ owed, named }: Schema) {
-  const ms = (time: string): string => `floor(extract(epoch from ${time}) * 1000)`;
-  const skipScans = `with recursive ${keysOf(owed, "owing", "d.completed_at is null")},
-${keysOf(owed, "ending", "d.completed_at is not null")},
-k as (select receiver_key from owing union select receiver_key from ending)`;
-  const isSelected = (row: string): string => `($1::text is null or ${row}.receiver_key = $1::text)`;
-  const ofReceiver = `${owed}.deliveries d where d.receiver_key = k.receiver_key`;
-  const ended = (status: string): string => `${ofReceiver} and d.completed_at is not null and d.status = '${status}'`;
-  // Immutable, so that the planner computes them once. A cast from text would be parsed again for every row.
-  const since = "to_timestamp($2::float8 / 1000)";
-  const until = "to_timestamp(($2::float8 + $3::int * $4::int) / 1000)";
-  const width = "$3::int * interval '1 millisecond'";
-  const outcomes = (table: string, time: string, status = "status", latency = "interval '0'"): string =>
-    `select receiver_key, ${time} as at, date_bin(${width}, ${time}, ${since}) as start,
-      ${status} as status, ${latency} as latency
-    from ${owed}.${table} d where ${isSelected("d")} and ${time} >= ${since} and ${time} < ${until}`;
+/**
+ * Milliseconds since 1970, sent as a number. Expressions over it are immutable, so the planner computes them once. A cast
+ * from text would be parsed again for every row.
+ */
+const EPOCH_MS: parameter.Type<number> = { sql: (placeholder) => `${placeholder}::float8`, encode: Number };
 
+/** Builds the statements for `SampleQueries`. `owed` is the schema's quoted name. */
+export function sampleStatements(owed: string) {
   return {
-    // $1 receiver or null, $2 now.
-    sampleQueues: named(
-      "sample_queues",
-      `
-${skipScans}
-select (
-  with s as (
-    select d.id, d.event_id, d.status, ${
-        isRunning(clock(2))
-      } as running, d.available_at, greatest(d.owed_since, d.due_at) as since,
-      coalesce(d.due_at > ${clock(2)}, false) as later
-    from ${ofReceiver} and d.completed_at is null)
-  select json_build_object('receiverKey', k.receiver_key, 'owed', count(*) filter (where not later),
-    'running', count(*) filter (where running), 'failing', count(*) filter (where status = 'failed'),
-    'scheduled', count(*) filter (where later), 'future', count(*) filter (where available_at > ${clock(2)}),
-    'dead', (select count(*) from ${ended("dead")}), 'orphaned', (select count(*) from ${ended("orphaned")}),
-    'oldest', (select json_build_object('sinceMs', ${ms("since")}, 'eventId', event_id, 'deliveryId', id::text)
-      from (select * from s where not later order by since, id limit 1) o))::text
-  from s)
-from k where ${isSelected("k")}`,
-    ),
+    /** Counts each receiver's deliveries by state, and finds the one that has been due longest. */
+    sampleQueues: statement({
+      name: "sample_queues",
+      parameters: { receiverKey: optional(parameter.text), now: parameter.clock },
+      sql: ({ receiverKey, now }, columns) => `
+        with recursive ${receiversWith(owed, "with_owed", "completed_at is null")},
+        ${receiversWith(owed, "with_ended", "completed_at is not null")},
+        receivers as (
+          select receiver_key from with_owed
+          union
+          select receiver_key from with_ended
+        )
+        select ${columns}
+        from receivers receiver
+        cross join lateral (
+          with queue as (
+            select delivery.id, delivery.event_id, delivery.status, delivery.available_at,
+              ${isRunning("delivery", now)} as is_running,
+              ${dueSince("delivery")} as due_since,
+              coalesce(delivery.due_at > ${now}, false) as is_scheduled
+            from ${owed}.deliveries delivery
+            where delivery.receiver_key = receiver.receiver_key
+              and delivery.completed_at is null
+          )
+          select count(*) filter (where not is_scheduled) as owed,
+            count(*) filter (where is_running) as running,
+            count(*) filter (where status = 'failed') as failing,
+            count(*) filter (where is_scheduled) as scheduled,
+            count(*) filter (where available_at > ${now}) as future,
+            (
+              select json_build_object(
+                'sinceMs', ${milliseconds("oldest.due_since")},
+                'eventId', oldest.event_id,
+                'deliveryId', oldest.id::text
+              )
+              from (select * from queue where not is_scheduled order by due_since, id limit 1) oldest
+            ) as oldest
+          from queue
+        ) summary
+        where ${matchesReceiver("receiver", receiverKey)}`,
+      columns: {
+        receiverKey: text("receiver.receiver_key"),
+        owed: integer("summary.owed"),
+        running: integer("summary.running"),
+        failing: integer("summary.failing"),
+        scheduled: integer("summary.scheduled"),
+        future: integer("summary.future"),
+        dead: integer(countEnded(owed, "receiver.receiver_key", "dead")),
+        orphaned: integer(countEnded(owed, "receiver.receiver_key", "orphaned")),
+        oldest: nullable(json<QueueSample["oldest"]>("summary.oldest")),
+      },
+    }),
 
-    // $1 receiver or null, $2 start and $3 bucket width in ms, $4 buckets. Grouping the whole union lets Postgres
-    // aggregate in parallel: on history alone, it expects one group per row.
-    sampleOutcomes: named(
-      "sample_outcomes",
-      `
-select json_build_array(receiver_key, div(${ms(`start - ${since}`)}, $3::int), status, n,
-  ${ms("total")}, ${ms("longest")}, ${ms("last")})::text
-from (
-  select receiver_key, start, status, count(*) as n, sum(latency) as total, max(latency) as longest,
-    max(at) as last
-  from (
-    ${outcomes("history", "succeeded_at", "'succeeded'", "succeeded_at - greatest(owed_since, due_at)")}
-    union all ${outcomes("deliveries", "completed_at")} and completed_at is not null
-    union all ${outcomes("deliveries", "claimed_at")} and completed_at is null and status = 'failed') d
-  group by 1, 2, 3
-  union all
-  select receiver_key, start, status, 0, latency, latency, at
-  from (${outcomes("receiver_successes", "last_succeeded_at", "'succeeded'")} and receiver_key <> '') s) o`,
-    ),
+    /**
+     * Counts outcomes by receiver, time bucket and status. Grouping the whole union lets Postgres aggregate in parallel;
+     * on `history` alone, it would expect one group per row.
+     */
+    sampleOutcomes: statement({
+      name: "sample_outcomes",
+      parameters: {
+        receiverKey: optional(parameter.text),
+        sinceMs: EPOCH_MS,
+        widthMs: parameter.integer,
+        bucketCount: parameter.integer,
+      },
+      sql: ({ receiverKey, sinceMs, widthMs, bucketCount }, columns) => {
+        const since = `to_timestamp(${sinceMs} / 1000)`;
+        const until = `to_timestamp((${sinceMs} + ${widthMs} * ${bucketCount}) / 1000)`;
+        const isInPeriod = (time: string): string => `${time} >= ${since} and ${time} < ${until}`;
+        const bucketOf = (time: string): string => `date_bin(${widthMs} * interval '1 millisecond', ${time}, ${since})`;
+        return `
+          with outcomes (receiver_key, happened_at, bucket_start, status, latency) as (
+            select receiver_key, succeeded_at, ${bucketOf("succeeded_at")}, 'succeeded',
+              succeeded_at - ${dueSince("success")}
+            from ${owed}.history success
+            where ${matchesReceiver("success", receiverKey)}
+              and ${isInPeriod("succeeded_at")}
+            union all
+            select receiver_key, completed_at, ${bucketOf("completed_at")}, status, interval '0'
+            from ${owed}.deliveries ended
+            where ${matchesReceiver("ended", receiverKey)}
+              and ${isInPeriod("completed_at")}
+              and completed_at is not null
+            union all
+            -- A delivery that awaits a retry counts at the time of its last claim.
+            select receiver_key, claimed_at, ${bucketOf("claimed_at")}, status, interval '0'
+            from ${owed}.deliveries failing
+            where ${matchesReceiver("failing", receiverKey)}
+              and ${isInPeriod("claimed_at")}
+              and completed_at is null
+              and status = 'failed'
+          ),
+          totals (receiver_key, bucket_start, status, delivery_count, total_latency, max_latency, last_at) as (
+            select receiver_key, bucket_start, status, count(*), sum(latency), max(latency), max(happened_at)
+            from outcomes
+            group by receiver_key, bucket_start, status
+            union all
+            -- A receiver's last success is remembered after its row is deleted. It adds a time, but no count.
+            select receiver_key, ${bucketOf("last_succeeded_at")}, 'succeeded', 0, interval '0', interval '0',
+              last_succeeded_at
+            from ${owed}.receiver_successes remembered
+            where ${matchesReceiver("remembered", receiverKey)}
+              and ${isInPeriod("last_succeeded_at")}
+              and receiver_key <> '' -- That row belongs to no receiver; see successes.ts.
+          )
+          select ${columns}
+          from totals`;
+      },
+      columns: ({ sinceMs, widthMs }) => ({
+        receiverKey: text("totals.receiver_key"),
+        bucket: integer(`div(${milliseconds(`totals.bucket_start - to_timestamp(${sinceMs} / 1000)`)}, ${widthMs})`),
+        status: text<Status>("totals.status"),
+        count: integer("totals.delivery_count"),
+        totalLatencyMs: integer(milliseconds("totals.total_latency")),
+        maxLatencyMs: integer(milliseconds("totals.max_latency")),
+        lastMs: epochMs("totals.last_at"),
+      }),
+    }),
 
-    // $1 size, $2 correlation id, $3 the same if it is a UUID.
-    sampleChain: named(
-      "sample_chain",
-      `
-select json_build_object('id', e.id, 'name', e.name, 'key', e.key, 'causationId', e.causation_id,
-  'atMs', ${ms("e.recorded_at")}, 'deliveries', array(
-    select json_build_array(d.receiver_key, d.stored_status, count(*)) from ${owed}.every_delivery d
-    where d.event_id = e.id group by d.receiver_key, d.stored_status order by d.receiver_key, d.stored_status))::text
-from ${owed}.events e
-where e.id = any(array(select id from ${owed}.events where correlation_id = $2::text limit $1::int) || $3::text::uuid)`,
-    ),
+    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    sampleChain: statement({
+      name: "sample_chain",
+      parameters: { limit: parameter.integer, correlationId: parameter.text, rootEventId: optional(parameter.uuid) },
+      sql: ({ limit, correlationId, rootEventId }, columns) => `
+        select ${columns}
+        from ${owed}.events event
+        where event.id = any(
+          array(
+            select correlated.id
+            from ${owed}.events correlated
+            where correlated.correlation_id = ${correlationId}
+            limit ${limit}
+          ) || ${rootEventId}
+        )`,
+      columns: {
+        id: text("event.id"),
+        name: text("event.name"),
+        key: nullable(text("event.key")),
+        causationId: nullable(text("event.causation_id")),
+        atMs: epochMs("event.recorded_at"),
+        // The view `every_delivery` includes the successes in `history`.
+        deliveries: json<DeliveryCount[]>(`to_json(array(
+          select json_build_object(
+            'receiverKey', delivery.receiver_key, 'status', delivery.stored_status, 'count', count(*)
+          )
+          from ${owed}.every_delivery delivery
+          where delivery.event_id = event.id
+          group by delivery.receiver_key, delivery.stored_status
+          order by delivery.receiver_key, delivery.stored_status
+        ))`),
+      },
+    }),
 
-    // $1 size.
-    sampleActivity: named(
-      "sample_activity",
-      `
-select json_build_array(receiver_key, status, ${ms("owed_since")},
-  ${ms("completed_at - greatest(owed_since, due_at)")})::text
-from (
-  (select id, receiver_key, status, owed_since, due_at, completed_at from ${owed}.deliveries order by id desc limit $1::int)
-  union all
-  (select id, receiver_key, 'succeeded', owed_since, due_at, succeeded_at from ${owed}.history order by id desc limit $1::int)
-  order by id desc limit $1::int) d`,
-    ),
-  };
+    /** Reads the newest deliveries. Successful ones have moved to `history`, so this merges the newest of both tables. */
+    sampleActivity: statement({
+      name: "sample_activity",
+      parameters: { limit: parameter.integer },
+      sql: ({ limit }, columns) => `
+        select ${columns}
+        from (
+          (
+            select id, receiver_key, status, owed_since, due_at, completed_at
+            from ${owed}.deliveries
+            order by id desc
+            limit ${limit}
+          )
+          union all
+          (
+            select id, receiver_key, 'succeeded', owed_since, due_at, succeeded_at
+            from ${owed}.history
+            order by id desc
+            limit ${limit}
+          )
+          order by id desc
+          limit ${limit}
+        ) delivery`,
+      columns: {
+        receiverKey: text("delivery.receiver_key"),
+        status: text<Status>("delivery.status"),
+        sinceMs: epochMs("delivery.owed_since"),
+        lagMs: nullable(integer(milliseconds(`delivery.completed_at - ${dueSince("delivery")}`))),
+      },
+    }),
+  } satisfies SomeStatements;
+}
+
+/** An interval in whole milliseconds, or a time in milliseconds since 1970. */
+function milliseconds(intervalOrTime: string): string {
+  return `floor(extract(epoch from ${intervalOrTime}) * 1000)`;
+}
+
+/** When a delivery first became due: when it became owed, or at its scheduled time if that is later. */
+function dueSince(delivery: string): string {
+  return `greatest(${delivery}.owed_since, ${delivery}.due_at)`;
+}
+
+/** Whether a row belongs to the receiver. A null key matches every row. */
+function matchesReceiver(row: string, receiverKey: string): string {
+  return `(${receiverKey} is null or ${row}.receiver_key = ${receiverKey})`;
+}
+
+/** The number of a receiver's deliveries with a final status. The condition on `completed_at` selects their index. */
+function countEnded(owed: string, receiverKey: string, status: "dead" | "orphaned"): string {
+  return `(
+    select count(*)
+    from ${owed}.deliveries ended
+    where ended.receiver_key = ${receiverKey}
+      and ended.completed_at is not null
+      and ended.status = '${status}'
+  )`;
 }

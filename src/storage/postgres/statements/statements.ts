@@ -13,6 +13,7 @@ import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
 import { isMarked, schemaOf } from "./fragments.ts";
+import { pruneTargetStatements } from "./prune_targets.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
@@ -47,17 +48,18 @@ export function statementsOf(name: string) {
     ...fireStatements(owed),
     ...claimStatements(owed),
     ...orderedStatements(schema),
-    ...limitStatements(schema),
+    ...limitStatements(owed),
     ...relayStatements(owed),
-    ...targetStatements(schema),
-    ...backlogStatements(schema),
+    ...targetStatements(owed),
+    ...pruneTargetStatements(owed),
+    ...backlogStatements(owed),
     ...settleStatements(owed),
     ...acknowledgeStatements(owed),
     ...failureStatements(schema),
     ...reopenStatements(schema),
     ...blockedKeyStatements(schema),
     ...operationStatements(schema),
-    ...sampleStatements(schema),
+    ...sampleStatements(owed),
     ...queryStatements(schema),
     ...erasureStatements(schema),
     ...inspectStatements(schema),

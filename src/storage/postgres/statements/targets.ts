@@ -1,103 +1,196 @@
-import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
-import type { SomeQuerySql } from "../../sql/runner.ts";
-import type { Statement } from "../drivers/client.ts";
+/**
+ * The statements with which a relay learns which fan-out targets have due deliveries. `recentTargets` notices new work
+ * quickly, and `sweepTargets` visits every target in turn to find the rest. They lock nothing; a claim follows them.
+ */
+import { flag, instant, integer, nullable, text } from "../../sql/columns.ts";
+import type { WatchedReceiver } from "../../sql/queries/relay.ts";
+import { variants } from "../../sql/statement.ts";
+import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { literal } from "../identifiers.ts";
-import { orderFragments } from "./claim_ordered.ts";
-import { holdersOf } from "./limits.ts";
-import { clock, isOwedToTarget, LOW_ROW_ESTIMATE, type Schema } from "./fragments.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { scanKeys, unblockedCandidateOf } from "./fragments/order_keys.ts";
+import { LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
+import { isOwedWithTarget } from "./fragments/quotas.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds a schema's statements for targets. */
-export function targetStatements({ owed, named, once }: Schema) {
-  const { isFree, walk, candidate } = orderFragments(owed);
-  const now = clock(1);
-  const nowMs = `extract(epoch from ${now}) * 1000`;
-  const micros = (at: string): string => `(extract(epoch from ${at}) * 1000000)::bigint::text`;
-  const queue = `select * from ${owed}.deliveries d where d.receiver_key = r.k and d.completed_at is null`;
-  const isOfSwept = isOwedToTarget("$2::text", "= t.g");
-  const indexes = ["deliveries_target", "deliveries_target_ordered"]
-    .map((name) => `to_regclass(${literal(`${owed}.${name}`)})`);
-  const pauseEndMs = "(p.state->>'untilMs')::float8";
-  const isEndedTargetPause = `p.state->'target' is not null and ${pauseEndMs} <= ${nowMs}`;
+const WATCHED_RECEIVERS: parameter.Type<readonly WatchedReceiver[]> = parameter.json((receivers) =>
+  receivers.map((receiver) => ({
+    key: receiver.key,
+    is_ordered: receiver.isOrdered,
+    blocks_on_dead: receiver.blocksOnDead,
+    lookback_ms: receiver.lookbackMs,
+    lookahead_ms: receiver.lookaheadMs,
+  }))
+);
 
+/** Builds the statements that find due targets. `owed` is the schema's quoted name. */
+export function targetStatements(owed: string) {
+  const recentTargetsByWindow = variants((window: number) => recentTargets(owed, window));
   return {
-    hasTargetIndexes: named(
-      "has_target_indexes",
-      `select 1 from pg_index where indexrelid in (${indexes.join(", ")}) and indisvalid having count(*) = 2`,
-    ),
+    /** Returns a row if both indexes of targets exist. An index whose concurrent build has not finished is not valid. */
+    hasTargetIndexes: statement({
+      name: "has_target_indexes",
+      sql: () => `
+        select 1
+        from pg_index
+        where indisvalid
+          and indexrelid in (
+            to_regclass(${literal(`${owed}.deliveries_target`)}),
+            to_regclass(${literal(`${owed}.deliveries_target_ordered`)})
+          )
+        having count(*) = 2`,
+    }),
+    recentTargets: ({ window }: { window: number }) => recentTargetsByWindow(window),
+    sweepTargets: sweepTargets(owed),
+  } satisfies SomeStatements;
+}
 
-    // $1 now, $2 JSON [{k: receiver, o: is ordered, b: blocks on dead, ms: lookback, ahead: lookahead}].
-    // The window is a literal so that the planner can use it.
-    recentTargets: (_now, _receivers, window) =>
-      once("recent_targets", [window], () => `
-select json_build_array(x.id::text, r.k, x.target, x.order_key, ${micros("x.available_at")}, x.available_at <= ${now},
-  case when not r.o or x.id = (select id from (${candidate("r.k", "x.order_key", "r.b", "true")}) c)
-    then greatest(0, ceil(extract(epoch from greatest(x.available_at, x.leased_until) - ${now}) * 1000)) end)::text
-from (select * from json_to_recordset($2::text::json) r(k text, o boolean, b boolean, ms float8, ahead float8)
-  ${LOW_ROW_ESTIMATE}) r
-cross join lateral (
-  select * from (
-    (${queue} and d.available_at between coalesce(${now} - r.ms * interval '1 millisecond', '-infinity') and ${now}
-     order by d.available_at desc, d.id desc limit ${window})
-    union all
-    (${queue} and d.available_at > ${now}
-       and d.available_at <= coalesce(${now} + r.ahead * interval '1 millisecond', 'infinity')
-     order by d.available_at, d.id limit ${UPCOMING_ROWS})) x
-  ${LOW_ROW_ESTIMATE}) x`),
+/**
+ * Reads each receiver's queue on both sides of the present: the `window` deliveries that became due last, and the few
+ * that become due next. `window` is a literal, so that the planner can see that few rows are wanted.
+ */
+function recentTargets(owed: string, window: number) {
+  const key = { receiverKey: "receiver.key", orderKey: "recent.order_key", blocksOnDead: "receiver.blocks_on_dead" };
+  const nextIdOfKey = `(select unblocked.id from (${unblockedCandidateOf(owed, key, () => "true")}) unblocked)`;
+  return statement({
+    name: "recent_targets",
+    parameters: { now: parameter.clock, receivers: WATCHED_RECEIVERS },
+    sql: ({ now, receivers }, columns) => `
+      select ${columns}
+      from (
+        select *
+        from json_to_recordset(${receivers}) as receiver(
+          key text, is_ordered boolean, blocks_on_dead boolean, lookback_ms float8, lookahead_ms float8
+        )
+        ${LOW_ROW_ESTIMATE}
+      ) receiver
+      cross join lateral (
+        select *
+        from (
+          (
+            select *
+            from ${owed}.deliveries due
+            where due.receiver_key = receiver.key
+              and due.completed_at is null
+              and due.available_at >= coalesce(${now} - receiver.lookback_ms * interval '1 millisecond', '-infinity')
+              and due.available_at <= ${now}
+            order by due.available_at desc, due.id desc
+            limit ${window}
+          )
+          union all
+          (
+            select *
+            from ${owed}.deliveries soon
+            where soon.receiver_key = receiver.key
+              and soon.completed_at is null
+              and soon.available_at > ${now}
+              and soon.available_at <= coalesce(${now} + receiver.lookahead_ms * interval '1 millisecond', 'infinity')
+            order by soon.available_at, soon.id
+            limit ${UPCOMING_ROWS}
+          )
+        ) due_or_soon
+        ${LOW_ROW_ESTIMATE}
+      ) recent`,
+    columns: ({ now }) => ({
+      id: text("recent.id"),
+      receiverKey: text("receiver.key"),
+      target: text("recent.target"),
+      orderKey: nullable(text("recent.order_key")),
+      availableAt: instant("recent.available_at"),
+      isDue: flag(`recent.available_at <= ${now}`),
+      // The time until it is both due and unleased. Null if it waits for another delivery of its ordering key.
+      waitMs: nullable(integer(`case
+        when not receiver.is_ordered or recent.id = ${nextIdOfKey}
+        then greatest(0, ceil(extract(epoch from greatest(recent.available_at, recent.leased_until) - ${now}) * 1000))
+      end`)),
+    }),
+  });
+}
 
-    // $1 now, $2 receiver, $3 digest to resume after, $4 window, $5 is ordered, $6 blocks on dead.
-    sweepTargets: named(
-      "sweep_targets",
-      `
-with recursive t (g, target, at, id, n) as (
-  select decode($3::text, 'hex'), null::text, null::timestamptz, null::bigint, 0
-  union all
-  select x.*, t.n + 1 from t cross join lateral (
-    select d.target_digest, d.target, d.available_at, d.id from ${owed}.deliveries d
-    where ${isOwedToTarget("$2::text", "> t.g")} and ${isFree("d", now)}
-    order by d.target_digest, d.available_at, d.id limit 1) x
-  where t.n < $4::int)
-select json_build_array(t.target, ${micros("t.at")}, (
-  select d.available_at <= ${now} from ${owed}.deliveries d where ${isOfSwept} and (d.available_at, d.id) > (t.at, t.id)
-  order by d.available_at, d.id limit 1))::text
-from t where t.at <= ${now} and (not $5::text::boolean or exists (
-  select from (${walk(isOfSwept, "''", String(SWEPT_KEYS))}) keys where keys.n = ${SWEPT_KEYS} or exists (${
-        candidate("$2::text", "keys.o", "$6::text::boolean", `d.available_at <= ${now} and ${isFree("d", now)}`)
-      })))
-union all
-select to_json(encode(t.g, 'hex'))::text from t where t.n = $4::int`,
-    ),
-
-    // Roles created for earlier releases lack these privileges.
-    mayPruneTargets: named(
-      "may_prune_targets",
-      `
-select has_table_privilege(${literal(`${owed}.receiver_limits`)}, 'delete')::text,
-  has_table_privilege(${literal(`${owed}.pauses`)}, 'delete')::text`,
-    ),
-
-    // $1 now. Comparing versions skips a record written since the snapshot, whose holders this statement cannot see.
-    pruneTargetLimits: named(
-      "prune_target_limits",
-      `
-with idle as materialized (
-  select l.receiver_key, l.version from ${owed}.receiver_limits l
-  where l.expires_at_ms <= ${nowMs} and not exists (select ${holdersOf(owed)} offset 0) limit ${PRUNED_LIMITS})
-delete from ${owed}.receiver_limits where receiver_key = any(array(
-    select l.receiver_key from idle join ${owed}.receiver_limits l using (receiver_key, version)
-    for update of l skip locked))
-returning 1`,
-    ),
-
-    // $1 now.
-    pruneTargetPauses: named(
-      "prune_target_pauses",
-      `
-delete from ${owed}.pauses p where case when ${isEndedTargetPause} then (
-    select d.id from ${owed}.deliveries d
-    where ${isOwedToTarget("(p.state->'target'->>'receiverKey')", "= decode(right(p.name, 64), 'hex')")}
-      and d.owed_since <= to_timestamp(${pauseEndMs} / 1000)
-    order by d.available_at, d.id limit 1) is null end
-returning 1`,
-    ),
-  } satisfies SomeQuerySql<Statement>;
+/**
+ * Visits up to `window` of a receiver's targets in the order of their digests, and returns those with a due delivery.
+ *
+ * `visited` is a skip scan. Each step finds the oldest unleased delivery of the next target, so a target with a million
+ * waiting deliveries costs no more than a target with one. If the window was filled, an extra row carries the cursor.
+ *
+ * An ordered receiver's due delivery may be waiting for its key. So its target is returned only if one of its keys can
+ * start, or if it has too many keys to check.
+ */
+function sweepTargets(owed: string) {
+  return statement({
+    name: "sweep_targets",
+    parameters: {
+      now: parameter.clock,
+      receiverKey: parameter.text,
+      afterDigest: parameter.text,
+      window: parameter.integer,
+      isOrdered: parameter.boolean,
+      blocksOnDead: parameter.boolean,
+    },
+    sql: ({ now, receiverKey, afterDigest, window, isOrdered, blocksOnDead }, columns) => {
+      const keysOfTarget = scanKeys(owed, {
+        delivery: "delivery",
+        isOwed: `${isOwedWithTarget("delivery", receiverKey)} and delivery.target_digest = visited.digest`,
+        after: "''",
+        maxKeys: String(SWEPT_KEYS),
+      });
+      const claimableOfKey = unblockedCandidateOf(
+        owed,
+        { receiverKey, orderKey: "target_key.order_key", blocksOnDead },
+        (candidate) => `${candidate}.available_at <= ${now} and ${hasNoLiveLease(candidate, now)}`,
+      );
+      return `
+        with recursive visited (digest, target, available_at, delivery_id, scan_position) as (
+          -- The starting point, which is not a target.
+          select decode(${afterDigest}, 'hex'), null::text, null::timestamptz, null::bigint, 0
+          union all
+          select oldest.*, visited.scan_position + 1
+          from visited
+          cross join lateral (
+            select delivery.target_digest, delivery.target, delivery.available_at, delivery.id
+            from ${owed}.deliveries delivery
+            where ${isOwedWithTarget("delivery", receiverKey)}
+              and delivery.target_digest > visited.digest
+              and ${hasNoLiveLease("delivery", now)}
+            order by delivery.target_digest, delivery.available_at, delivery.id
+            limit 1
+          ) oldest
+          where visited.scan_position < ${window}
+        ),
+        swept (target, available_at, has_more, next_cursor) as (
+          select visited.target,
+            visited.available_at,
+            (
+              select successor.available_at <= ${now}
+              from ${owed}.deliveries successor
+              where ${isOwedWithTarget("successor", receiverKey)}
+                and successor.target_digest = visited.digest
+                and (successor.available_at, successor.id) > (visited.available_at, visited.delivery_id)
+              order by successor.available_at, successor.id
+              limit 1
+            ),
+            null
+          from visited
+          where visited.available_at <= ${now}
+            and (not ${isOrdered} or exists (
+              select
+              from (${keysOfTarget}) target_key
+              where target_key.scan_position = ${SWEPT_KEYS} or exists (${claimableOfKey})
+            ))
+          union all
+          select null, null, null, encode(visited.digest, 'hex')
+          from visited
+          where visited.scan_position = ${window}
+        )
+        select ${columns}
+        from swept`;
+    },
+    columns: {
+      target: nullable(text("swept.target")),
+      availableAt: nullable(instant("swept.available_at")),
+      hasMore: flag("swept.has_more"),
+      nextCursor: nullable(text("swept.next_cursor")),
+    },
+  });
 }

@@ -1,34 +1,79 @@
-import { isRunning, nowOr, type Tables } from "./fragments.ts";
+import { COUNTED_QUEUE_ROWS } from "../../sql/backlog.ts";
+import { integer, nullable, text } from "../../sql/columns.ts";
+import { isRunning } from "./fragments/leases.ts";
+import { candidateOf, hasKey, isBlocker, keyOf } from "./fragments/ordering.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** Builds the statements that explain a backlog. */
-export function backlogStatements(
-  { deliveries, owedIndex, orderedIndex, runningIndex, blockingIndex }: Tables,
-) {
-  const firstOfKey = (index: string, condition: string, order = "p.id"): string =>
-    `(
-      select p.id from ${deliveries} p indexed by ${index}
-      where p.receiver_key = d.receiver_key and p.order_key = d.order_key and ${condition} order by ${order} limit 1)`;
-  const isOwed = "p.completed_at is null";
-  const dead = firstOfKey(blockingIndex, "p.id < d.id and p.status = 'dead' and p.passed_at is null");
-  const leased = firstOfKey(runningIndex, `p.leased_until is not null and ${isOwed}`, "p.leased_until desc");
+/** Builds the statements that explain why deliveries wait. They only read. */
+export function backlogStatements(tables: Tables) {
+  const { deliveries, owedIndex, runningIndex, blockingIndex } = tables;
   return {
-    // ?1 JSON of receiver keys, ?2 now.
-    countClaimed: `
-    with counted (key, counts) as materialized (select k.value, (
-      select json_array(count(*) filter (where ${isRunning(nowOr(2))}),
-        count(*) filter (where leased_until <= ${nowOr(2)})) from (
-      select * from (select id, leased_until from ${deliveries} indexed by ${owedIndex}
-        where receiver_key = k.value and completed_at is null order by available_at, id limit 1000)
-      union
-      select id, leased_until from ${deliveries} indexed by ${runningIndex}
-      where receiver_key = k.value and order_key is not null and leased_until is not null and completed_at is null))
-    from json_each(?1) k)
-    select json_array(key, counts ->> 0) as row, counts -> 1 as expired from counted`,
+    /**
+     * Counts each receiver's running deliveries. It looks in two places instead of reading the whole backlog: the front
+     * of the queue, and the small index of leased ordered deliveries.
+     *
+     * A correlated subquery returns one value, so both of its counts go into one JSON object. `materialized` keeps it
+     * from running once for each. The column `expired` is for the runner; see `IS_FILE_HELD`.
+     */
+    countClaimed: statement({
+      parameters: { receiverKeys: parameter.list, now: parameter.clock },
+      sql: ({ receiverKeys, now }, columns) => `
+        with counted (receiver_key, counts) as materialized (
+          select receiver.value, (
+            select json_object(
+              'running', count(*) filter (where ${isRunning("examined", now)}),
+              'expired', count(*) filter (where examined.leased_until <= ${now})
+            )
+            from (
+              select *
+              from (
+                select delivery.id, delivery.leased_until
+                from ${deliveries} delivery indexed by ${owedIndex}
+                where delivery.receiver_key = receiver.value
+                  and delivery.completed_at is null
+                order by delivery.available_at, delivery.id
+                limit ${COUNTED_QUEUE_ROWS}
+              )
+              union
+              select delivery.id, delivery.leased_until
+              from ${deliveries} delivery indexed by ${runningIndex}
+              where delivery.receiver_key = receiver.value
+                and delivery.order_key is not null
+                and delivery.leased_until is not null
+                and delivery.completed_at is null
+            ) examined
+          )
+          from json_each(${receiverKeys}) receiver
+        )
+        select ${columns}, counted.counts -> 'expired' as expired
+        from counted`,
+      columns: { receiverKey: text("counted.receiver_key"), count: integer("counted.counts ->> 'running'") },
+    }),
 
-    // ?1 delivery. Returns the dead row ahead of it, and the key's candidate if that is another row.
-    predecessor: `
-    select json_array(cast(${dead} as text),
-      cast(nullif(coalesce(${leased}, ${firstOfKey(orderedIndex, isOwed)}), d.id) as text)) as row
-    from ${deliveries} d where d.id = cast(?1 as integer)`,
-  };
+    /**
+     * Finds what an ordered delivery may be waiting for: the first dead delivery before it that no operator has
+     * unblocked, and its key's candidate (the leased delivery, or else the first owed one), if that is another row.
+     */
+    predecessor: statement({
+      parameters: { deliveryId: parameter.text },
+      sql: ({ deliveryId }, columns) => `
+        select ${columns}
+        from ${deliveries} delivery
+        where delivery.id = cast(${deliveryId} as integer)`,
+      columns: {
+        deadId: nullable(text(`(
+          select dead.id
+          from ${deliveries} dead indexed by ${blockingIndex}
+          where ${hasKey("dead", keyOf("delivery"))}
+            and dead.id < delivery.id
+            and ${isBlocker("dead")}
+          order by dead.id
+          limit 1
+        )`)),
+        candidateId: nullable(text(`nullif(${candidateOf(tables, keyOf("delivery"))}, delivery.id)`)),
+      },
+    }),
+  } satisfies SomeStatements;
 }

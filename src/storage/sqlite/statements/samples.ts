@@ -1,90 +1,248 @@
-import { HAS_ENDED, isRunning, nowOr, type Tables } from "./fragments.ts";
+/**
+ * The dashboard's summaries. They only read. Columns hold microseconds, and results are in milliseconds.
+ *
+ * SQLite has no lateral join, and a correlated subquery returns one value. So a subquery with several aggregates returns
+ * a JSON object, in a CTE that is `materialized` so that the subquery does not run again for each field.
+ */
+import type { QueueSample } from "../../samples.ts";
+import { epochMs, integer, json, nullable, text } from "../../sql/columns.ts";
+import type { DeliveryCount } from "../../sql/queries/samples.ts";
+import { optional } from "../../sql/statement.ts";
+import type { Status } from "../../states.ts";
+import { HAS_ENDED } from "./fragments/deliveries.ts";
+import { isRunning } from "./fragments/leases.ts";
+import { receiversWith } from "./fragments/receivers.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-type Index = "owed" | "ended" | "succeeded";
-
-/** The `from` and `where` of each partial index that starts with the receiver. */
-function indexesOf({ deliveries, ...tables }: Tables): Record<Index, string> {
-  return {
-    owed: `${deliveries} indexed by ${tables.owedIndex} where completed_at is null`,
-    ended: `${deliveries} indexed by ${tables.endedIndex} where ${HAS_ENDED}`,
-    succeeded: `${deliveries} indexed by ${tables.succeededIndex} where status = 'succeeded'`,
-  };
-}
-
-/** A `with` clause for the receivers `k (key)` that have rows in any of these indexes, at one probe each. */
-export function receiversIn(tables: Tables, ...indexes: Index[]): string {
-  const skipScans = indexes.map((index) => indexesOf(tables)[index]).map((rows, n) =>
-    `k${n} (key) as (
-      select min(receiver_key) from ${rows} union all
-      select (select min(receiver_key) from ${rows} and receiver_key > key) from k${n} where key is not null)`
-  );
-  const keys = indexes.map((_, n) => `select key from k${n}`).join(" union ");
-  return `with recursive ${skipScans.join(", ")}, k as materialized (${keys} except select null)`;
-}
-
-/** The statements of `StorageSamples`. */
+/** Builds the statements for `SampleQueries`. */
 export function sampleStatements(tables: Tables) {
-  const { events, deliveries } = tables;
-  const { owed: isOwed, ended: hasEnded, succeeded: hasSucceeded } = indexesOf(tables);
-  const isSelected = "receiver_key in (select key from k where ?1 is null or key = ?1)";
-  const ended = (status: string): string => `${hasEnded} and receiver_key = k.key and status = '${status}'`;
-  /** Collects the ids first: rows are read twice as fast in table order as receiver by receiver. */
-  const unsuccessful = `${deliveries} not indexed where status <> 'pending' and id in (
-      select id from ${isOwed} and ${isSelected}
-      union all select id from ${hasEnded} and ${isSelected} and status in ('dead', 'orphaned', 'cancelled'))`;
-  const due = "iif(due_at > owed_since, due_at, owed_since)";
-  const startOf = (bucket: string): string => `(?2 + ${bucket} * ?3) * 1000`;
-
+  const { events, deliveries, successes, owedIndex, endedIndex, succeededIndex } = tables;
   return {
-    // ?1 receiver or null, ?2 now. Beside a single min(), bare columns come from the row with the minimum.
-    sampleQueues: `
-    ${receiversIn(tables, "owed", "ended")},
-    queues as materialized (select (
-      select json_object('expired', expired, 'receiverKey', k.key, 'owed', total - scheduled, 'running', running,
-        'failing', failing, 'scheduled', scheduled, 'future', future, 'dead', (select count(*) from ${ended("dead")}),
-        'orphaned', (select count(*) from ${ended("orphaned")}), 'oldest', json(iif(since is null, null,
-          json_object('sinceMs', since / 1000, 'eventId', event_id, 'deliveryId', cast(id as text)))))
-      from (
-        select count(*) as total, count(*) filter (where due_at > now) as scheduled,
-          count(*) filter (where leased_until <= now) as expired,
-          count(*) filter (where ${isRunning("now")}) as running, count(*) filter (where status = 'failed') as failing,
-          count(*) filter (where available_at > now) as future, min(iif(due_at > now, null, ${due})) as since, event_id, id
-        from ${isOwed} and receiver_key = k.key)) as sample
-    from (select ${nowOr(2)} as now limit 1) cross join k where ?1 is null or k.key = ?1)
-    select json_remove(sample, '$.expired') as row, sample -> 'expired' as expired from queues`,
-    // ?1 receiver or null, ?2 start and ?3 bucket width in ms, ?4 buckets. Successes are read from their covering index,
-    // one range per receiver and bucket, because GROUP BY would sort them all.
-    sampleOutcomes: `
-    ${receiversIn(tables, "owed", "ended", "succeeded")},
-    b (n) as (select 0 union all select n + 1 from b where n + 1 < ?4),
-    successes as materialized (
-      select (
-        select iif(count(*) = 0, null, json_array(k.key, b.n, 'succeeded', count(*),
-          cast(total(completed_at - ${due}) / 1000 as integer), max(completed_at - ${due}) / 1000,
-          max(completed_at) / 1000))
-        from ${hasSucceeded} and receiver_key = k.key
-          and completed_at >= ${startOf("b.n")} and completed_at < ${startOf("(b.n + 1)")}) as row
-      from k cross join b where ?1 is null or k.key = ?1)
-    select row from successes where row is not null
-    union all
-    select json_array(receiver_key, (at / 1000 - ?2) / ?3, status, sum(n), 0, 0, max(at) / 1000) from (
-      select receiver_key, status, coalesce(completed_at, claimed_at) as at, 1 as n
-      from ${unsuccessful}
-      union all
-      select receiver_key, 'succeeded', last_succeeded_at, 0 from ${tables.successes} where ?1 is null or receiver_key = ?1)
-    where at >= ${startOf("0")} and at < ${startOf("?4")} group by receiver_key, (at / 1000 - ?2) / ?3, status`,
-    // ?1 size, ?2 correlation id, ?3 the same if it is a UUID.
-    sampleChain: `
-    select json_object('id', e.id, 'name', e.name, 'key', e.key, 'causationId', e.causation_id,
-      'atMs', e.recorded_at / 1000, 'deliveries', json((
-        select json_group_array(json_array(receiver_key, status, n)) from (
-          select receiver_key, status, count(*) as n from ${deliveries} where event_id = e.id
-          group by receiver_key, status order by receiver_key, status)))) as row
-    from ${events} e
-    where e.id in (select ?3 union all select id from (select id from ${events} where correlation_id = ?2 limit ?1))`,
-    // ?1 size.
-    sampleActivity: `
-    select json_array(receiver_key, status, owed_since / 1000, (completed_at - ${due}) / 1000) as row
-    from ${deliveries} order by id desc limit ?1`,
-  };
+    /**
+     * Counts each receiver's deliveries by state, and finds the one that has been due longest. The column `expired` is
+     * for the runner; see `IS_FILE_HELD`.
+     */
+    sampleQueues: statement({
+      parameters: { receiverKey: optional(parameter.text), now: parameter.clock },
+      sql: ({ receiverKey, now }, columns) => `
+        with recursive ${receiversWith(tables, "active_receivers", ["owed", "ended"])},
+        queues (receiver_key, summary) as materialized (
+          select receiver.receiver_key, (
+            select json_object(
+              'owed', total - scheduled,
+              'running', running,
+              'failing', failing,
+              'scheduled', scheduled,
+              'future', future,
+              'expired', expired,
+              'oldest', json(iif(oldest_since is null, null, json_object(
+                'sinceMs', oldest_since / 1000, 'eventId', oldest_event_id, 'deliveryId', cast(oldest_id as text)
+              )))
+            )
+            from (
+              select count(*) as total,
+                count(*) filter (where ${isRunning("delivery", "clock.now")}) as running,
+                count(*) filter (where delivery.status = 'failed') as failing,
+                count(*) filter (where delivery.due_at > clock.now) as scheduled,
+                count(*) filter (where delivery.available_at > clock.now) as future,
+                count(*) filter (where delivery.leased_until <= clock.now) as expired,
+                min(iif(delivery.due_at > clock.now, null, ${dueSince("delivery")})) as oldest_since,
+                -- Beside a single min(), SQLite takes plain columns from the row that has the minimum.
+                delivery.event_id as oldest_event_id,
+                delivery.id as oldest_id
+              from ${deliveries} delivery indexed by ${owedIndex}
+              where delivery.completed_at is null
+                and delivery.receiver_key = receiver.receiver_key
+            )
+          )
+          from (select ${now} as now limit 1) clock -- Computes the time once, not for each row.
+          cross join active_receivers receiver
+          where ${matchesReceiver("receiver", receiverKey)}
+        )
+        select ${columns}, queue.summary -> 'expired' as expired
+        from queues queue`,
+      columns: {
+        receiverKey: text("queue.receiver_key"),
+        owed: integer("queue.summary ->> 'owed'"),
+        running: integer("queue.summary ->> 'running'"),
+        failing: integer("queue.summary ->> 'failing'"),
+        scheduled: integer("queue.summary ->> 'scheduled'"),
+        future: integer("queue.summary ->> 'future'"),
+        dead: integer(countEnded(tables, "queue.receiver_key", "dead")),
+        orphaned: integer(countEnded(tables, "queue.receiver_key", "orphaned")),
+        oldest: json<QueueSample["oldest"]>("queue.summary -> 'oldest'"),
+      },
+    }),
+
+    /**
+     * Counts outcomes by receiver, time bucket and status. Most are successes, and GROUP BY would sort them all. So they
+     * are read from their covering index instead, as one range for each receiver and bucket.
+     */
+    sampleOutcomes: statement({
+      parameters: {
+        receiverKey: optional(parameter.text),
+        sinceMs: parameter.number,
+        widthMs: parameter.number,
+        bucketCount: parameter.number,
+      },
+      sql: ({ receiverKey, sinceMs, widthMs, bucketCount }, columns) => {
+        const startOf = (bucket: string): string => `(${sinceMs} + (${bucket}) * ${widthMs}) * 1000`;
+        const selectedKeys = `
+          select receiver.receiver_key
+          from active_receivers receiver
+          where ${matchesReceiver("receiver", receiverKey)}`;
+        return `
+          with recursive ${receiversWith(tables, "active_receivers", ["owed", "ended", "succeeded"])},
+          buckets (bucket) as (
+            select 0
+            union all
+            select bucket + 1 from buckets where bucket + 1 < ${bucketCount}
+          ),
+          success_totals (receiver_key, bucket, summary) as materialized (
+            select receiver.receiver_key, buckets.bucket, (
+              select iif(count(*) = 0, null, json_object(
+                'count', count(*),
+                -- Unlike sum(), total() cannot overflow.
+                'totalLatencyMs', cast(total(success.completed_at - ${dueSince("success")}) / 1000 as integer),
+                'maxLatencyMs', max(success.completed_at - ${dueSince("success")}) / 1000,
+                'lastMs', max(success.completed_at) / 1000
+              ))
+              from ${deliveries} success indexed by ${succeededIndex}
+              where success.status = 'succeeded'
+                and success.receiver_key = receiver.receiver_key
+                and success.completed_at >= ${startOf("buckets.bucket")}
+                and success.completed_at < ${startOf("buckets.bucket + 1")}
+            )
+            from active_receivers receiver
+            cross join buckets
+            where ${matchesReceiver("receiver", receiverKey)}
+          ),
+          other_outcomes (receiver_key, status, happened_at, delivery_count) as (
+            -- A delivery that awaits a retry counts at the time of its last claim.
+            select delivery.receiver_key, delivery.status, coalesce(delivery.completed_at, delivery.claimed_at), 1
+            from ${deliveries} delivery not indexed
+            where delivery.status <> 'pending'
+              -- Collects the ids first: rows are read twice as fast in table order as receiver by receiver.
+              and delivery.id in (
+                select owed.id
+                from ${deliveries} owed indexed by ${owedIndex}
+                where owed.completed_at is null
+                  and owed.receiver_key in (${selectedKeys})
+                union all
+                select ended.id
+                from ${deliveries} ended indexed by ${endedIndex}
+                where ${HAS_ENDED}
+                  and ended.receiver_key in (${selectedKeys})
+                  and ended.status in ('dead', 'orphaned', 'cancelled')
+              )
+            union all
+            -- A receiver's last success is remembered after its row is deleted. It adds a time, but no count.
+            select remembered.receiver_key, 'succeeded', remembered.last_succeeded_at, 0
+            from ${successes} remembered
+            where ${matchesReceiver("remembered", receiverKey)}
+          ),
+          totals (receiver_key, bucket, status, delivery_count, total_latency_ms, max_latency_ms, last_ms) as (
+            select receiver_key, bucket, 'succeeded', summary ->> 'count',
+              summary ->> 'totalLatencyMs', summary ->> 'maxLatencyMs', summary ->> 'lastMs'
+            from success_totals
+            where summary is not null
+            union all
+            select receiver_key, (happened_at / 1000 - ${sinceMs}) / ${widthMs} as bucket, status, sum(delivery_count),
+              0, 0, max(happened_at) / 1000
+            from other_outcomes
+            where happened_at >= ${startOf("0")}
+              and happened_at < ${startOf(bucketCount)}
+            group by receiver_key, bucket, status
+          )
+          select ${columns}
+          from totals`;
+      },
+      columns: {
+        receiverKey: text("totals.receiver_key"),
+        bucket: integer("totals.bucket"),
+        status: text<Status>("totals.status"),
+        count: integer("totals.delivery_count"),
+        totalLatencyMs: integer("totals.total_latency_ms"),
+        maxLatencyMs: integer("totals.max_latency_ms"),
+        lastMs: integer("totals.last_ms"),
+      },
+    }),
+
+    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    sampleChain: statement({
+      parameters: { limit: parameter.integer, correlationId: parameter.text, rootEventId: optional(parameter.text) },
+      sql: ({ limit, correlationId, rootEventId }, columns) => `
+        select ${columns}
+        from ${events} event
+        where event.id in (
+          select ${rootEventId}
+          union all
+          select *
+          from (
+            select correlated.id
+            from ${events} correlated
+            where correlated.correlation_id = ${correlationId}
+            limit ${limit}
+          )
+        )`,
+      columns: {
+        id: text("event.id"),
+        name: text("event.name"),
+        key: nullable(text("event.key")),
+        causationId: nullable(text("event.causation_id")),
+        atMs: epochMs("event.recorded_at"),
+        deliveries: json<DeliveryCount[]>(`(
+          select json_group_array(json_object(
+            'receiverKey', counted.receiver_key, 'status', counted.status, 'count', counted.delivery_count
+          ))
+          from (
+            select delivery.receiver_key, delivery.status, count(*) as delivery_count
+            from ${deliveries} delivery
+            where delivery.event_id = event.id
+            group by delivery.receiver_key, delivery.status
+            order by delivery.receiver_key, delivery.status
+          ) counted
+        )`),
+      },
+    }),
+
+    /** Reads the newest deliveries. */
+    sampleActivity: statement({
+      parameters: { limit: parameter.integer },
+      sql: ({ limit }, columns) => `
+        select ${columns}
+        from ${deliveries} delivery
+        order by delivery.id desc
+        limit ${limit}`,
+      columns: {
+        receiverKey: text("delivery.receiver_key"),
+        status: text<Status>("delivery.status"),
+        sinceMs: epochMs("delivery.owed_since"),
+        lagMs: nullable(integer(`(delivery.completed_at - ${dueSince("delivery")}) / 1000`)),
+      },
+    }),
+  } satisfies SomeStatements;
+}
+
+/** When a delivery first became due: when it became owed, or at its scheduled time if that is later. */
+function dueSince(delivery: string): string {
+  return `iif(${delivery}.due_at > ${delivery}.owed_since, ${delivery}.due_at, ${delivery}.owed_since)`;
+}
+
+/** Whether a row belongs to the receiver. A null key matches every row. */
+function matchesReceiver(row: string, receiverKey: string): string {
+  return `(${receiverKey} is null or ${row}.receiver_key = ${receiverKey})`;
+}
+
+/** The number of a receiver's deliveries with a final status. */
+function countEnded({ deliveries, endedIndex }: Tables, receiverKey: string, status: "dead" | "orphaned"): string {
+  return `(
+    select count(*)
+    from ${deliveries} ended indexed by ${endedIndex}
+    where ${HAS_ENDED}
+      and ended.receiver_key = ${receiverKey}
+      and ended.status = '${status}'
+  )`;
 }

@@ -26,6 +26,7 @@ import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
 import { blockedKeyStatements } from "./blocked_keys.ts";
 import { pruneStatements } from "./prune.ts";
+import { pruneTargetStatements } from "./prune_targets.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
 import { operationStatements } from "./operations.ts";
@@ -46,6 +47,7 @@ export function statementsFor(names: Names) {
     ...limitStatements(tables),
     ...relayStatements(tables),
     ...targetStatements(tables),
+    ...pruneTargetStatements(tables),
     ...backlogStatements(tables),
     ...settleStatements(tables),
     ...failureStatements(tables),

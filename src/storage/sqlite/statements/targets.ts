@@ -1,72 +1,173 @@
-import { PRUNED_LIMITS, SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
-import { isDue, isFree } from "./claim.ts";
-import { orderFragments } from "./claim_ordered.ts";
-import { holdersOf } from "./limits.ts";
-import { nowOr, type Tables, targetFragments } from "./fragments.ts";
+/**
+ * The statements with which a relay learns which fan-out targets have due deliveries. `recentTargets` notices new work
+ * quickly, and `sweepTargets` visits every target in turn to find the rest. They only read; a claim follows them.
+ *
+ * SQLite has no lateral join. So a correlated subquery finds ids in an index, and `cross join` then reads those rows.
+ */
+import { flag, instant, integer, nullable, text } from "../../sql/columns.ts";
+import type { WatchedReceiver } from "../../sql/queries/relay.ts";
+import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
+import { isDue } from "./fragments/due.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { keyOf, unblockedCandidateOf } from "./fragments/ordering.ts";
+import { isOwedTo, isOwedWithTarget, nextKeyOfTarget } from "./fragments/targets.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** Builds the statements for targets. In all of them, ?1 is now. */
+/** Later than any stored time. It stands in for a missing bound, so that the condition is always an index range. */
+const END_OF_TIME = "9e18";
+
+/** Builds the statements that find due targets. */
 export function targetStatements(tables: Tables) {
-  const { deliveries, limits, pauses, owedIndex, targetIndex, targetOrderedIndex } = tables;
-  const { unblocked } = orderFragments(tables);
-  const { owedTo, ofTarget, nextKey } = targetFragments(tables);
-  const now = nowOr(1);
-
-  const recent = (range: string): string => `
-    select json_array(cast(d.id as text), d.receiver_key, d.target, d.order_key, cast(d.available_at as text),
-      d.available_at <= ${now},
-      case when not r.value ->> 'o' or d.id = ${unblocked("d.receiver_key", "d.order_key", "r.value ->> 'b'", "true")}
-        then max(0, (max(d.available_at, coalesce(d.leased_until, 0)) - ${now} + 999) / 1000) end) as row
-    from json_each(?2) r cross join ${deliveries} d not indexed
-    on d.id in (select id ${owedTo(owedIndex, "r.value ->> 'k'")} and ${range})`;
-
-  const pauseEnd = "(p.state ->> 'untilMs') * 1000";
-
+  const indexName = tables.targetOrderedIndex.replaceAll('"', "");
   return {
-    hasTargetIndexes: `
-    select name as row from sqlite_master where name = '${targetOrderedIndex.replaceAll('"', "")}' collate nocase`,
+    /** Returns a row if the migration that indexes targets has run. SQLite ignores the case of index names. */
+    hasTargetIndexes: statement({
+      sql: () => `select 1 from sqlite_master where name = '${indexName}' collate nocase`,
+    }),
+    recentTargets: recentTargets(tables),
+    sweepTargets: sweepTargets(tables),
+  } satisfies SomeStatements;
+}
 
-    // ?2 JSON [{k: receiver, o: is ordered, b: blocks on dead, ms: lookback, ahead: lookahead}], ?3 window.
-    recentTargets: `${
-      recent(`available_at between coalesce(${now} - (r.value ->> 'ms') * 1000, -9e18) and ${now}
-      order by available_at desc, id desc limit ?3`)
-    }
-    union all${
-      recent(`available_at > ${now} and available_at <= coalesce(${now} + (r.value ->> 'ahead') * 1000, 9e18)
-      order by available_at, id limit ${UPCOMING_ROWS}`)
-    }`,
-
-    // ?2 receiver, ?3 digest to resume after, ?4 window, ?5 is ordered, ?6 blocks on dead.
-    sweepTargets: `
-    with recursive t (g, at, id, n) as (
-      select unhex(?3), null, null, 0
+/**
+ * Reads each receiver's queue on both sides of the present: the `window` deliveries that became due last, and the few
+ * that become due next.
+ */
+function recentTargets(tables: Tables) {
+  const { deliveries, owedIndex } = tables;
+  const key = { ...keyOf("delivery"), blocksOnDead: "receiver.value ->> 'blocksOnDead'" };
+  return statement({
+    parameters: {
+      now: parameter.clock,
+      receivers: parameter.json<readonly WatchedReceiver[]>(),
+      window: parameter.integer,
+    },
+    sql: ({ now, receivers, window }, columns) => `
+      select ${columns}
+      from json_each(${receivers}) receiver
+      cross join ${deliveries} delivery not indexed on delivery.id in (
+        select due.id
+        from ${deliveries} due indexed by ${owedIndex}
+        where ${isOwedTo("due", "receiver.value ->> 'key'")}
+          and due.available_at >= coalesce(${now} - (receiver.value ->> 'lookbackMs') * 1000, -${END_OF_TIME})
+          and due.available_at <= ${now}
+        order by due.available_at desc, due.id desc
+        limit ${window}
+      )
       union all
-      select d.target_digest, d.available_at, d.id, t.n + 1 from t cross join ${deliveries} d on d.id = (
-        select id ${ofTarget(targetIndex, "> t.g")} and ${isFree(now)} order by target_digest, available_at, id limit 1)
-      where t.n < ?4)
-    select json_array((select target from ${deliveries} where id = t.id), cast(t.at as text), exists (
-      select 1 ${
-      ofTarget(targetIndex, "= t.g")
-    } and available_at between t.at and ${now} and (available_at > t.at or id > t.id))) as row
-    from t where t.at <= ${now} and (not ?5 or exists (
-      with recursive w (o, n) as (
-        select ${nextKey("t.g", "''")}, 1
-        union all
-        select ${nextKey("t.g", "w.o")}, w.n + 1 from w where w.o is not null and w.n < ${SWEPT_KEYS})
-      select 1 from w
-      where w.n = ${SWEPT_KEYS} or ${unblocked("?2", "w.o", "?6", `${isDue(now)} and ${isFree(now)}`)} is not null))
-    union all
-    select json_quote(hex(g)) from t where n = ?4`,
+      select ${columns}
+      from json_each(${receivers}) receiver
+      cross join ${deliveries} delivery not indexed on delivery.id in (
+        select soon.id
+        from ${deliveries} soon indexed by ${owedIndex}
+        where ${isOwedTo("soon", "receiver.value ->> 'key'")}
+          and soon.available_at > ${now}
+          and soon.available_at <= coalesce(${now} + (receiver.value ->> 'lookaheadMs') * 1000, ${END_OF_TIME})
+        order by soon.available_at, soon.id
+        limit ${UPCOMING_ROWS}
+      )`,
+    columns: ({ now }) => ({
+      id: text("delivery.id"),
+      receiverKey: text("delivery.receiver_key"),
+      target: text("delivery.target"),
+      orderKey: nullable(text("delivery.order_key")),
+      availableAt: instant("delivery.available_at"),
+      isDue: flag(isDue("delivery", now)),
+      // The time until it is both due and unleased, rounded up. Null if it waits for another delivery of its key.
+      waitMs: nullable(integer(`case
+        when not receiver.value ->> 'isOrdered' or delivery.id = ${unblockedCandidateOf(tables, key)}
+        then max(0, (max(delivery.available_at, coalesce(delivery.leased_until, 0)) - ${now} + 999) / 1000)
+      end`)),
+    }),
+  });
+}
 
-    pruneTargetLimits: `
-    delete from ${limits} where receiver_key in (
-      select l.receiver_key from ${limits} l
-      where l.expires_at_ms * 1000 <= ${now} and not exists (select 1 ${holdersOf(deliveries)}) limit ${PRUNED_LIMITS})
-    returning 1 as row`,
-
-    pruneTargetPauses: `
-    delete from ${pauses} as p where p.state -> 'target' is not null and ${pauseEnd} <= ${now} and not exists (
-      select 1 ${ofTarget(targetIndex, "= unhex(substr(p.name, -64))", "p.state ->> '$.target.receiverKey'")}
-        and owed_since <= ${pauseEnd})
-    returning 1 as row`,
-  };
+/**
+ * Visits up to `window` of a receiver's targets in the order of their digests, and returns those with a due delivery.
+ *
+ * `visited` is a skip scan. Each step finds the oldest unleased delivery of the next target, so a target with a million
+ * waiting deliveries costs no more than a target with one. If the window was filled, an extra row carries the cursor.
+ *
+ * An ordered receiver's due delivery may be waiting for its key. So its target is returned only if one of its keys can
+ * start, or if it has too many keys to check. `target_keys` lists them with a second skip scan.
+ */
+function sweepTargets(tables: Tables) {
+  const { deliveries, targetIndex } = tables;
+  return statement({
+    parameters: {
+      now: parameter.clock,
+      receiverKey: parameter.text,
+      afterDigest: parameter.text,
+      window: parameter.integer,
+      isOrdered: parameter.boolean,
+      blocksOnDead: parameter.boolean,
+    },
+    sql: ({ now, receiverKey, afterDigest, window, isOrdered, blocksOnDead }, columns) => {
+      const target = { receiverKey, digest: "visited.digest" };
+      const claimableIdOfKey = unblockedCandidateOf(
+        tables,
+        { receiverKey, orderKey: "target_keys.order_key", blocksOnDead },
+        (candidate) => `${isDue(candidate, now)} and ${hasNoLiveLease(candidate, now)}`,
+      );
+      return `
+        with recursive visited (digest, available_at, delivery_id, scan_position) as (
+          -- The starting point, which is not a target.
+          select unhex(${afterDigest}), null, null, 0
+          union all
+          select oldest.target_digest, oldest.available_at, oldest.id, visited.scan_position + 1
+          from visited
+          cross join ${deliveries} oldest on oldest.id = (
+            select delivery.id
+            from ${deliveries} delivery indexed by ${targetIndex}
+            where ${isOwedWithTarget("delivery", receiverKey)}
+              and delivery.target_digest > visited.digest
+              and ${hasNoLiveLease("delivery", now)}
+            order by delivery.target_digest, delivery.available_at, delivery.id
+            limit 1
+          )
+          where visited.scan_position < ${window}
+        ),
+        swept (target, available_at, has_more, next_cursor) as (
+          select (select oldest.target from ${deliveries} oldest where oldest.id = visited.delivery_id),
+            visited.available_at,
+            exists (
+              select 1
+              from ${deliveries} successor indexed by ${targetIndex}
+              where ${isOwedWithTarget("successor", receiverKey)}
+                and successor.target_digest = visited.digest
+                and successor.available_at between visited.available_at and ${now}
+                and (successor.available_at > visited.available_at or successor.id > visited.delivery_id)
+            ),
+            null
+          from visited
+          where visited.available_at <= ${now}
+            and (not ${isOrdered} or exists (
+              with recursive target_keys (order_key, scan_position) as (
+                select ${nextKeyOfTarget(tables, target, "''")}, 1
+                union all
+                select ${nextKeyOfTarget(tables, target, "target_keys.order_key")}, target_keys.scan_position + 1
+                from target_keys
+                where target_keys.order_key is not null and target_keys.scan_position < ${SWEPT_KEYS}
+              )
+              select 1
+              from target_keys
+              where target_keys.scan_position = ${SWEPT_KEYS} or ${claimableIdOfKey} is not null
+            ))
+          union all
+          select null, null, null, hex(visited.digest)
+          from visited
+          where visited.scan_position = ${window}
+        )
+        select ${columns}
+        from swept`;
+    },
+    columns: {
+      target: nullable(text("swept.target")),
+      availableAt: nullable(instant("swept.available_at")),
+      hasMore: flag("swept.has_more"),
+      nextCursor: nullable(text("swept.next_cursor")),
+    },
+  });
 }
