@@ -1,6 +1,9 @@
 /**
- * The library's own view of a storage. `Storage` is public and frozen, because users wrap it. A wrapper that lists its
- * members one by one lacks those of later releases; `completeStorage` supplies them, so callers need not check.
+ * The library's own view of a storage.
+ *
+ * Users wrap storages, for example to time `claim`, so the public `Storage` type can gain no required members. A
+ * wrapper that forwards members one by one lacks those that later releases add. `completeStorage` supplies them, so the
+ * rest of the library need not check. A "part" is a member that groups methods, such as `operations` or `inbox`.
  */
 import type { Instant } from "../util/instant.ts";
 import type { StorageBacklog } from "./backlog.ts";
@@ -55,7 +58,10 @@ type Members<T> = {
 
 type Layer = Readonly<Record<PropertyKey, unknown>> | undefined;
 
-/** The built-in storages by their first migration, an object that every wrapper forwards. */
+/**
+ * The built-in storages by their first migration. Every wrapper forwards that object, so it tells which storage is
+ * inside.
+ */
 const origins = new WeakMap<Migration, Storage>();
 const completed = new WeakMap<Storage, Backend>();
 const unsupportedMethods = new WeakSet<object>();
@@ -66,9 +72,16 @@ export function registerOrigin(storage: Storage): void {
 }
 
 /**
- * Completes a storage. A member comes from the storage itself, else from its substitutes, the built-in storage that it
- * wraps, or the fallbacks. Any other method of a part throws. Members are looked up on each use, as a test may replace
- * them at any time.
+ * Returns a view of a storage that has every member of `Backend`. Each member comes from the first of these that has
+ * it:
+ *
+ * 1. The storage itself, which may be a user's wrapper.
+ * 2. `substitutesFor` that storage.
+ * 3. The built-in storage inside the wrapper.
+ * 4. `FALLBACKS`.
+ *
+ * Any other method of a part throws when it is called. Members are looked up on each use, as a test may replace them at
+ * any time.
  */
 export function completeStorage<Client>(storage: Storage<Client>): Backend<Client> {
   let backend = completed.get(storage);
@@ -80,14 +93,17 @@ export function completeStorage<Client>(storage: Storage<Client>): Backend<Clien
   return backend as Backend<Client>;
 }
 
-/** Whether a method of a `Backend` is implemented. Only for work that can do without it, or must refuse to start. */
+/**
+ * Whether a method of a `Backend` is implemented, rather than a stub that throws. Only for callers that can do without
+ * the method, or that must refuse to start without it.
+ */
 export function isSupported(method: (...args: never) => unknown): boolean {
   return !unsupportedMethods.has(method);
 }
 
 /**
- * Methods that are never taken from the wrapped storage. They would bypass the wrapper's own claims and writes, or be
- * given a transaction that only the wrapper knows.
+ * Stand-ins for the methods that must not be taken from the built-in storage inside a wrapper. Those would bypass the
+ * wrapper's own claims and writes, or be given a transaction that only the wrapper understands.
  */
 function substitutesFor(storage: Storage, backend: () => Backend): Members<Backend> {
   return {
@@ -116,7 +132,7 @@ function substitutesFor(storage: Storage, backend: () => Backend): Members<Backe
 
 const NO_ROWS = { deliveries: 0, next: null };
 
-/** The answers of a storage without a feature. Lists every part. */
+/** What a storage answers if it lacks a feature. Empty parts are listed too, because `overlay` finds the parts here. */
 const FALLBACKS: Members<Backend> = {
   operations: {
     eventLog: {},

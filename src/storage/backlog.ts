@@ -12,8 +12,14 @@ export interface Predecessor {
 export interface StorageBacklog {
   /** Counts each receiver's owed deliveries whose last attempt failed. Omits receivers with none. */
   failing(): Promise<Map<string, number>>;
-  /** Counts each receiver's live leases. Of unordered rows it reads only the first 1000, where claims are made. */
+  /**
+   * Counts each receiver's running deliveries. For unordered deliveries it reads only the first 1,000 of the queue,
+   * because claims take rows from the front.
+   */
   claimed(receivers: readonly string[], now?: Instant): Promise<Map<string, number>>;
-  /** Finds what holds up an owed delivery's key: a dead row if `blocksOnDead`, else the leased or first owed row. */
+  /**
+   * Finds the delivery of the same ordering key that an owed delivery waits for. That is a dead one, if there is one
+   * and `blocksOnDead` is set. Otherwise it is the key's leased delivery, or its first owed one.
+   */
   predecessor(deliveryId: string, blocksOnDead: boolean): Promise<Predecessor | null>;
 }

@@ -4,7 +4,10 @@ import type { DatabaseFault, Workload } from "./operations.ts";
 
 const log = logger(["storage"]);
 
-/** Looks for row-level security and lagging sequences, which give wrong results without an error. */
+/**
+ * Looks for faults that give wrong results without an error: row-level security that hides rows, and sequences that
+ * would hand out ids that are already in use. Logs each fault when it first appears.
+ */
 export class DatabaseCheck {
   readonly #storage: Backend;
   readonly #workload: Workload;
@@ -38,7 +41,7 @@ export class DatabaseCheck {
     if (this.#faults === undefined || this.fatal) await this.require();
   }
 
-  /** Checks again, since the address may now lead to another database. An outage keeps the latest result. */
+  /** Checks again, since the address may now lead to another database. If the check fails, the last result stands. */
   async refresh(): Promise<void> {
     await this.#run().catch(() => {});
   }

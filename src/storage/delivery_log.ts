@@ -18,7 +18,7 @@ export interface ListedDelivery {
   readonly receiverKey: string;
   /** The target of a fan-out; empty without one. */
   readonly target: string;
-  /** `claimed` while it runs under a live lease, and `failed` while it awaits a retry. */
+  /** `claimed` while it runs, and `failed` while it awaits a retry. */
   readonly status: ListedStatus;
   /** Attempts recorded so far. */
   readonly attempts: number;
@@ -52,9 +52,9 @@ export interface DeliverySearch {
   readonly below?: string | undefined;
   /** A LIKE pattern in lowercase ASCII for the last error, whose case is ignored. A backslash escapes. */
   readonly errorLike?: string | undefined;
-  /** The inclusive lower bound of the time when it was settled or, if it is owed, became owed. */
+  /** Only deliveries that were settled at or after this time, or that are owed and became so at or after it. */
   readonly since?: Instant | undefined;
-  /** The exclusive upper bound of that time. */
+  /** Like `since`, but before this time. */
   readonly until?: Instant | undefined;
 }
 
@@ -81,7 +81,7 @@ export interface TargetCounts {
   readonly cancelled: number;
 }
 
-/** A target's counts, and where to find its age and error. */
+/** A target's counts, the age of its backlog, and the delivery whose error to show. */
 export interface TargetRecord extends TargetCounts {
   /** Since when its oldest owed delivery has been due, in milliseconds since 1970. */
   readonly oldestMs: number | null;
@@ -104,7 +104,7 @@ export interface BackendDeliveryLog extends StorageDeliveryLog {
     maxRows: number,
     now?: Instant,
   ): Promise<Record<ListedStatus, StatusCount>>;
-  /** Like `list`, but reads only what names a delivery, and in any order. */
+  /** Like `list`, but returns only the fields that identify each delivery, and the rows in any order. */
   identify(
     match: Omit<DeliverySearch, "statuses">,
     limit: number,

@@ -1,15 +1,15 @@
 /** The part of the storage contract that erases personal data, and ends deliveries whose event was deleted by hand. */
 import type { Instant } from "../util/instant.ts";
 
-/** The state of some events' erasure. */
+/** How much remains to be erased of a list of events. */
 export interface ErasureCounts {
   /** Events that are not completely erased. */
   readonly events: number;
-  /** Their deliveries, and those that remain to be erased of events that were deleted by hand. */
+  /** The deliveries of those events, plus any unerased deliveries of listed events that were deleted by hand. */
   readonly deliveries: number;
   /** Deliveries that remain to be erased. */
   readonly remaining: number;
-  /** Deliveries that are owed and idle, dead or orphaned. */
+  /** Deliveries that erasure would cancel: dead ones, orphaned ones, and owed ones that are not running. */
   readonly cancellable: number;
   /** Deliveries under a live lease. */
   readonly running: number;
@@ -18,7 +18,7 @@ export interface ErasureCounts {
 /** Identifies a consumer's copy of a message. */
 export type MessageReference = readonly [consumer: string, messageId: string];
 
-/** One page of a search for rows whose event was deleted by hand. */
+/** One page of a search for "stranded" deliveries: those whose event was deleted by hand. */
 export interface StrandedPage {
   /** The rows that were cancelled, deleted or counted. */
   readonly deliveries: number;
@@ -34,7 +34,7 @@ export interface StrandedPrune {
   readonly below: string;
   /** The previous page's `next`, or null to start. */
   readonly after: string | null;
-  /** Only counts. */
+  /** Counts the rows without deleting them. */
   readonly dryRun: boolean;
 }
 
@@ -43,13 +43,17 @@ export interface StorageErasure {
   /** Returns the ids of all events with this key or actor. Scans the table. */
   findEvents(by: "key" | "actor", value: string): Promise<string[]>;
   /**
-   * Returns a page of ids of the erased events in a state, oldest first. `after` is the previous page's last id; if that
-   * event has been pruned, the search starts again. An event's negative retention records its state:
+   * Returns a page of ids of the erased events in a state, oldest first. `after` is the previous page's last id; if
+   * that event has been pruned, the search starts again.
    *
-   * - `unfinished`: leased or locked rows were skipped, or its caused events are yet to be returned. It keeps its key and
-   *   actor.
-   * - `cascading`: the same, but its caused events are to be erased. They get this state before it is finished.
-   * - `unlisted`: maintenance replaced its key and actor with digests, by which a repeated erasure finds its caused events.
+   * An erasure can take several runs, so each event records its progress, as a negative retention:
+   *
+   * - `unfinished`: the erasure skipped leased or locked rows, or has yet to report the events that this one caused.
+   *   The event keeps its key and actor, so that a repeated erasure finds it.
+   * - `cascading`: like `unfinished`, but the events that it caused are to be erased too. They get this state before
+   *   this event is finished.
+   * - `unlisted`: maintenance has replaced the event's key and actor with digests. A repeated erasure finds the event
+   *   by those, and reports the events that it caused.
    * - `finished`: nothing is left to do. For an event that caused others, this is an erasure's last write.
    */
   erasedEvents(
@@ -79,11 +83,13 @@ export interface StorageErasure {
     eventIds: readonly string[],
     digests?: { readonly key: string | null; readonly actor: string | null },
   ): Promise<void>;
-  /** Returns the messages with these ids, or with this key, that remain to be erased. A key scans the inbox. */
+  /**
+   * Returns the messages with these ids, or with this key, that remain to be erased. A search by key scans the inbox.
+   */
   findMessages(by: { readonly ids: readonly string[] } | { readonly key: string }): Promise<MessageReference[]>;
   /**
-   * Clears the messages, discards those that are owed or dead, and revokes their claims. Keeps their inbox rows, which
-   * deduplicate. Skips locked rows.
+   * Clears the messages, discards those that are owed or dead, and revokes their claims. Keeps their inbox rows, so
+   * that a redelivery is still recognized as a duplicate. Skips locked rows.
    */
   eraseMessages(messages: readonly MessageReference[], now?: Instant): Promise<void>;
   /** Returns the consumers that have a rank for this key. */
@@ -92,7 +98,10 @@ export interface StorageErasure {
   eraseRanks(key: string, consumers: readonly string[]): Promise<void>;
   /** Whether row-level security applies, so that an event that is not found may still exist. Default: false. */
   mayHideEvents?(): Promise<boolean>;
-  /** Scans a page of ordered rows that are owed or dead, and cancels the idle ones that have no event. */
+  /**
+   * Scans a page of ordered deliveries that are owed or dead. Cancels those that have no event and are not running, so
+   * that they no longer hold up their key.
+   */
   cancelStranded(after: string | null, now?: Instant): Promise<StrandedPage>;
   /** Scans a page of deliveries by event id, and deletes the ended ones that have no event. */
   pruneStranded(request: StrandedPrune, now?: Instant): Promise<StrandedPage>;

@@ -52,9 +52,12 @@ export interface DeliveryMatch {
   readonly deliveryIds?: readonly string[] | undefined;
 }
 
-/** Searches stored events, and counts and completes their deliveries. */
+/** Searches stored events, counts their deliveries, and adds missing ones. */
 export interface StorageEventLog {
-  /** Returns the ids at positions `size` and `size + 1` of the range, counted from 1, as far as they exist. */
+  /**
+   * Finds where a window of `size` events ends, so that a long search can be split into bounded queries. Returns the
+   * ids at positions `size` and `size + 1` of the range, counted from 1, as far as they exist.
+   */
   windowEnd(range: EventRange, size: number): Promise<string[]>;
   /** Returns the ids of up to `limit` events with this correlation id, in any order. */
   correlatedIds(correlationId: string, limit: number): Promise<string[]>;

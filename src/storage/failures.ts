@@ -1,3 +1,4 @@
+/** The attempt history: the failures that are stored with a delivery or a consumed message. */
 /** A thrown value as stored in the attempt history. All of it is untrusted text that may quote a payload. */
 export interface ErrorDetail {
   /** The error's class, or the type of another thrown value. */
@@ -20,7 +21,7 @@ export interface ErrorDetail {
 export interface NewFailure {
   /** The attempt's number, from 1. Deferrals, requeues and replays reuse numbers. */
   readonly attempt: number;
-  /** `failed` and `deferred` were to be retried; `deferred` used no attempt. */
+  /** After `failed` or `deferred`, a retry was scheduled. `deferred` did not count towards the attempt limit. */
   readonly outcome: "failed" | "deferred" | "dead";
   /** How long the attempt ran, in milliseconds. */
   readonly durationMs: number;

@@ -1,4 +1,7 @@
-/** Hands ordering keys from deliveries that have succeeded to their successors; see `Backend.handOver`. */
+/**
+ * A hand-over records an ordered delivery's success and at once claims the next delivery of its key, so that a busy key
+ * does not wait for the relay's next claim. See `Backend.handOver`.
+ */
 import type { Instant } from "../util/instant.ts";
 import type { ClaimedInOrder } from "./ordered.ts";
 import type { ClaimedDelivery } from "./records.ts";
@@ -9,9 +12,9 @@ import type { Storage } from "./storage.ts";
 export interface HandOverRequest {
   /** The worker that holds the successes' claims, and gets the new ones. */
   readonly worker: string;
-  /** Omits those that a receiver's transaction has recorded. */
+  /** The successes to record. Omits any that a receiver's own transaction has already recorded. */
   readonly successes: readonly FencedSettlement[];
-  /** The receivers, each with the order keys of all its successes. */
+  /** The receivers, each with the order keys to claim from: those of all its successes, including omitted ones. */
   readonly receivers: readonly (ClaimedInOrder & { readonly keys: readonly string[] })[];
   /** Claims stop after the row that brings the payloads to this many bytes. */
   readonly maxBytes: number;
@@ -23,21 +26,24 @@ export interface HandOverRequest {
 export interface HandedOver {
   /** Whether each success was recorded. If not, `settle` tells why. */
   readonly recorded: readonly boolean[];
-  /** At most one row per key. */
+  /** The newly claimed deliveries, at most one per key. */
   readonly rows: ClaimedDelivery[];
 }
 
 type Shortcut = (request: HandOverRequest) => Promise<HandedOver>;
 
-// Not a method, which a proxy around the storage would forward.
+// A shortcut is not a method of the storage. A user's proxy would forward that, and its own `settle` would be bypassed.
 const shortcuts = new WeakMap<Storage, Shortcut>();
 
-/** Registers a hand-over in one commit, for requests in which every key has its success. */
+/** Registers a backend's way to hand over in one commit. It is used only if `successes` has an entry for every key. */
 export function registerShortcut(storage: Storage, shortcut: Shortcut): void {
   shortcuts.set(storage, shortcut);
 }
 
-/** The storage's shortcut, unless that would bypass a wrapper or a replaced method. */
+/**
+ * Returns the storage's shortcut if it suits the request. A wrapper has none, nor does a storage whose `settle` or
+ * `claimOrdered` was replaced, because the shortcut would bypass the user's code.
+ */
 export function shortcutOf(storage: Storage, request: HandOverRequest): Shortcut | undefined {
   if (Object.hasOwn(storage, "settle") || Object.hasOwn(storage, "claimOrdered")) return undefined;
   return request.successes.length === keyCount(request) ? shortcuts.get(storage) : undefined;

@@ -10,7 +10,10 @@ export interface HeartbeatRecord {
   readonly report: string;
 }
 
-/** One row per running worker. Delivery works without these rows; they only tell eager delivery that a relay runs. */
+/**
+ * One row per running worker, which tells operators and eager delivery which workers are alive. Delivery works without
+ * these rows.
+ */
 export interface StorageHeartbeats {
   /** Replaces the worker's heartbeat, and deletes others that are older than `keepMs`. */
   write(worker: string, report: string, keepMs: number, now?: Instant): Promise<void>;

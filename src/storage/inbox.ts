@@ -107,7 +107,7 @@ export interface InboxClaim extends InboxLease {
   readonly consumer: string;
   /** Maximum number of rows. */
   readonly limit: number;
-  /** Whether the work is external to the database. If so, a crash during it stays visible as a gap. */
+  /** Whether the work is external to the database. If so, a crash during it leaves a `GapRecord` instead of a retry. */
   readonly outside: boolean;
   /** Topics whose messages are skipped, because the worker has no slot for them. Default: none. */
   readonly exceptTopics?: readonly string[];
@@ -121,7 +121,7 @@ export interface ClaimedMessage extends KeptMessage {
   readonly attempts: number;
   /** The attempt limit. */
   readonly maxAttempts: number;
-  /** Claims that lapsed without an outcome, this takeover included. */
+  /** Claims that lapsed without an outcome, including any that this claim replaces. */
   readonly lapses: number;
   /** Milliseconds from its receipt or replay to this claim. */
   readonly ageMs: number;
@@ -180,7 +180,10 @@ export interface DeadMessageRecord extends InboxMessage {
   readonly diedAt: Instant;
 }
 
-/** A message whose external work started but was not recorded as done before its lease lapsed. */
+/**
+ * A gap: a message whose external work started, but had no outcome when its lease lapsed. The work may or may not have
+ * happened, so the message waits for `reconcile`.
+ */
 export interface GapRecord extends InboxMessage {
   /** The row's id, in digits. */
   readonly id: string;
@@ -263,9 +266,10 @@ export interface StorageInbox {
     now?: Instant,
   ): Promise<Fence | null>;
   /**
-   * Raises the stored rank of the message's key. Concurrent callers for that key wait for this transaction.
+   * Raises the highest rank that the consumer has seen for the message's key. A rank, such as an aggregate's version,
+   * reveals messages that arrive out of order. Concurrent callers for that key wait for this transaction.
    *
-   * @returns whether `rank` is at least the stored rank
+   * @returns whether `rank` is at least the stored rank. If not, the message is stale; see `outrank`.
    */
   rank(tx: StorageTransaction, message: InboxMessage, rank: bigint, now?: Instant): Promise<boolean>;
   /** Marks the row that this transaction inserted with `begin` or `hold` as stale. */
@@ -290,13 +294,13 @@ export interface StorageInbox {
   bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean>;
 
   /**
-   * Returns a `DatabaseUnreachable` if the database failed the transaction, also after it has ended. The handler's failure
-   * then uses no attempt, unless the transaction itself timed out.
+   * Returns a `DatabaseUnreachable` if the transaction failed because of the database. May be called after the
+   * transaction has ended. The handler's failure then uses no attempt, unless the transaction itself timed out.
    */
   outageOf?(tx: StorageTransaction): Error | undefined;
   /**
-   * Whether the transaction's session has ended. The handler's failure then uses no attempt. The handler may be the
-   * cause, so repeats count as lapsed claims.
+   * Whether the transaction's database session has ended. The handler's failure then uses no attempt. But the handler
+   * itself may have ended the session, so repeated failures of this kind count as lapsed claims.
    */
   hasSessionEnded?(tx: StorageTransaction): boolean;
 
@@ -316,7 +320,7 @@ export interface StorageInbox {
   settle(fence: Fence, settlement: InboxSettlement, now?: Instant, within?: StorageTransaction): Promise<boolean>;
   /** Extends leases. Returns the ids still held, including rows locked by their own transaction; the rest are lost. */
   renew(fences: readonly Fence[], leaseMs: number, now?: Instant): Promise<Set<string>>;
-  /** Milliseconds until a parked message is due or its claim lapses; 0 when one is, null when there is none. */
+  /** Milliseconds until a parked message is due or its claim lapses: 0 if one is due now, null if there are none. */
   nextDue(consumer: string, now?: Instant): Promise<number | null>;
 
   /** A page of dead messages. */
@@ -329,7 +333,7 @@ export interface StorageInbox {
   discard(ids: readonly string[], now?: Instant): Promise<number>;
   /** A page of gaps. */
   gaps(filter: MessageFilter, now?: Instant): Promise<GapRecord[]>;
-  /** Parks the given rows that are still gaps, due now. Returns the count. */
+  /** Retries gaps: parks those of the given rows that are still gaps, due now. Returns the count. */
   reconcile(ids: readonly string[], now?: Instant): Promise<number>;
 
   /** Like `Storage.endStalled`, for sessions that hold a message. */

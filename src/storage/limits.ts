@@ -9,7 +9,7 @@ export interface LimitRecord {
   readonly version: number;
   /** The ids of the deliveries that count towards `globalConcurrency`. */
   readonly holders: readonly string[];
-  /** Recent starts, oldest first, with their time in milliseconds since 1970. */
+  /** For `rateLimit`: how many deliveries started at each recent time, in milliseconds since 1970. Oldest first. */
   readonly starts: readonly (readonly [atMs: number, count: number])[];
   /** When a target's record may be pruned if it has no holder, in milliseconds since 1970. Default: at once. */
   readonly expiresAtMs?: number | undefined;
@@ -23,12 +23,18 @@ export interface LimitUsage extends LimitRecord {
   readonly nowMs: number;
 }
 
-/** Stores the state of limits that hold across processes. */
+/**
+ * Stores the state of limits that hold across processes. It uses optimistic locking: a relay reads a record, decides
+ * what may start, and writes the record back only if nobody has changed it meanwhile.
+ */
 export interface StorageLimits {
   /** Reads each receiver's usage from one snapshot, in any order. A receiver without a record has version 0. */
   read(receivers: readonly string[], now?: Instant, within?: StorageTransaction): Promise<LimitUsage[]>;
   /** Replaces a record if its stored version is still `version` and no transaction holds it. Returns whether it did. */
   compareAndSet(record: LimitRecord, within?: StorageTransaction): Promise<boolean>;
-  /** `compareAndSet` for targets' records, each by itself but in one statement. Returns the keys that it wrote. */
+  /**
+   * `compareAndSet` for several targets' records in one statement. Each succeeds or fails independently. Returns the
+   * keys of those that it wrote.
+   */
   compareAndSetAll?(records: readonly LimitRecord[], within?: StorageTransaction): Promise<Set<string>>;
 }

@@ -80,13 +80,13 @@ export interface RetryFilter {
   readonly limit: number;
 }
 
-/** An owed row that is waiting for its time. */
+/** An owed row that waits for its backoff to end, or for its scheduled time. */
 export interface RetryableRecord extends Pick<FailedRecord, "id" | "receiverKey" | "availableAt" | "lastError"> {
   /** When it was last claimed or became owed, whichever is later. */
   readonly changedAt: Instant;
 }
 
-/** Selects owed rows to cancel. Set at least one of the first four fields. An empty list matches nothing. */
+/** Selects owed rows to cancel. Name at least a receiver, target, event or delivery. An empty list matches nothing. */
 export interface CancelFilter {
   /** Only these receivers. */
   readonly receiverKeys?: readonly string[] | undefined;
@@ -152,7 +152,7 @@ export interface PruneCandidate {
 export interface PruneBatch {
   /** Events deleted. */
   readonly events: number;
-  /** Deliveries deleted with them, or ahead of an event that is bigger than a batch. */
+  /** Deliveries deleted. Includes those of an event that remains, because it has too many for one batch. */
   readonly deliveries: number;
   /** Cursor for the next batch, or null when the scan is complete. */
   readonly next: string | null;
@@ -210,7 +210,7 @@ export interface HeldSnapshot {
 export interface DeadRows {
   /** The table, without the schema. */
   readonly table: string;
-  /** Dead rows. */
+  /** Row versions that await vacuum. Unrelated to dead deliveries. */
   readonly dead: number;
   /** Live rows. */
   readonly live: number;
@@ -254,9 +254,9 @@ export interface Inspection {
 export interface RelayNeeds {
   /** Whether a receiver has a global limit. */
   readonly limited?: boolean;
-  /** Whether it deletes events. */
+  /** Whether the relay deletes events. */
   readonly prunes: boolean;
-  /** Whether it lists ordered receivers. */
+  /** Whether the relay has ordered receivers. */
   readonly ordered: boolean;
 }
 
@@ -275,7 +275,7 @@ export type Workload = RelayNeeds | "consumer";
 
 /** A state of the database that gives wrong results although its schema is complete. */
 export interface DatabaseFault {
-  /** `fatal` means that the workload must not start. The others are the levels of a finding. */
+  /** `fatal` means that the workload must not start. The other levels are those of `checkOutbox`'s findings. */
   readonly level: "fatal" | "error" | "warning" | "info";
   /** A description of the problem. */
   readonly what: string;
@@ -285,7 +285,10 @@ export interface DatabaseFault {
 
 /** What an operator asks of the database of an outbox. */
 export interface StorageOperations {
-  /** Keeps the joined transactions that have ended; later reads see what they committed. Never uses their handles. */
+  /**
+   * Returns those of the application's transactions that have ended, so that later reads see whatever they committed.
+   * Sends no statement through the transactions themselves.
+   */
   endedTransactions?(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]>;
   /** Lists and backfills events. */
   readonly eventLog?: StorageEventLog;
@@ -361,8 +364,9 @@ export interface StorageOperations {
   /** Records a success whose row is not kept. Never moves the recorded time backwards. */
   rememberSuccess(receiverKey: string, now?: Instant): Promise<void>;
   /**
-   * Counts each receiver's order keys that have deliveries blocked by a dead row, and lists the first `named`. Omits
-   * receivers with none.
+   * Counts each receiver's order keys that have deliveries blocked by a dead row. Omits receivers with none.
+   *
+   * @param named how many of each receiver's keys to list
    */
   blocked(receiverKeys: readonly string[], named: number): Promise<BlockedKeys[]>;
   /** Counts the dead rows that block this key, across all targets. */

@@ -30,7 +30,10 @@ export interface ClaimOrderedRequest {
   readonly receivers: readonly ClaimedInOrder[];
   /** Maximum number of rows. */
   readonly limit: number;
-  /** Stops after the row that brings the payloads to this many bytes, so one row always fits. Default: no limit. */
+  /**
+   * The claim stops once its payloads total this many bytes. It includes the row that reaches the limit, so a larger
+   * payload can still be claimed. Default: no limit.
+   */
   readonly maxBytes?: number;
   /** Maximum order keys to scan per receiver. */
   readonly window: number;

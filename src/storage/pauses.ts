@@ -11,7 +11,7 @@ export interface PauseRecord {
   readonly target?: { readonly receiverKey: string; readonly name: string };
   /** The number of writes so far. */
   readonly version: number;
-  /** The receivers covered when it was written, for processes that lack their declarations. */
+  /** The receivers that the pause covered when it was written. Processes that lack their declarations rely on this. */
   readonly receivers: readonly string[];
   /** Why it was paused, or null. */
   readonly reason: string | null;
@@ -21,9 +21,9 @@ export interface PauseRecord {
   readonly sinceMs: number;
   /** When it ends or ended; null if it lasts until resumed. */
   readonly untilMs: number | null;
-  /** Whether it was resumed. It then stays over even if the clock steps back. */
+  /** Whether it was resumed. A resumed pause does not apply again if the clock steps back to before `untilMs`. */
   readonly isResumed: boolean;
-  /** Earlier pauses, oldest first. `giveUpAfter` does not count them. */
+  /** Earlier pauses, oldest first. They are kept because paused time does not count towards `giveUpAfter`. */
   readonly earlier: readonly (readonly [sinceMs: number, untilMs: number])[];
 }
 

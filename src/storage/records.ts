@@ -1,3 +1,4 @@
+/** The events, deliveries and counts that pass between the library and a storage. */
 import type { Instant } from "../util/instant.ts";
 import type { Status } from "./states.ts";
 import type { Fence } from "./settlement.ts";
@@ -103,7 +104,7 @@ export interface ClaimedDelivery {
   readonly attempts: number;
   /** The attempt limit, fixed when the event was fired. */
   readonly maxAttempts: number;
-  /** Claims that lapsed without an outcome, this takeover included. */
+  /** Claims that lapsed without an outcome, including any that this claim replaces. */
   readonly lapses: number;
   /** When it became claimable, which determines its queue position. */
   readonly availableAt: Instant;
@@ -127,7 +128,7 @@ export interface DeliveryRecord {
   readonly receiverKey: string;
   /** The target of a fan-out; empty without one. */
   readonly target: string;
-  /** Derived: `claimed` when owed and under a live lease. */
+  /** The stored status, or `claimed` while a live lease or its receiver's transaction holds the delivery. */
   readonly status: Status;
   /** Attempts recorded so far. */
   readonly attempts: number;
@@ -159,7 +160,7 @@ export interface HealthRecord {
   readonly owed: number;
   /** Owed, but scheduled for later. */
   readonly scheduled: number;
-  /** Owed under a live lease. */
+  /** Running: held by a live lease, or by a receiver's transaction. */
   readonly claimed: number;
   /** Owed under a lease that has lapsed. */
   readonly lapsed: number;
@@ -181,7 +182,7 @@ export interface ReceiverHealthRecord {
   readonly owed: number;
   /** Owed, but scheduled for later. */
   readonly scheduled: number;
-  /** Owed under a live lease. */
+  /** Running: held by a live lease, or by a receiver's transaction. */
   readonly claimed: number;
   /** Owed under a lease that has lapsed. */
   readonly lapsed: number;

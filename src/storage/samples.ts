@@ -1,3 +1,4 @@
+/** The dashboard's part of the storage contract. Despite the name "samples", its counts are exact. */
 import type { Instant } from "../util/instant.ts";
 import type { Status } from "./states.ts";
 
@@ -7,7 +8,7 @@ export interface QueueSample {
   readonly receiverKey: string;
   /** Owed and not scheduled for later; includes `running` and `failing`. */
   readonly owed: number;
-  /** Under a live lease. */
+  /** Held by a live lease, or by a receiver's transaction. */
   readonly running: number;
   /** Owed after a failed attempt. */
   readonly failing: number;
@@ -72,7 +73,10 @@ export interface ChainEvent {
   readonly deliveries: readonly (readonly [receiverKey: string, status: Status, count: number])[];
 }
 
-/** Rows with the same target and error text. Times are those of `atMs`; the example is a delivery or message id. */
+/**
+ * A count of rows with the same target and error text. `firstMs` and `lastMs` are the earliest and latest `atMs` among
+ * them; see `DeliverySample` and `MessageSample`. `exampleId` is one row's delivery id or message id.
+ */
 export type ErrorCount = readonly [
   error: string | null,
   target: string,
@@ -103,8 +107,9 @@ export interface TimeBuckets {
 }
 
 /**
- * A receiver's deliveries with one stored status in one interval. Latencies run from due time to success, and are 0 for
- * other statuses. A remembered last success, whose row may be gone, adds an entry with a count of 0.
+ * A receiver's deliveries with one stored status in one interval, whose index is `bucket`. Latencies run from due time
+ * to success, and are 0 for other statuses. A receiver's last success is also stored apart from its delivery, which may
+ * have been deleted; that record adds an entry with a count of 0.
  */
 export type OutcomeCount = readonly [
   receiverKey: string,

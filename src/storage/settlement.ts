@@ -2,8 +2,11 @@ import type { Instant } from "../util/instant.ts";
 import type { NewFailure } from "./failures.ts";
 
 /**
- * A fencing token that identifies one claim of a row. The database compares it at full precision. `claimedAt` strictly
- * increases per row, so two claims never share a fence, even under a frozen test clock.
+ * A fencing token that identifies one claim of a row. An outcome is written only if the row still has these values, so
+ * a worker whose lease lapsed cannot overwrite the next worker's claim.
+ *
+ * The database compares `claimedAt` at full precision. It strictly increases per row, so two claims never share a
+ * fence, even under a frozen test clock.
  */
 export interface Fence {
   /** The delivery's id. */
@@ -15,8 +18,12 @@ export interface Fence {
 }
 
 /**
- * The outcome to record for a claimed row, as decided by the retry policy. Delays are added to the database's clock, so
- * a relay's clock skew has no effect. `failure` is appended to the row's attempt history. In a receiver's transaction, a test clock supplies `from` instead.
+ * The outcome to record for a claimed row, as decided by the retry policy.
+ *
+ * - `delayMs` is added to the database's clock, so a relay's clock skew has no effect.
+ * - `from` replaces that clock in a receiver's transaction, when a test sets the time.
+ * - `counted` says whether the outcome uses an attempt.
+ * - `failure` is appended to the row's attempt history.
  */
 export type Settlement =
   /** With `isForgotten` the row is deleted, and only the event is left. */
@@ -43,7 +50,7 @@ export type Settlement =
   /** Not run, and not claimable until the delay has passed. Status, attempts and error are unchanged. */
   | { readonly kind: "postponed"; readonly delayMs: number; readonly from?: Instant }
   | { readonly kind: "orphaned"; readonly error: string }
-  /** Cancelled by its receiver, which is `counted`; or not run, because its event was erased or deleted. */
+  /** Its receiver cancelled it, which uses an attempt. Or it did not run, because its event was erased or deleted. */
   | { readonly kind: "cancelled"; readonly error: string; readonly counted?: boolean }
   /** Released unchanged: claimable immediately, at its original queue position. */
   | { readonly kind: "released" };

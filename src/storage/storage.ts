@@ -2,6 +2,12 @@
  * The contract between the library and its database backends. Methods work on batches and take one round trip or one
  * transaction each. Callers contain no SQL, and backends contain no policy.
  *
+ * A delivery, often called a row here, is one event's work for one receiver. `append` writes it with its event, and it
+ * is "owed" until it has a final status. A worker reserves it with `claim` for a limited time, the lease, which `renew`
+ * extends. The worker records the outcome with `settle`, or with `acknowledge` if the outcome must commit together with
+ * the receiver's own writes. Both check the claim's `Fence`, so a worker that has lost its claim records nothing.
+ * docs/architecture.md has a glossary.
+ *
  * `now` defaults to the database's clock, so clock skew between relays is harmless; tests pass their own. `within` runs
  * a method inside an open transaction.
  *
@@ -39,7 +45,7 @@ export interface Capabilities {
    * deadlock.
    */
   readonly singleWriter: boolean;
-  /** How many receivers may run at once here; more is clamped with a warning. */
+  /** How many receivers may run at once. A higher setting is lowered to this, with a warning. */
   readonly maxConcurrency: number;
   /** How many receivers' transactions may be open at once; others wait. Default: 1 for a single writer, else no limit. */
   readonly maxTransactions?: number;
@@ -71,7 +77,10 @@ export interface ClaimRequest {
   readonly receivers: readonly ClaimedReceiver[];
   /** Maximum number of rows. */
   readonly limit: number;
-  /** Stops after the row that brings the payloads to this many bytes, so one row always fits. Default: no limit. */
+  /**
+   * The claim stops once its payloads total this many bytes. It includes the row that reaches the limit, so a larger
+   * payload can still be claimed. Default: no limit.
+   */
   readonly maxBytes?: number;
   /** Takes failed rows before their backoff is over; a scheduled row is never taken early. */
   readonly ignoreBackoff?: boolean;
@@ -114,13 +123,13 @@ export interface Renewal {
   /** How long it lasts from now, in milliseconds. */
   readonly leaseMs: number;
   /**
-   * Marks the last renewal before another worker takes over. Also moves the row's queue position to the end of the
-   * lease, so that claims need not scan past it.
+   * Set when the delivery has been sent to a task queue, whose worker will `take` it. Also moves the row's queue
+   * position to the end of the lease, so that claims need not scan past it.
    */
   readonly parked?: boolean;
 }
 
-/** A receiver's own transaction, which carries its acknowledgement. */
+/** The transaction in which a receiver's own writes commit together with the success of its delivery. */
 export interface Acknowledgement<Client = unknown> {
   /** The transaction that the receiver works in. */
   readonly tx: StorageTransaction<Client>;
@@ -148,7 +157,9 @@ export interface Acknowledgement<Client = unknown> {
 
 /** How long an acknowledgement's transaction may take. */
 export interface AcknowledgementLimits {
-  /** The receiver's timeout: ends idle and running statements on the server. */
+  /**
+   * The receiver's timeout. The server uses it to end a transaction that sits idle, or a statement that runs too long.
+   */
   readonly timeoutMs: number;
   /**
    * The settlement to record on success. A backend may write it before the work, in the same transaction, which saves a
@@ -169,7 +180,7 @@ export interface Announcement {
   readonly app: string;
   /** Its release; empty when it has none. */
   readonly release: string;
-  /** The keys that this process lists. */
+  /** The keys of the receivers that this process registers. */
   readonly receivers: readonly string[];
   /** The time to record. Default: the database's clock. */
   readonly now?: Instant | undefined;
@@ -248,8 +259,8 @@ export interface Storage<Client = unknown> {
     now?: Instant,
   ): Promise<Appended>;
   /**
-   * Locks these keys until the transaction ends, so other transactions that lock them write afterwards. Does nothing on
-   * a single-writer backend.
+   * Locks these event keys until the transaction ends, so that transactions that fire for the same key take turns. Does
+   * nothing on a single-writer backend.
    */
   serialize(tx: StorageTransaction, keys: readonly string[]): Promise<void>;
   /** Deletes events that this transaction wrote. */
@@ -258,10 +269,14 @@ export interface Storage<Client = unknown> {
   /** Claims what is due, ordered by (availableAt, id). Never waits for a lock. */
   claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]>;
   /**
-   * Claims the head (the owed row with the lowest id) of each order key that is not leased, locked by a receiver's
-   * transaction, or blocked by a dead row. Two rows of a key are never held at once. A row whose lease lapsed takes
-   * priority over one that has since appeared ahead of it. Ignores rows without an order key (see `giveOrder`). Never
-   * waits for a lock, and may return nothing during a concurrent claim for the same receiver.
+   * Claims at most one row of each order key, so that two rows of a key are never held at once.
+   *
+   * That row is the key's head: its owed row with the lowest id. But a row whose lease has lapsed goes first, even if
+   * an earlier row has appeared since. A key is skipped while it has a row under a live lease or locked by a receiver's
+   * transaction, and while a dead row blocks it.
+   *
+   * Ignores rows without an order key (see `giveOrder`). Never waits for a lock, and may return nothing during a
+   * concurrent claim for the same receiver.
    */
   claimOrdered(request: ClaimOrderedRequest, within?: StorageTransaction): Promise<Heads>;
   /**
@@ -270,7 +285,7 @@ export interface Storage<Client = unknown> {
    * @returns the number of rows updated, at most 1,000
    */
   giveOrder(receivers: readonly string[]): Promise<number>;
-  /** Claims named rows that are owed and not under a live lease. */
+  /** Claims the rows that `only` selects, if they are owed and not under a live lease. */
   claimOnly(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]>;
   /**
    * Transfers a claim to a new worker, in its own transaction. Returns null if the fence does not match, as with a
@@ -309,8 +324,9 @@ export interface Storage<Client = unknown> {
    */
   renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>>;
   /**
-   * Releases this worker's claims that are not in `held`, which arise when a claim's response is lost. Keeps parked
-   * rows, which belong to a task backend. An attempt still running under a released claim loses it.
+   * Releases this worker's claims, except those of the deliveries in `held`. If the response to a claim is lost, the
+   * worker holds rows without knowing it, and they would wait for their leases to lapse. Keeps parked rows, which
+   * belong to a task backend. An attempt that is still running under a released claim can no longer record its outcome.
    */
   releaseUnknown(worker: string, held: readonly string[]): Promise<number>;
   /**
@@ -342,9 +358,12 @@ export interface Storage<Client = unknown> {
     /** Whether a claim waits for the result, so that the query must not queue behind the application's. */
     isForClaim?: boolean,
   ): Promise<ReadonlyMap<string, Position>>;
-  /** Receiver keys not in `known` that have rows due for at least `graceMs` and were not announced in that time. */
+  /**
+   * Finds receivers that no process seems to register, so that their deliveries can be orphaned. Returns the keys that
+   * are not in `known`, have had a row due for at least `graceMs`, and were not announced in that time.
+   */
   strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]>;
-  /** Records that this process lists these receivers. */
+  /** Records that this process registers these receivers, so that other processes do not orphan their deliveries. */
   announce(announcement: Announcement): Promise<void>;
 
   /**
@@ -375,7 +394,7 @@ export interface Storage<Client = unknown> {
   readonly pauses?: StoragePauses;
   /** Isolates fan-out targets from each other. A wrapper without it gets ordinary claims. */
   readonly targets?: StorageTargets;
-  /** Reports failing deliveries, and those behind their ordering key. */
+  /** Reports failing deliveries, and those that wait for an earlier delivery of their ordering key. */
   readonly backlog?: StorageBacklog;
   /** Present if the database can have read-only standbys. */
   readonly failover?: StorageFailover;

@@ -1,4 +1,10 @@
-/** Types for claims by fan-out target. A target is named by its text; `""` stands for the rows without one. */
+/**
+ * Types for claims by fan-out target, which keep one target's backlog from delaying the others. A relay finds targets
+ * with due rows in two ways: `recent` notices new work quickly, and `sweep` visits every target in turn. It then claims
+ * a quota of rows for each.
+ *
+ * A target is given by its name, not its digest. `""` stands for the rows without one.
+ */
 import type { Instant } from "../util/instant.ts";
 import type { ClaimedDelivery } from "./records.ts";
 import type { StorageTransaction } from "./transaction.ts";
@@ -43,7 +49,10 @@ export interface DueTarget {
 
 /** One step of a sweep over a receiver's targets. */
 export interface SweptTargets {
-  /** The due targets among those visited. May include one whose many order keys are all blocked. */
+  /**
+   * The visited targets that have due rows. Only some of a target's order keys are checked, so one with many keys may
+   * be listed although all are blocked.
+   */
   readonly targets: readonly DueTarget[];
   /** The next step's `after`, or null after the last target. */
   readonly next: string | null;
@@ -73,7 +82,10 @@ export interface ClaimTargetsRequest {
   readonly leaseMs: number;
   /** Distinct targets, served in this order. */
   readonly quotas: readonly TargetQuota[];
-  /** Stops after the row that brings the payloads to this many bytes. Default: no limit. */
+  /**
+   * The claim stops once its payloads total this many bytes. It includes the row that reaches the limit, so a larger
+   * payload can still be claimed. Default: no limit.
+   */
   readonly maxBytes?: number;
   /** Ordered receivers: the maximum number of order keys to scan per target. */
   readonly window: number;
@@ -124,8 +136,8 @@ export interface StorageTargets {
   /** Claims under the rules of `Storage.claim` or `Storage.claimOrdered`. */
   claim(request: ClaimTargetsRequest, within?: StorageTransaction): Promise<ClaimedTargets>;
   /**
-   * Deletes targets' limit records that have expired and have no holder, and their ended pauses that no owed row has
-   * waited through. Returns how many; call it again until that is 0.
+   * Deletes targets' limit records that have expired and have no holder. Also deletes targets' ended pauses, unless a
+   * row that waited during the pause is still owed. Returns how many it deleted; call it again until that is 0.
    */
   prune(now?: Instant): Promise<number>;
 }

@@ -1,4 +1,7 @@
-/** A transaction that is open on the database. */
+/**
+ * A transaction that is open on the database. It is "joined" if the application opened it and passed it to
+ * `Storage.join`. Its "owner" is then the application code or ORM that will commit it.
+ */
 export interface StorageTransaction<Client = unknown> {
   /** The driver's handle for this transaction. */
   readonly client: Client;
@@ -9,7 +12,10 @@ export interface StorageTransaction<Client = unknown> {
    * Absent if such savepoints are impossible or undetectable.
    */
   readonly hadForeignSavepoints?: boolean;
-  /** Whether an inner COMMIT or ROLLBACK ended this joined transaction before its owner did. Read when `joining` ends. */
+  /**
+   * Whether an inner COMMIT or ROLLBACK ended this joined transaction before its owner did. It is checked when the
+   * callback of `joining` ends.
+   */
   readonly endedEarly?: boolean;
   /** Whether a nested COMMIT ended this joined transaction, and its owner has yet to end it. */
   readonly hasNestedCommit?: boolean;
@@ -25,6 +31,6 @@ export interface StorageTransaction<Client = unknown> {
   readonly wrapped?: StorageTransaction;
   /** Writes an ORM's buffered changes. Call it when the work has succeeded, before the commit. */
   flush?(): Promise<void>;
-  /** Prevents this transaction from committing, even if user code opened it. */
+  /** Marks this transaction as rollback-only: it cannot commit, even if user code opened it. */
   doom(): Promise<void>;
 }
