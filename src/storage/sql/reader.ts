@@ -18,7 +18,7 @@ interface ReadWithRunning<Row> {
   readonly hasExpiredLease?: ((row: Row) => boolean) | undefined;
 }
 
-/** Runs the selects that are written once for all backends, from the parts in `Dialect`. They lock no rows. */
+/** Runs the selects that are written once for all backends, from the parts in `Dialect`. None has a locking clause. */
 export class Reader {
   readonly #dialect: Dialect;
   readonly #session: ReadSession;
@@ -47,7 +47,7 @@ export class Reader {
    *
    * A live lease means running. But an expired one can too: a receiver's open transaction locks its delivery, which
    * blocks lease renewals and other workers' claims alike. Postgres sees that lock within the read. MySQL and SQLite
-   * need further statements, which `ReadSession.examineLeases` arranges.
+   * need further statements, which `ReadSession.examineLeases` arranges. MySQL's briefly lock the expired rows.
    */
   async withRunning<Row>({ source, now, read, hasExpiredLease }: ReadWithRunning<Row>): Promise<Row[]> {
     const { examineLeases } = this.#session;
