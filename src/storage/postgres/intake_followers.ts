@@ -2,12 +2,15 @@ import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../intake.ts
 import type { ClaimOrderedRequest } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claimed.ts";
-import { claimedFrom, leasesOf } from "./positional.ts";
 import type { Run } from "./drivers/client.ts";
-import { stampOrNull } from "./rows.ts";
+import { claimedDeliveries } from "./statements/fragments/claimed.ts";
+import { queryPayloads } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
-/** Fills the SQL intake's batch with the rows that follow its claimed heads, as far as the request has room. */
+/**
+ * Fills the SQL intake's batch with the deliveries that follow its claimed heads, as far as the request has room. See
+ * `statements/claim_followers.ts` for why that keeps their order.
+ */
 export async function claimFollowers(
   run: Run,
   statements: Statements,
@@ -21,14 +24,15 @@ export async function claimFollowers(
   const left = remainingAfter({ limit, maxBytes }, heads);
   const room = Math.min(left.limit, INTAKE_BATCH_SIZE - batch.length);
   if (room <= 0 || left.maxBytes <= 0) return [];
-  const rows = await run(statements.claimFollowers, [
-    JSON.stringify(leaders.map(({ fence }) => fence.id)),
+  const rows = await queryPayloads(run, statements.claimFollowers, {
+    headIds: leaders.map(({ fence }) => fence.id),
     worker,
-    room,
-    stampOrNull(now),
-    leasesOf(receivers),
-    String(left.maxBytes),
-  ]);
-  const predecessors = new Map(rows.map((row) => [String(row[0]), String(row.at(-1))]));
-  return claimedFrom(rows, worker).map((row) => Object.assign(row, { predecessorId: predecessors.get(row.fence.id)! }));
+    limit: room,
+    now,
+    leases: receivers,
+    maxBytes: left.maxBytes,
+  });
+  const predecessors = new Map(rows.map(({ deliveryId, predecessorId }) => [deliveryId, predecessorId]));
+  return claimedDeliveries(rows, worker)
+    .map((follower) => Object.assign(follower, { predecessorId: predecessors.get(follower.fence.id)! }));
 }

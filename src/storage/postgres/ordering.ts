@@ -1,161 +1,137 @@
+/** Runs the statements of ordered receivers. `statements/claim_ordered.ts` explains how they keep each key in order. */
 import { realSleep } from "../../util/clock.ts";
-import { padToFlush, stamp, stampOrNull } from "./rows.ts";
+import type { Instant } from "../../util/instant.ts";
 import type { HandedOver, HandOverRequest } from "../hand_over.ts";
-import type { ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
-import type { ClaimOnlyRequest } from "../storage.ts";
 import { remainingAfter } from "../shared/claimed.ts";
 import { isDeliveryId } from "../shared/keys.ts";
-import { isForgotten } from "../shared/settle.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
+import type { ClaimOnlyRequest } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
-import { claimedFrom, leasesOf, quotaParameters } from "./positional.ts";
-import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
+import type { Run } from "./drivers/client.ts";
+import { type ClaimedAndReports, type ClaimOrReport, splitReports } from "./statements/fragments/reports.ts";
+import type { TurnReport } from "./statements/ordered_turns.ts";
+import { type PostgresStatement, query, queryPayloads } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /** Delays between retries while another claim holds the receiver's turn. */
 const RETRY_DELAYS_MS: readonly number[] = [1, 5, 20];
 
-/** How many keys and not-yet-due rows `nextDueInOrder` scans. */
-const SCAN_LIMITS = [1024, 64];
+/** How many keys, and how many deliveries that are not due yet, `nextDueInOrder` reads for each receiver. */
+const NEXT_DUE_LIMITS = { maxKeys: 1024, maxUpcoming: 64 };
 
-/** Claims the heads of ordering keys, and returns each receiver's next cursor. */
+/** Claims the next delivery of each of some ordering keys, and returns each receiver's next cursor. */
 export async function claimOrdered(
   run: Run,
   statements: Statements,
   { worker, receivers, limit, maxBytes = Infinity, window, ignoreBackoff = false, now }: ClaimOrderedRequest,
 ): Promise<Heads> {
   if (receivers.length === 0 || limit < 1) return { rows: [], next: new Map() };
-  const parametersFor = (taken: readonly ClaimedDelivery[]) => [
-    padToFlush(receiversOf(receivers)),
+  const { claimed, reports } = await claimWithRetries(run, statements, statements.claimOrdered, (claimedSoFar) => ({
+    receivers,
     worker,
-    limit - taken.length,
-    stampOrNull(now),
-    leasesOf(receivers),
+    leases: receivers,
+    now,
+    limit: limit - claimedSoFar.length,
+    maxBytes: remainingAfter({ limit, maxBytes }, claimedSoFar).maxBytes,
     window,
-    ignoreBackoff ? "true" : "false",
-    String(remainingAfter({ limit, maxBytes }, taken).maxBytes),
-  ];
-  const { claimed, statuses } = await inTurn(run, statements, statements.claimOrdered, parametersFor, worker);
-  const from = new Map(receivers.map(({ key, after }) => [key, after ?? ""]));
+    ignoreBackoff,
+  }));
   // A receiver that missed its turn keeps its cursor.
-  const next = statuses.map(({ key, turn, next }) => [key, turn === "had" ? next : from.get(key)!] as const);
-  return { rows: claimed, next: new Map(next) };
+  const next = new Map<string, string | null>(receivers.map(({ key, after }) => [key, after ?? ""]));
+  for (const { receiverKey, turn, progress } of reports) {
+    if (turn === "had") next.set(receiverKey, progress);
+  }
+  return { rows: claimed, next };
 }
 
-/** Records successes and claims the next rows of their keys, in one statement. */
+/** Records successes and claims the next deliveries of their keys, in one statement. */
 export async function handOver(
   run: Run,
   statements: Statements,
   { worker, successes, receivers, maxBytes, now }: HandOverRequest,
 ): Promise<HandedOver> {
-  const fences = successes.map((one, n) => ({
-    n,
-    i: one.fence.id,
-    c: stamp(one.fence.claimedAt),
-    x: isForgotten(one),
-  }));
-  const rows = await run(statements.handOver, [
-    padToFlush(JSON.stringify(fences)),
+  const rows = await queryPayloads(run, statements.handOver, {
+    successes,
     worker,
-    JSON.stringify(receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key)),
-    stampOrNull(now),
-    leasesOf(receivers),
-    String(maxBytes),
-  ]);
-  const missed = new Set(rows.filter(([id]) => id === null).map(([, n]) => Number(n)));
-  return {
-    recorded: successes.map((_, n) => !missed.has(n)),
-    rows: claimedFrom(rows.filter(([id]) => id !== null), worker),
-  };
+    receiversThatBlockOnDead: receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key),
+    now,
+    leases: receivers,
+    maxBytes,
+  });
+  const { claimed, reports } = splitReports(rows, worker);
+  const missed = new Set(reports.map(({ position }) => position));
+  return { recorded: successes.map((_, position) => !missed.has(position)), rows: claimed };
 }
 
-/** Claims heads by target. */
+/** Like `claimOrdered`, with a quota and a cursor for each fan-out target of one receiver. */
 export async function claimTargetsInOrder(
   run: Run,
   statements: Statements,
   request: ClaimTargetsRequest,
 ): Promise<ClaimedTargets> {
-  const { worker, window, ignoreBackoff = false, maxBytes = Infinity } = request;
-  const parameters = [...quotaParameters(request), window, String(ignoreBackoff), String(maxBytes)];
-  const { claimed, statuses } = await inTurn(run, statements, statements.claimTargetsInOrder, () => parameters, worker);
-  const { turn, next } = statuses[0]!;
-  const [scanned, isCutShort] = turn === "had" ? JSON.parse(next!) : [[], true];
-  return { rows: claimed, next: nextOrderKeys(request, scanned ?? [], isCutShort ?? false) };
+  const { receiver, quotas, worker, leaseMs, now, window, ignoreBackoff = false, maxBytes = Infinity } = request;
+  const receivers = [{ key: receiver.key, blocksOnDead: receiver.blocksOnDead, leaseMs }];
+  const limit = quotas.reduce((sum, quota) => sum + quota.limit, 0);
+  const args = { receivers, quotas, worker, leases: receivers, now, limit, maxBytes, window, ignoreBackoff };
+  const { claimed, reports } = await claimWithRetries(run, statements, statements.claimTargetsInOrder, () => args);
+  const { turn, progress } = reports[0]!;
+  // Without the turn, the scans count for nothing, and every target keeps its cursor.
+  const scanned = turn === "had" ? progress.scanned ?? [] : [];
+  const isCutShort = turn !== "had" || progress.reachedMaxBytes === true;
+  return { rows: claimed, next: nextOrderKeys(request, scanned, isCutShort) };
 }
 
-/** Claims specific rows if they are next for their ordering key. */
+/** Claims specific deliveries if they are next for their ordering keys. */
 export async function claimOnlyInOrder(
   run: Run,
   statements: Statements,
-  { worker, receivers: all, ordered = [], only, now }: ClaimOnlyRequest,
+  { worker, receivers: requested, ordered = [], only, now }: ClaimOnlyRequest,
 ): Promise<ClaimedDelivery[]> {
-  const leases = new Map(all.map(({ key, leaseMs }) => [key, leaseMs]));
-  const receivers = ordered.filter(({ key }) => leases.has(key)).map((one) => ({
-    ...one,
-    leaseMs: leases.get(one.key)!,
-  }));
+  const leaseMsByKey = new Map(requested.map(({ key, leaseMs }) => [key, leaseMs]));
+  const receivers = ordered
+    .filter(({ key }) => leaseMsByKey.has(key))
+    .map((receiver) => ({ ...receiver, leaseMs: leaseMsByKey.get(receiver.key)! }));
   const ids = "eventIds" in only ? only.eventIds : only.deliveryIds.filter(isDeliveryId);
   if (receivers.length === 0 || ids.length === 0) return [];
   const statement = "eventIds" in only ? statements.claimEventsInOrder : statements.claimDeliveriesInOrder;
-  const parameters = [
-    receiversOf(receivers),
-    worker,
-    JSON.stringify(ids),
-    stampOrNull(now),
-    leasesOf(receivers),
-  ];
-  return (await inTurn(run, statements, statement, () => parameters, worker)).claimed;
+  const args = { receivers, ids, worker, leases: receivers, now };
+  return (await claimWithRetries(run, statements, statement, () => args)).claimed;
 }
 
-/** The status row that an ordered claim returns for each receiver. */
-interface TurnStatus {
-  readonly key: string;
-  readonly turn: unknown;
-  readonly next: string | null;
+/** The milliseconds until a delivery of these receivers can be claimed, or null if none was found. */
+export async function nextDueInOrder(
+  run: Run,
+  statements: Statements,
+  receivers: readonly OrderedReceiver[],
+  now: Instant | undefined,
+): Promise<number | null> {
+  const [row] = await query(run, statements.nextDueInOrder, { receivers, now, ...NEXT_DUE_LIMITS });
+  return row?.waitMs ?? null;
 }
 
-/** Runs a claim, and retries if a concurrent claim left it with nothing. */
-async function inTurn(
+/**
+ * Runs an ordered claim. Repeats it if a receiver had no turn counter yet, or if a concurrent claim left it with nothing.
+ * Returns the deliveries of all runs, and the reports of the last.
+ */
+async function claimWithRetries<Arguments extends { readonly worker: string }, Progress>(
   run: Run,
   { giveTurns }: Statements,
-  statement: Statement,
-  parametersFor: (taken: readonly ClaimedDelivery[]) => readonly Parameter[],
-  worker: string,
-): Promise<{ readonly claimed: ClaimedDelivery[]; readonly statuses: readonly TurnStatus[] }> {
+  statement: PostgresStatement<Arguments, ClaimOrReport<TurnReport<Progress>>>,
+  argumentsAfter: (claimedSoFar: readonly ClaimedDelivery[]) => NoInfer<Arguments>,
+): Promise<ClaimedAndReports<TurnReport<Progress>>> {
   const claimed: ClaimedDelivery[] = [];
-  for (let times = 0;; times++) {
-    const rows = await run(statement, parametersFor(claimed));
-    const statuses = rows.filter(([id]) => id === null).map(turnStatusOf);
-    claimed.push(...claimedFrom(rows.filter(([id]) => id !== null), worker));
-    const lacking = statuses.filter(({ turn }) => turn === "none").map(({ key }) => key);
-    const ms = RETRY_DELAYS_MS[times];
-    if (ms === undefined || statuses.every(({ turn }) => turn === "had")) return { claimed, statuses };
-    // A receiver's first claim has to create its `ordered_turns` row.
-    if (lacking.length > 0) await run(giveTurns, [JSON.stringify(lacking)]);
-    else if (claimed.length > 0) return { claimed, statuses };
-    else await realSleep(ms);
+  for (let retries = 0;; retries++) {
+    const args = argumentsAfter(claimed);
+    const { claimed: newlyClaimed, reports } = splitReports(await queryPayloads(run, statement, args), args.worker);
+    claimed.push(...newlyClaimed);
+    const delayMs = RETRY_DELAYS_MS[retries];
+    if (delayMs === undefined || reports.every(({ turn }) => turn === "had")) return { claimed, reports };
+
+    const withoutCounter = reports.filter(({ turn }) => turn === "no counter").map(({ receiverKey }) => receiverKey);
+    if (withoutCounter.length > 0) await query(run, giveTurns, { receivers: withoutCounter });
+    else if (claimed.length > 0) return { claimed, reports };
+    else await realSleep(delayMs);
   }
-}
-
-function turnStatusOf([, turn, key, next]: Row): TurnStatus {
-  return { key: String(key), turn, next: next === null ? null : String(next) };
-}
-
-/** The parameters of `nextDueInOrder`. */
-export function dueParameters(receivers: readonly OrderedReceiver[], now: string | null): Parameter[] {
-  const text = JSON.stringify(receivers.map(({ key, blocksOnDead }) => ({ k: key, b: blocksOnDead })));
-  return [text, ...SCAN_LIMITS, now];
-}
-
-function receiversOf(receivers: readonly (ClaimedInOrder & { readonly leaseMs: number })[]): string {
-  return JSON.stringify(
-    receivers.map(({ key, after, blocksOnDead, keys = [], scanOnly }, index) => ({
-      k: key,
-      i: index,
-      f: after,
-      b: blocksOnDead,
-      h: scanOnly ? null : keys,
-    })),
-  );
 }

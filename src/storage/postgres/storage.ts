@@ -7,7 +7,6 @@ import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
 import { registerPool } from "../shared/pool_identity.ts";
 import { latestClaims } from "../shared/settle.ts";
-import { waitOf } from "../sql/rows.ts";
 import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
@@ -45,13 +44,12 @@ import { claimFollowers } from "./intake_followers.ts";
 import { listen } from "./connection/listen.ts";
 import { Migrator } from "./migrations/migrator.ts";
 import { PostgresOperations, renewOwnClaims } from "./operations.ts";
-import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, dueParameters, handOver } from "./ordering.ts";
+import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, handOver, nextDueInOrder } from "./ordering.ts";
 import { runTransaction, runWrite } from "./run_transaction.ts";
 import { acceptEvents, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
-import { instant, stampOrNull } from "./rows.ts";
+import { stampOrNull } from "./rows.ts";
 import { PostgresRunner } from "./runner.ts";
-import { positionsOf } from "./positional.ts";
 import { settle, settleTogether } from "./settle.ts";
 import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
@@ -245,9 +243,10 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     from?: ReadonlyMap<string, Position>,
   ): Promise<number | null> {
     if (receivers.length === 0) return null;
-    const parameters = [positionsOf(receivers.map((key) => ({ key, from: from?.get(key) }))), stampOrNull(now)];
-    const [row] = await this.#runner.relay("find the next due delivery")(this.#statements.nextDue, parameters);
-    return waitOf(row?.[0]);
+    const cursors = receivers.map((key) => ({ key, from: from?.get(key) }));
+    const run = this.#runner.relay("find the next due delivery");
+    const [row] = await query(run, this.#statements.nextDue, { cursors, now });
+    return row?.waitMs ?? null;
   }
 
   async firstDue(
@@ -256,21 +255,16 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     isForClaim = false,
   ): Promise<ReadonlyMap<string, Position>> {
     if (receivers.length === 0) return new Map();
-    const parameters = [positionsOf(receivers.map((key) => ({ key }))), stampOrNull(now)];
     const what = "find the first due delivery";
     // A background scan avoids the relay pools, whose statement timeout is 30 seconds.
     const run = isForClaim ? this.#runner.relay(what) : this.#runner.background(what);
-    const rows = await run(this.#statements.firstDue, parameters);
-    return new Map(
-      rows.map(([key, availableAt, id]) => [String(key), { availableAt: instant(availableAt), id: String(id) }]),
-    );
+    const rows = await query(run, this.#statements.firstDue, { receivers, now });
+    return new Map(rows.map(({ receiverKey, availableAt, id }) => [receiverKey, { availableAt, id }]));
   }
 
   async nextDueInOrder(receivers: readonly OrderedReceiver[], now?: Instant): Promise<number | null> {
     if (receivers.length === 0) return null;
-    const parameters = dueParameters(receivers, stampOrNull(now));
-    const [row] = await this.#runner.relay("find the next due delivery")(this.#statements.nextDueInOrder, parameters);
-    return waitOf(row?.[0]);
+    return await nextDueInOrder(this.#runner.relay("find the next due delivery"), this.#statements, receivers, now);
   }
 
   async wake(): Promise<void> {

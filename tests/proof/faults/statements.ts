@@ -1,6 +1,9 @@
 import { acknowledgeStatements as acknowledgeOnPostgres } from "../../../src/storage/postgres/statements/acknowledge.ts";
 import { claimStatements as claimOnPostgres } from "../../../src/storage/postgres/statements/claim.ts";
 import { orderedStatements as orderedOnPostgres } from "../../../src/storage/postgres/statements/claim_ordered.ts";
+import { followerStatements } from "../../../src/storage/postgres/statements/claim_followers.ts";
+import { handOverStatements } from "../../../src/storage/postgres/statements/hand_over.ts";
+import { turnStatements } from "../../../src/storage/postgres/statements/ordered_turns.ts";
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
 import { inboxStatements as inboxOnPostgres } from "../../../src/storage/postgres/statements/inbox.ts";
 import { pruneStatements as pruneOnPostgres } from "../../../src/storage/postgres/statements/prune.ts";
@@ -57,12 +60,17 @@ export function knownStatements(kind: Kind): KnownStatements {
 
 function onPostgres(): [object, object[]] {
   const schema = schemaOf("owed");
+  const all = statementsOf("owed");
   return [
-    { ...statementsOf("owed"), takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
+    { ...all, takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
     [
       fireOnPostgres(schema.owed),
       claimOnPostgres(schema.owed),
-      orderedOnPostgres(schema),
+      orderedOnPostgres(schema.owed),
+      turnStatements(schema.owed),
+      handOverStatements(schema.owed),
+      followerStatements(schema.owed),
+      { nextDueInOrder: all.nextDueInOrder, giveOrder: all.giveOrder },
       settleOnPostgres(schema.owed),
       acknowledgeOnPostgres(schema.owed),
       reopenOnPostgres(schema),

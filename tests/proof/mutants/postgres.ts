@@ -331,9 +331,14 @@ export const postgresMutants: readonly Mutant[] = [
       "tests/postgres/firing/from_sql/intake.test.ts",
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/claim_ordered.ts`, INTAKE_BATCHES, [
-    ["Postgres: a follower does not count as running", 'chosen))", "null")', 'chosen))", "d.order_key")', "has lapsed"],
-    ["Postgres: a follower is locked", "for no key update skip locked) free", ") free", "is locked"],
+  ...mutantsOf(`${STATEMENTS}/claim_followers.ts`, INTAKE_BATCHES, [
+    [
+      "Postgres: a follower does not count as running",
+      "running_key = null",
+      "running_key = delivery.order_key",
+      "has lapsed",
+    ],
+    ["Postgres: a follower is locked", "for no key update skip locked", "", "is locked"],
   ]),
   ...mutantsOf("src/delivery/sql_intake.ts", INTAKE_BATCHES, [
     ["Postgres: a follower waits for its predecessor", "!ended.has(predecessorId)", "false", "is retried"],
@@ -444,23 +449,23 @@ export const postgresMutants: readonly Mutant[] = [
       OUTBOX,
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/claim_ordered.ts`, SUITE, [
+  ...mutantsOf(`${STATEMENTS}/ordered_turns.ts`, SUITE, [
     [
       "Postgres: ordered claims are serialized",
-      "join held h using (receiver_key, turn)",
-      "join held h using (receiver_key)",
+      "join latest_turns using (receiver_key, turn)",
+      "join latest_turns using (receiver_key)",
       "has overtaken",
       "tests/postgres/storage/ordered_turns.test.ts",
     ],
     [
       "Postgres: an ordered claim never waits for the lock",
-      "order by t.receiver_key\n  for no key update skip locked)",
-      "order by t.receiver_key\n  for no key update)",
+      "order by counter.receiver_key\n      for no key update skip locked",
+      "order by counter.receiver_key\n      for no key update",
       cases("claimOrdered races"),
     ],
     [
       "Postgres: an ordered claim never waits for its receiver's first claim",
-      'where ${tryLockKey(`${owed}.ordered_turns`, "k")}',
+      'where ${tryLockKey(`${owed}.ordered_turns`, "receiver.key")}',
       "where true",
       "does not wait for the transaction",
       "tests/postgres/storage/ordered_turns.test.ts",
@@ -473,45 +478,49 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: an ordered claim never waits for an earlier release's first claim",
-      "and pg_try_advisory_xact_lock_shared(hashtextextended(k, 7301))",
+      "and pg_try_advisory_xact_lock_shared(hashtextextended(receiver.key, 7301))",
       "",
       "first claim by release",
       "tests/postgres/storage/ordered_turns.test.ts",
     ],
+  ]),
+  ...mutantsOf(`${STATEMENTS}/fragments/order_keys.ts`, SUITE, [
     [
       "Postgres: one row per key runs at a time",
-      "where d.receiver_key = ${k} and d.running_key = ${o} and d.completed_at is null and d.leased_until is not null",
-      "where d.receiver_key = ${k} and d.running_key = ${o} and false",
+      "and started.leased_until is not null",
+      "and false",
       cases("claimOrdered"),
     ],
     [
       "Postgres: the head of a key is the oldest",
-      "${filter} order by d.order_key, d.id limit 1`",
-      "${filter} order by d.order_key, d.id desc limit 1`",
+      "order by head.order_key, head.id",
+      "order by head.order_key, head.id desc",
       cases("claimOrdered"),
     ],
     [
       "Postgres: a dead row blocks its key",
-      "and z.status = 'dead' and z.passed_at is null)`",
-      "and z.status = 'dead' and false)`",
+      "and dead.passed_at is null",
+      "and false",
       cases("(claimOrdered|blocked keys)"),
     ],
+  ]),
+  ...mutantsOf(`${STATEMENTS}/hand_over.ts`, SUITE, [
     [
       "Postgres: a hand-over is fenced",
-      '${fence("s.i", "$2::text", "s.c")}',
-      '${fence("s.i", "$2::text", "d.claimed_at")}',
+      'claimedAt: "success.claimed_at"',
+      'claimedAt: "delivery.claimed_at"',
       cases("handOver"),
     ],
     [
       "Postgres: a hand-over skips a locked row",
-      "limit 1 for no key update skip locked) held))",
-      "limit 1 for no key update nowait) held))",
+      "skip locked\n              ) held",
+      "nowait\n              ) held",
       cases("handOver"),
     ],
     [
       "Postgres: a hand-over waits for another running row of the key",
-      '"and d.id <> won.id")}) is null',
-      '"and false")}) is null',
+      "and (${otherStarted}) is null",
+      "",
       cases("handOver"),
     ],
     [

@@ -1,8 +1,10 @@
 import { INTAKE_KEY } from "../../intake.ts";
 import type { SomeQuerySql } from "../../sql/runner.ts";
 import type { Statement } from "../drivers/client.ts";
-import { encodeInstant } from "../rows.ts";
-import { clock, EVENT, receiversIn, type Schema } from "./fragments.ts";
+import { clock, EVENT, type Schema } from "./fragments.ts";
+import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
 /** How long the receiver announcements of old releases are kept. */
 const ANNOUNCEMENT_RETENTION_DAYS = 90;
@@ -10,51 +12,42 @@ const ANNOUNCEMENT_RETENTION_DAYS = 90;
 /** Builds the queries of a schema. */
 export function queryStatements({ owed, named, once }: Schema) {
   const hasListedId = "e.id = any(array(select v::uuid from json_array_elements_text($2::text::json) v))";
-  const head = `
-     select d.id, d.available_at, d.leased_until from ${owed}.deliveries d
-     where d.receiver_key = k.k and d.completed_at is null and (d.available_at, d.id) >= (k.at, k.id)
-       and d.available_at < coalesce(unleased.at, 'infinity')
-     order by d.available_at, d.id limit 256`;
 
   return {
-    // $1 JSON [{k: receiver, at, id: position}], $2 now. The earliest of: the first unleased row, the next lease expiry
-    // among the rows before it, and any unlocked lapsed row. A locked one is in its receiver's transaction and cannot
-    // be claimed, so reporting it would cause a busy loop. FOR SHARE is the weakest lock that detects this.
-    nextDue: named(
-      "next_due",
-      `
-select ceil(extract(epoch from min(x.at) - ${clock(2)}) * 1000)::text
-from ${receiversIn(1)}
-left join lateral (
-  select d.available_at as at from ${owed}.deliveries d
-  where d.receiver_key = k.k and d.completed_at is null and d.leased_until is null
-    and (d.available_at, d.id) >= (k.at, k.id)
-  order by d.available_at, d.id limit 1) unleased on true
-cross join lateral (
-  select unleased.at
-  union all
-  (select min(greatest(d.available_at, d.leased_until)) from (${head}) d
-   where greatest(d.available_at, d.leased_until) > ${clock(2)})
-  union all
-  (select x.at from (${head}) d cross join lateral (
-     select ${clock(2)} as at from ${owed}.deliveries l
-     where l.id = d.id and l.leased_until = d.leased_until and greatest(d.available_at, d.leased_until) <= ${clock(2)}
-     for share skip locked) x
-   limit 1)) x`,
-    ),
-
-    // $1 JSON [{k: receiver}], $2 now. Has to scan past all unvacuumed dead tuples. Takes no locks.
-    firstDue: named(
-      "first_due",
-      `
-select k.k, ${encodeInstant("x.available_at")}, x.id::text
-from ${receiversIn(1)}
-cross join lateral (
-  select d.id, d.available_at from ${owed}.deliveries d
-  where d.receiver_key = k.k and d.completed_at is null and d.available_at <= ${clock(2)}
-    and (d.leased_until is null or d.leased_until <= ${clock(2)})
-  order by d.available_at, d.id limit 1) x`,
-    ),
+    /**
+     * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Skips locked rows. A leased row also gets
+     * a `running_key`, so that claims see it as started.
+     */
+    giveOrder: statement({
+      name: "give_order",
+      parameters: { receivers: parameter.array("text"), limit: parameter.integer },
+      sql: ({ receivers, limit }) => `
+        with locked as materialized (
+          select unordered.id, unordered.new_key
+          from unnest(${receivers}) receiver(key)
+          cross join lateral (
+            select delivery.id,
+              coalesce(
+                (select event.key from ${owed}.events event where event.id = delivery.event_id),
+                delivery.event_id::text
+              ) || coalesce('#' || encode(delivery.target_digest, 'hex'), '') as new_key
+            from ${owed}.deliveries delivery
+            where delivery.receiver_key = receiver.key
+              and delivery.completed_at is null
+              and delivery.order_key is null
+            order by delivery.receiver_key, delivery.available_at, delivery.id
+            limit ${limit}
+            for no key update skip locked
+          ) unordered
+          ${LOW_ROW_ESTIMATE}
+        )
+        update ${owed}.deliveries delivery
+        set order_key = locked.new_key,
+          running_key = case when delivery.leased_until is not null then locked.new_key end
+        from locked
+        where ${equalsByIndex("delivery.id", "locked.id")}
+        returning 1`,
+    }),
 
     // $1 JSON of known keys, $2 grace in ms, $3 now. A skip scan: one index probe per distinct key.
     strangers: named(

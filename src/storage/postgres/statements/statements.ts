@@ -27,6 +27,10 @@ import { settleStatements } from "./settle.ts";
 import type { PostgresQueries } from "./statement.ts";
 import { successStatements } from "./successes.ts";
 import { channelOf, literal } from "../identifiers.ts";
+import { followerStatements } from "./claim_followers.ts";
+import { handOverStatements } from "./hand_over.ts";
+import { turnStatements } from "./ordered_turns.ts";
+import { nextDueStatements } from "./next_due.ts";
 
 /** The payload of the listener's test notification. Wake-ups have an empty payload. */
 export const SELF_TEST = "test";
@@ -47,7 +51,11 @@ export function statementsOf(name: string) {
   return {
     ...fireStatements(owed),
     ...claimStatements(owed),
-    ...orderedStatements(schema),
+    ...orderedStatements(owed),
+    ...turnStatements(owed),
+    ...handOverStatements(owed),
+    ...followerStatements(owed),
+    ...nextDueStatements(owed),
     ...limitStatements(owed),
     ...relayStatements(owed),
     ...targetStatements(owed),
