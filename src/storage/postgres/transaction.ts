@@ -137,7 +137,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   /** Aborts the transaction on the server with a statement that fails, so that its owner cannot commit it. */
   async doom(): Promise<void> {
     try {
-      await this.#joined.run(this.#statements.doom, [this.mark(false)], false);
+      await query(runOn(this.#joined, false), this.#statements.doom, { mark: this.mark(false) });
     } catch {
       // The statement is meant to fail.
     }

@@ -1,10 +1,13 @@
 import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import type { Migration } from "../../storage.ts";
-import type { Parameter, Row } from "../drivers/client.ts";
+import type { Run } from "../drivers/client.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { quoted } from "../identifiers.ts";
 import { owedCommand } from "../../../util/command_line.ts";
+import { text } from "../../sql/columns.ts";
+import * as parameter from "../statements/parameter.ts";
+import { prepared, query, statement } from "../statements/statement.ts";
 
 const log = logger(["storage", "postgres"]);
 
@@ -15,24 +18,53 @@ const DEADLOCK = "40P01";
 /** SQLSTATEs `query_canceled` and `lock_not_available`. */
 const CANCELLED: readonly unknown[] = ["57014", "55P03"];
 
-/** $1 table, $2 index. Other roles' rows in the progress view hide their table, so it is taken from their locks. */
-const STATE = `
-select case
-  when i.indisvalid then 'ready'
-  when exists (
-    select from pg_stat_progress_create_index p join pg_locks l using (pid)
-    where p.datname = current_database() and l.relation = to_regclass($1::text)) then 'building'
-  when not i.indisvalid then 'interrupted'
-  when pg_relation_size(to_regclass($1::text)) >= ${LARGE_TABLE_BYTES} then 'missing'
-  else 'ready' end
-from (select) one left join pg_index i on i.indexrelid = to_regclass($2::text)`;
+/**
+ * - `ready`: the index is valid, or the table is small enough for the migration itself to build it.
+ * - `building`: some session is building an index of the table.
+ * - `interrupted`: a build left an invalid index, which must be dropped first.
+ * - `missing`: it must be built.
+ */
+type IndexState = "ready" | "building" | "interrupted" | "missing";
+
+/** Reads an index's state from the catalog. Returns one row, even if the index does not exist. */
+const INDEX_STATE = statement({
+  name: "index_state",
+  parameters: { table: parameter.text, index: parameter.text },
+  sql: ({ index }, columns) => `
+    select ${columns}
+    from (select) one_row
+    left join pg_index existing on existing.indexrelid = to_regclass(${index})`,
+  columns: ({ table }) => ({
+    state: text<IndexState>(`case
+      when existing.indisvalid then 'ready'
+      when exists (
+        -- The progress view hides the table that another role is indexing, but its locks show it.
+        select
+        from pg_stat_progress_create_index build
+        join pg_locks build_lock using (pid)
+        where build.datname = current_database() and build_lock.relation = to_regclass(${table})
+      ) then 'building'
+      when not existing.indisvalid then 'interrupted'
+      when pg_relation_size(to_regclass(${table})) >= ${LARGE_TABLE_BYTES} then 'missing'
+      else 'ready'
+    end`),
+  }),
+});
 
 /**
- * $1 table. Returns a row if no other process is about to act, after a wait in which the last one's build has begun.
- * Two builds that start together deadlock when the first is nearly done. A session lock would not survive a pooler.
+ * Returns a row if this process may build or drop an index next. Two builds that start together would deadlock when the
+ * first is nearly done.
+ *
+ * A lock for the whole build would have to be a session lock, which does not work through a transaction pooler. So this
+ * holds an advisory lock only while it sleeps. By then the previous holder's build has begun, and `INDEX_STATE` shows it.
  */
-const TAKE_TURN = `
-select pg_sleep(${POLL_MS / 1000})::text where pg_try_advisory_xact_lock(hashtextextended($1::text, 7302))`;
+const TAKE_TURN = statement({
+  name: "take_index_turn",
+  parameters: { table: parameter.text },
+  sql: ({ table }) => `
+    select pg_sleep(${POLL_MS / 1000})::text
+    where pg_try_advisory_xact_lock(hashtextextended(${table}, 7302))`,
+});
 
 /** An index of `deliveries` that a migration skips if it exists. */
 export interface ConcurrentIndex {
@@ -60,27 +92,30 @@ export function concurrentIndexesOf(schema: string, { sql }: Migration): Concurr
  * @param run runs a statement outside any transaction
  */
 export async function buildIndexesConcurrently(
-  run: (text: string, parameters: readonly Parameter[]) => Promise<readonly Row[]>,
+  run: Run,
   schema: string,
   migration: Migration,
 ): Promise<void> {
   const table = `${quoted(schema)}.deliveries`;
   for (const { name, sql } of concurrentIndexesOf(schema, migration)) {
     const index = `${quoted(schema)}.${name}`;
-    const readState = async (): Promise<unknown> => (await run(STATE, [table, index]))[0]![0];
+    const readState = async (): Promise<IndexState> => (await query(run, INDEX_STATE, { table, index }))[0]!.state;
+    const build = prepared("build_index", sql);
+    const drop = prepared("drop_index", `drop index concurrently if exists ${index}`);
     let state = await readState();
     if (state === "ready") continue;
     log.info("building index {name} concurrently; this waits for older transactions to end", { name });
     for (; state !== "ready"; state = await readState()) {
       // Read again, because a build that is about to commit looks interrupted.
-      const isOurTurn = state !== "building" && (await run(TAKE_TURN, [table])).length > 0 &&
+      const isOurTurn = state !== "building" && (await query(run, TAKE_TURN, { table })).length > 0 &&
         await readState() === state;
       if (!isOurTurn) await realSleep(POLL_MS);
-      else await run(state === "missing" ? sql : `drop index concurrently if exists ${index}`, []).catch(onError);
+      else await run(state === "missing" ? build : drop, []).catch(onError);
     }
   }
 
   function onError(cause: unknown): void {
+    // The loop reads the state again, and repairs what the deadlock left.
     if (codeOf(cause) === DEADLOCK) return;
     if (!CANCELLED.includes(codeOf(cause))) throw cause;
     throw new Error(

@@ -17,14 +17,16 @@ import {
 } from "../../shared/migrations.ts";
 import type { Migration } from "../../storage.ts";
 import { type Connections, sessionOf } from "../connection/connections.ts";
-import type { Joined, Parameter, Session, Statement } from "../drivers/client.ts";
+import type { Joined, Run, Session, Statement } from "../drivers/client.ts";
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";
 import { commented, lockOf, quoted } from "../identifiers.ts";
 import { expectedOf } from "../inspect.ts";
 import { buildIndexesConcurrently, concurrentIndexesOf } from "./concurrent_indexes.ts";
 import { BASELINE, migrationsOf, type Step } from "./migrations.ts";
-import { idleLimit } from "../statements/fragments.ts";
+import { idleLimit } from "../statements/fragments/session.ts";
 import type { Statements } from "../statements/statements.ts";
+import { FIND_SCHEMA, TRY_MIGRATION_LOCK, WAIT_FOR_MIGRATION_LOCK } from "../statements/migrations.ts";
+import { prepared, query, runOn } from "../statements/statement.ts";
 
 /** Margin beyond the server's timeout after which the connection counts as unresponsive. */
 const RESPONSE_MARGIN_MS = 10_000;
@@ -34,6 +36,8 @@ const MIGRATION_IDLE_LIMIT_MS = 60_000;
 
 /** SQLSTATEs `lock_not_available` and `deadlock_detected`. Altering several tables can deadlock with a prune. */
 const LOCKED: readonly unknown[] = ["55P03", "40P01"];
+
+const INSUFFICIENT_PRIVILEGE = "42501";
 
 const log = logger(["storage", "postgres"]);
 
@@ -61,8 +65,8 @@ export class Migrator {
   /** Applies pending migrations atomically, under an advisory lock. */
   async apply(connections: Connections<unknown>): Promise<Migration[]> {
     await this.#buildIndexes(connections);
-    const attempt = (isFirst: boolean) =>
-      connections.transaction((tx) => this.#applyIn(tx, isFirst), { statementMs: MIGRATION_DEADLINE_MS });
+    const attempt = (isFirstAttempt: boolean) =>
+      connections.transaction((tx) => this.#applyIn(tx, isFirstAttempt), { statementMs: MIGRATION_DEADLINE_MS });
     try {
       return await retryWhileLocked(this.lockTimeoutMs, isLocked, attempt);
     } catch (error) {
@@ -81,7 +85,7 @@ export class Migrator {
     return `begin;\n${schema}${this.statements.createMigrations.text.trim()};\n\n${steps.join("\n")}\ncommit;\n`;
   }
 
-  /** A script is one transaction, in which no index can be built concurrently. */
+  /** A comment that lists the indexes to build first. The script is one transaction, so it cannot do so concurrently. */
   #indexAdvice(step: Step): string {
     const lines = concurrentIndexesOf(this.schema, step).map(({ sql }) => `--   ${commented(sql)}\n`);
     if (lines.length === 0) return "";
@@ -89,16 +93,17 @@ export class Migrator {
       `-- transaction. If one fails, drop its index and repeat it.\n${lines.join("")}`;
   }
 
+  /** Builds large indexes before the migration's transaction, inside which they would block every fire. */
   async #buildIndexes(connections: Connections<unknown>): Promise<void> {
     const pending = await this.pending(sessionOf(connections, "migrate")).catch((error): Step[] => {
-      // Class 42: the transaction explains missing privileges and another tool's tables better.
+      // SQLSTATE class 42 covers a missing privilege and another tool's tables. `#applyIn` gives those a better error.
       if (error instanceof MigrationsDiffer || String(codeOf(error)).startsWith("42")) return [];
       throw error;
     });
-    // Without the first migration, a table of that name may not be ours.
+    // Before the first migration, a table called `deliveries` may belong to another tool.
     if (pending[0]?.version === 1) return;
-    const run = (text: string, parameters: readonly Parameter[]) =>
-      connections.onWorkPool("migrate", named("migrate", text), parameters, MIGRATION_DEADLINE_MS);
+    const run: Run = (statement, parameters) =>
+      connections.onWorkPool("migrate", statement, parameters, MIGRATION_DEADLINE_MS);
     try {
       for (const step of pending) await buildIndexesConcurrently(run, this.schema, step);
     } catch (error) {
@@ -106,17 +111,14 @@ export class Migrator {
     }
   }
 
-  async #applyIn(tx: Joined<unknown>, isFirst: boolean): Promise<Migration[]> {
+  async #applyIn(tx: Joined<unknown>, isFirstAttempt: boolean): Promise<Migration[]> {
     await execute(tx, `set local lock_timeout = ${Math.min(LOCK_ATTEMPT_MS, this.lockTimeoutMs)}`);
     await execute(tx, `set local client_min_messages = 'warning'`);
     await execute(tx, `select ${idleLimit(MIGRATION_IDLE_LIMIT_MS)}`);
-    await this.#lock(tx, isFirst);
-    const known = await tx.run(
-      named("schema", "select 1 from pg_namespace where nspname = $1::text"),
-      [this.schema],
-      false,
-    );
-    if (known.length === 0) await execute(tx, `create schema ${quoted(this.schema)}`);
+    await this.#lock(tx, isFirstAttempt);
+    const run = runOn(tx, false);
+    const schemas = await query(run, FIND_SCHEMA, { schema: this.schema });
+    if (schemas.length === 0) await execute(tx, `create schema ${quoted(this.schema)}`);
     const existing = await this.#existing(tx);
     requireOwnRecords("migrations", existing);
     await execute(tx, this.statements.createMigrations);
@@ -124,7 +126,7 @@ export class Migrator {
     for (const step of missing) {
       if (!isAlreadyApplied(step, existing, expectedOf([step]))) await this.#step(tx, step);
       const record = this.statements.recordMigration[tableOfMigration(step.version, BASELINE)];
-      await tx.run(record, [step.version, step.name, step.checksum], false);
+      await query(run, record, step);
     }
     return missing.map(({ version, name, sql }) => ({ version, name, sql }));
   }
@@ -135,22 +137,19 @@ export class Migrator {
   }
 
   /** Takes the advisory lock. Logs before waiting, so that a hung holder does not block it silently. */
-  async #lock(tx: Joined<unknown>, isFirst: boolean): Promise<void> {
-    const key = [lockOf(this.schema)];
-    const [row] = await tx.run(
-      named("try_lock", "select pg_try_advisory_xact_lock($1::text::bigint)::text"),
-      key,
-      false,
-    );
-    if (row?.[0] === "true") return;
-    log[isFirst ? "warn" : "debug"](
+  async #lock(tx: Joined<unknown>, isFirstAttempt: boolean): Promise<void> {
+    const run = runOn(tx, false);
+    const lockKey = lockOf(this.schema);
+    const [attempt] = await query(run, TRY_MIGRATION_LOCK, { lockKey });
+    if (attempt?.isAcquired) return;
+    log[isFirstAttempt ? "warn" : "debug"](
       'waiting for another session that migrates schema "{schema}", for {patience} s at most',
       {
         schema: this.schema,
         patience: this.lockTimeoutMs / 1000,
       },
     );
-    const lock = tx.run(named("lock", "select pg_advisory_xact_lock($1::text::bigint)::text"), key, false);
+    const lock = query(run, WAIT_FOR_MIGRATION_LOCK, { lockKey });
     await withDeadline(lock, this.lockTimeoutMs + RESPONSE_MARGIN_MS);
   }
 
@@ -166,26 +165,28 @@ export class Migrator {
     const cause = innermost(thrown);
     if (isLocked(cause)) return lockTimedOut(this.#label, this.lockTimeoutMs, { cause });
     const where = thrown instanceof FailedStep ? thrown.where : "";
-    return codeOf(cause) === "42501" ? privilegeMissing(this.#label, "role", `run ${where}`, cause) : cause;
+    return codeOf(cause) === INSUFFICIENT_PRIVILEGE
+      ? privilegeMissing(this.#label, "role", `run ${where}`, cause)
+      : cause;
   }
 }
 
-async function readApplied(on: Session, statement: Statement): Promise<AppliedMigration[]> {
+/** A table that does not exist yet records no migrations. */
+async function readApplied(
+  on: Session,
+  statement: Statements["appliedMigrations"][MigrationTable],
+): Promise<AppliedMigration[]> {
   try {
-    const rows = await on.run(statement, [], false);
-    return rows.map((row) => ({ version: Number(row[0]), name: String(row[1]), checksum: String(row[2]) }));
+    return await query(runOn(on, false), statement, {});
   } catch (error) {
     if (isMissingSchema(error)) return [];
     throw error;
   }
 }
 
-function named(name: string, text: string): Statement {
-  return { name: `owed_${name}`, text };
-}
-
+/** Runs SQL without parameters. A failure names the statement by its first line. */
 async function execute(on: Session, text: Statement | string): Promise<void> {
-  const statement = typeof text === "string" ? named("migrate", text) : text;
+  const statement = typeof text === "string" ? prepared("migrate", text) : text;
   try {
     await on.run(statement, [], false);
   } catch (error) {
