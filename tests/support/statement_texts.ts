@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
  */
 const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   appendOne: { "": { given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false } },
+  findEvents: { "": { name: "", ids: [] } },
   claimOfOne: { "": { depth: 1 } },
   claim: {
     "": { receiverCount: 1, depth: 1, backoff: "respected" },

@@ -129,12 +129,13 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   }
 
   async strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]> {
-    return (await this.#runner.on("find unknown receivers").values("strangers", known, graceMs, now)).map(String);
+    const rows = await this.#runner.on("find unknown receivers").run("strangers", { known, graceMs, now });
+    return rows.map(({ receiverKey }) => receiverKey);
   }
 
   async announce({ app, release, receivers, now }: Announcement): Promise<void> {
     if (receivers.length === 0) return;
-    await this.#runner.on("announce the receivers").values("announce", receivers, app, release, now);
+    await this.#runner.on("announce the receivers").run("announce", { receivers, app, release, now });
   }
 
   async reopen(events: readonly Reopening[], now?: Instant): Promise<Reopened> {
@@ -147,8 +148,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   }
 
   async findEvents({ name, ids }: EventFilter, within?: StorageTransaction): Promise<EventRecord[]> {
-    const rows = await this.#runner.on("find events", within).rows("findEvents", name, ids);
-    return rows.map((row) => this.#runner.event(row));
+    return await this.#runner.on("find events", within).run("findEvents", { name, ids });
   }
 
   /** Reads the matching deliveries, in any status, and sorts them by id. */

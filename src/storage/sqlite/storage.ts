@@ -197,21 +197,15 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   async nextDue(receivers: readonly string[], now?: Instant): Promise<number | null> {
-    const args = [JSON.stringify(receivers), now ?? null];
-    const [row] = await this.#database.read({ sql: this.#database.sql.nextDue, args });
-    const wait = row?.row ?? null;
-    return wait === null ? null : Math.ceil(Number(wait) / 1000);
+    const { nextDue } = this.#database.sql;
+    const [row] = nextDue.decode(await this.#database.read(nextDue.bind({ receivers, now })));
+    return row?.waitMs ?? null;
   }
 
   async firstDue(receivers: readonly string[], now?: Instant): Promise<ReadonlyMap<string, Position>> {
-    const args = [JSON.stringify(receivers), now ?? null];
-    const rows = await this.#database.read({ sql: this.#database.sql.firstDue, args });
-    return new Map(
-      rows.filter(({ row }) => row !== null).map(({ row }) => {
-        const [key, availableAt, id] = JSON.parse(String(row));
-        return [key, { availableAt: BigInt(availableAt), id }];
-      }),
-    );
+    const { firstDue } = this.#database.sql;
+    const rows = firstDue.decode(await this.#database.read(firstDue.bind({ receivers, now })));
+    return new Map(rows.flatMap(({ receiverKey, position }) => position === null ? [] : [[receiverKey, position]]));
   }
 
   async nextDueInOrder(receivers: readonly OrderedReceiver[], now?: Instant): Promise<number | null> {

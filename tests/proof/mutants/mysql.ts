@@ -249,20 +249,20 @@ export const mysqlMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/statements/queries.ts", RACES, [
     [
       "MySQL: a release rechecks the claim",
-      'columns("d.id"), isClaimed)',
-      'columns("d.id"))',
+      "where: isClaimed, ",
+      "",
       "a takeover and a release",
     ],
     [
       "MySQL: a worker releases only its own claims",
-      " and d.claimed_by = ${worker}",
+      "and delivery.claimed_by = ${worker}",
       "",
       "keeps other workers' claims",
       SUITE,
     ],
     [
       "MySQL: enqueued tasks are not released",
-      "and d.available_at <= d.claimed_at",
+      "and delivery.available_at <= delivery.claimed_at",
       "",
       "keeps rows enqueued as tasks",
       SUITE,

@@ -1,92 +1,174 @@
-import type { OutboxQueries } from "../../sql/queries/outbox.ts";
-import type { MysqlQueries, TextRow } from "../session.ts";
-import { clock, columns, micros, raw, sql, when } from "../sql.ts";
+/** MySQL's implementation of `OutboxQueries`, which says what each query is for. */
+import type { EventRecord } from "../../records.ts";
+import { eventColumns, instant, nullable, text } from "../../sql/columns.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/queries/outbox.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { EVENT_COLUMNS, lockRows, updateRows, writeRows } from "./fragments.ts";
-import { deleteRows, listedEvents } from "./lists.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries, MysqlSession, TextRow } from "../session.ts";
+import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { listedEvents } from "./fragments/lists.ts";
+import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
 
-const ANNOUNCEMENT_RETENTION_MS = 90 * 86_400_000;
+const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
 
-/** Sorts rows of `EVENT_COLUMNS` in firing order. The server would copy their payloads to sort them. */
+/** Sorts rows of `EVENT_COLUMNS` in firing order. */
 export function inFiringOrder(rows: TextRow[]): TextRow[] {
   return rows.sort((a, b) => Number(BigInt(a.at(-1)!) - BigInt(b.at(-1)!)) || (a[0]! < b[0]! ? -1 : 1));
 }
 
-/** The queries of `Storage` itself. */
+/** Selects events in firing order. They are sorted here, because the server would copy their payloads to sort them. */
+export async function selectInFiringOrder(
+  session: MysqlSession,
+  alias: string,
+  query: (columns: SqlText) => SqlText,
+): Promise<EventRecord[]> {
+  const columns = { ...eventColumns(alias), recordedAt: instant(`${alias}.recorded_at`) };
+  return (await select(session, { sql: query, columns }))
+    .sort((a, b) => Number(a.recordedAt - b.recordedAt) || (a.id < b.id ? -1 : 1))
+    .map(({ recordedAt: _, ...event }) => event);
+}
+
+/** Builds the queries over these tables. */
 export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> {
-  const { events, deliveries, receivers } = tables;
-  const queue = sql`${deliveries} d force index (queue)`;
+  const { events, deliveries, receivers: announcements } = tables;
 
   return {
-    async findEvents(session, name, ids) {
-      return inFiringOrder(
-        await session.query(sql`select ${EVENT_COLUMNS} from ${ids ? listedEvents(tables, ids) : sql`${events} e`}
-          where ${when(name, (name) => sql`e.name = ${name}`)}`),
-      );
+    findEvents: (session, { name, ids }) =>
+      selectInFiringOrder(session, "event", (columns) =>
+        sql`
+        select ${columns}
+        from ${ids ? listedEvents(tables, "event", ids) : sql`${events} event`}
+        where ${when(name, (name) => sql`event.name = ${name}`)}`),
+
+    /**
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. Grouping
+     * by the index's first columns allows a loose index scan: one lookup per receiver, however many deliveries it has.
+     */
+    async strangers(session, { known, graceMs, now }) {
+      const graceStart = sql`${clock(now)} - ${micros(graceMs)}`;
+      const unannounced = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from (
+            select delivery.phase, delivery.receiver_key, min(delivery.queue_at) as due_since
+            from ${deliveries} delivery force index (queue)
+            where delivery.phase = 'owed'
+            group by delivery.phase, delivery.receiver_key
+          ) backlog
+          where backlog.due_since <= ${graceStart}
+            and not exists (
+              select 1
+              from ${announcements} announcement
+              where announcement.receiver_key = backlog.receiver_key and announcement.last_seen > ${graceStart}
+            )
+          order by backlog.receiver_key`,
+        columns: { receiverKey: text("backlog.receiver_key") },
+      });
+      const knownKeys = new Set(known);
+      return unannounced.filter(({ receiverKey }) => !knownKeys.has(receiverKey));
     },
 
-    // A loose index scan: one step for each receiver with owed rows.
-    async strangers(session, known, graceMs, now) {
-      const since = sql`${clock(now)} - ${micros(graceMs)}`;
-      const rows = await session.query(sql`select ${columns("q.receiver_key")} from (
-        select d.phase, d.receiver_key, min(d.queue_at) as first_at from ${queue}
-        where d.phase = 'owed' group by d.phase, d.receiver_key) q
-      where q.first_at <= ${since} and not exists (
-        select 1 from ${receivers} r where r.receiver_key = q.receiver_key and r.last_seen > ${since})
-      order by q.receiver_key`);
-      const isKnown = new Set(known);
-      return rows.filter(([key]) => !isKnown.has(key!));
-    },
-
-    announce: (session, keys, app, release, now) =>
+    /**
+     * Records that a release lists these receivers. Locks their rows in key order, so that concurrent announcements
+     * cannot deadlock. Also deletes the expired announcements of other releases, and skips any that are locked.
+     */
+    announce: (session, { receivers, app, release, now }) =>
       session.atomically(async (tx) => {
-        // Sorted, so that concurrent announcements cannot deadlock.
-        const rows = [...new Set(keys)].sort().map((key) => sql`(${key}, ${app}, ${release}, ${clock(now)})`);
+        const rows = [...new Set(receivers)].sort().map((key) => sql`(${key}, ${app}, ${release}, ${clock(now)})`);
         if (rows.length > 0) {
-          await tx.execute(sql`insert into ${receivers} (receiver_key, app, \`release\`, last_seen) values ${rows} as n
-            on duplicate key update last_seen = greatest(${receivers}.last_seen, n.last_seen)`);
+          await tx.execute(sql`
+            insert into ${announcements} (receiver_key, app, \`release\`, last_seen)
+            values ${rows} as incoming
+            on duplicate key update last_seen = greatest(${announcements}.last_seen, incoming.last_seen)`);
         }
-        const isStale = sql`r.app = ${app} and r.release <> ${release}
-          and r.last_seen < ${clock(now)} - ${micros(ANNOUNCEMENT_RETENTION_MS)}`;
-        const stale = sql`select ${columns("r.receiver_key", "r.app", "r.release")}
-          from ${receivers} r where ${isStale}`;
-        if ((await tx.query(stale)).length === 0) return [];
-        const locked = await tx.query(sql`${stale} for update skip locked`);
-        await deleteRows(tx, receivers, "receiver_key, app, `release`", locked);
+        const primaryKey = {
+          receiver_key: text("expired.receiver_key"),
+          app: text("expired.app"),
+          release: text("expired.release"),
+        };
+        const selectExpired = (columns: SqlText): SqlText =>
+          sql`
+          select ${columns}
+          from ${announcements} expired
+          where expired.app = ${app}
+            and expired.release <> ${release}
+            and expired.last_seen < ${clock(now)} - ${micros(ANNOUNCEMENT_RETENTION_MS)}`;
+        // Usually none has expired, so look without locks first.
+        if ((await select(tx, { sql: selectExpired, columns: primaryKey })).length === 0) return [];
+        const locked = await select(tx, {
+          sql: (columns) => sql`${selectExpired(columns)} for update skip locked`,
+          columns: primaryKey,
+        });
+        await deleteRows(tx, announcements, locked);
         return [];
       }),
 
-    // Must compute the same key as `orderKeyOf`.
-    async giveOrder(session, { receivers: keys, limit }) {
-      const lacksOrder = raw("d.phase = 'owed' and d.order_key is null");
-      const found = await session.query(sql`select ${columns("d.id")} from ${queue}
-        where ${lacksOrder} and d.receiver_key in (${keys}) limit ${limit}`);
+    /**
+     * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Finds the deliveries without locks, then
+     * locks them by id and checks them again. Skips locked rows.
+     */
+    async giveOrder(session, { receivers, limit }) {
+      const lacksOrderKey = raw("delivery.phase = 'owed' and delivery.order_key is null");
+      const found = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${deliveries} delivery force index (queue)
+          where ${lacksOrderKey} and delivery.receiver_key in (${receivers})
+          limit ${limit}`,
+        columns: { id: text("delivery.id") },
+      });
       if (found.length === 0) return [];
-      const key = sql`coalesce((select e.key from ${events} e where e.id = d.event_id), d.event_id)`;
+      const eventKey = sql`(select event.key from ${events} event where event.id = delivery.event_id)`;
       return await session.atomically(async (tx) => {
-        const fields = columns("d.id", key, "d.target_digest");
-        const rows = await lockRows(tx, deliveries, found.map(([id]) => id!), fields, lacksOrder);
-        const keyed = rows.map(([id, key, digest]) => ({
-          id: BigInt(id!),
-          order_key: digest ? `${key}#${digest}` : key,
+        const locked = await lockRows(tx, {
+          table: deliveries,
+          alias: "delivery",
+          ids: idsOf(found),
+          where: lacksOrderKey,
+          columns: {
+            id: text("delivery.id"),
+            key: text(sql`coalesce(${eventKey}, delivery.event_id)`),
+            targetDigest: nullable(text("delivery.target_digest")),
+          },
+        });
+        const rows = locked.map(({ id, key, targetDigest }) => ({
+          id: BigInt(id),
+          order_key: targetDigest ? `${key}#${targetDigest}` : key,
         }));
-        await writeRows(tx, deliveries, keyed);
-        return rows;
+        await writeRows(tx, { table: deliveries, rows });
+        return locked;
       });
     },
 
-    // A parked row's queue position is after its claim.
+    /**
+     * Releases a worker's claims other than `heldIds`. Finds them without locks, then locks them by id and checks them
+     * again. Skips locked rows. Clears `claimed_by`, so that a late settlement is answered with "lost", not "already".
+     */
     async releaseUnknown(session, { worker, heldIds }) {
-      const isClaimed = sql`d.phase = 'owed' and d.claimed_by = ${worker} and d.leased_until is not null
-        and d.available_at <= d.claimed_at`;
-      const isHeld = new Set(heldIds);
-      const found = await session.query(sql`select ${columns("d.id")} from ${queue} where ${isClaimed}`);
-      const unknown = found.map(([id]) => id!).filter((id) => !isHeld.has(id));
-      if (unknown.length === 0) return [];
+      // The last condition keeps the claim of a row that waits in a task queue. Parking made it due after its claim.
+      const isClaimed = sql`delivery.phase = 'owed'
+        and delivery.claimed_by = ${worker}
+        and delivery.leased_until is not null
+        and delivery.available_at <= delivery.claimed_at`;
+      const columns = { id: text("delivery.id") };
+      const claimed = await select(session, {
+        sql: (columns) => sql`select ${columns} from ${deliveries} delivery force index (queue) where ${isClaimed}`,
+        columns,
+      });
+      const held = new Set(heldIds);
+      const ids = idsOf(claimed).filter((id) => !held.has(id));
+      if (ids.length === 0) return [];
       return await session.atomically(async (tx) => {
-        const rows = await lockRows(tx, deliveries, unknown, columns("d.id"), isClaimed);
-        await updateRows(tx, deliveries, rows.map(([id]) => id!), raw("d.leased_until = null, d.claimed_by = null"));
-        return rows;
+        const locked = await lockRows(tx, { table: deliveries, alias: "delivery", ids, where: isClaimed, columns });
+        await updateRows(tx, {
+          table: deliveries,
+          alias: "delivery",
+          ids: idsOf(locked),
+          set: raw("delivery.leased_until = null, delivery.claimed_by = null"),
+        });
+        return locked;
       });
     },
   };

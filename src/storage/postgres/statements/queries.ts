@@ -1,19 +1,107 @@
+/** Postgres's statements for `OutboxQueries`, which says what each is for. `releaseUnknown` is in `settle.ts`. */
 import { INTAKE_KEY } from "../../intake.ts";
-import type { SomeQuerySql } from "../../sql/runner.ts";
-import type { Statement } from "../drivers/client.ts";
-import { clock, EVENT, type Schema } from "./fragments.ts";
+import { eventColumns, text } from "../../sql/columns.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
+import { optional, variants } from "../../sql/statement.ts";
 import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
 import * as parameter from "./parameter.ts";
-import { statement } from "./statement.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** How long the receiver announcements of old releases are kept. */
-const ANNOUNCEMENT_RETENTION_DAYS = 90;
-
-/** Builds the queries of a schema. */
-export function queryStatements({ owed, named, once }: Schema) {
-  const hasListedId = "e.id = any(array(select v::uuid from json_array_elements_text($2::text::json) v))";
+/** Builds the statements of `OutboxQueries`. `owed` is the schema's quoted name. */
+export function queryStatements(owed: string) {
+  /** A search by id has its own text, because a cached plan for `ids is null or ...` would read the whole table. */
+  const findEvents = variants(({ hasIds }: { hasIds: boolean }) =>
+    statement({
+      name: "find_events",
+      parameters: { name: optional(parameter.text), ids: optional(parameter.array("uuid")) },
+      sql: ({ name, ids }, columns) => `
+        select ${columns}
+        from ${owed}.events event
+        where (${name} is null or event.name = ${name})
+          ${hasIds ? `and event.id = any(${ids})` : ""}
+        order by event.recorded_at, event.id`,
+      columns: eventColumns("event"),
+    })
+  );
 
   return {
+    findEvents: ({ ids }) => findEvents({ hasIds: ids != null }),
+
+    /**
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. The CTE
+     * is a skip scan: one index lookup finds each receiver's oldest owed delivery, however many it has.
+     */
+    strangers: statement({
+      name: "strangers",
+      parameters: { known: parameter.array("text"), graceMs: parameter.duration, now: parameter.clock },
+      sql: ({ known, graceMs, now }, columns) => `
+        with recursive oldest_per_receiver as (
+          (
+            select delivery.receiver_key, delivery.available_at
+            from ${owed}.deliveries delivery
+            where delivery.completed_at is null
+            order by delivery.receiver_key, delivery.available_at, delivery.id
+            limit 1
+          )
+          union all
+          select following.receiver_key, following.available_at
+          from oldest_per_receiver previous
+          cross join lateral (
+            select delivery.receiver_key, delivery.available_at
+            from ${owed}.deliveries delivery
+            where delivery.completed_at is null and delivery.receiver_key > previous.receiver_key
+            order by delivery.receiver_key, delivery.available_at, delivery.id
+            limit 1
+          ) following
+        )
+        select ${columns}
+        from oldest_per_receiver oldest
+        where oldest.receiver_key <> all(${known})
+          and oldest.available_at <= ${now} - ${graceMs}
+          and not exists (
+            select
+            from ${owed}.receivers announcement
+            where announcement.receiver_key = oldest.receiver_key
+              -- The SQL function fire() announces the intake under this app, even if no process lists it.
+              and announcement.app <> '${INTAKE_KEY}'
+              and announcement.last_seen > ${now} - ${graceMs}
+          )
+        order by oldest.receiver_key`,
+      columns: { receiverKey: text("oldest.receiver_key") },
+    }),
+
+    /**
+     * Records that a release lists these receivers. Locks their rows in key order, so that concurrent announcements
+     * cannot deadlock. Also deletes the expired announcements of other releases, and skips any that are locked.
+     */
+    announce: statement({
+      name: "announce",
+      parameters: {
+        receivers: parameter.json<readonly string[]>(),
+        app: parameter.text,
+        release: parameter.text,
+        now: parameter.clock,
+      },
+      sql: ({ receivers, app, release, now }) => `
+        with deleted as (
+          delete from ${owed}.receivers announcement
+          where (announcement.receiver_key, announcement.app, announcement.release) in (
+            select expired.receiver_key, expired.app, expired.release
+            from ${owed}.receivers expired
+            where expired.app = ${app}
+              and expired.release <> ${release}
+              and expired.last_seen < ${now} - interval '${ANNOUNCEMENT_RETENTION_DAYS} days'
+            for update skip locked
+          )
+        )
+        insert into ${owed}.receivers as existing (receiver_key, app, release, last_seen)
+        select distinct receiver.key, ${app}, ${release}, ${now}
+        from json_array_elements_text(${receivers}) receiver(key)
+        order by receiver.key
+        on conflict (receiver_key, app, release) do update
+        set last_seen = greatest(existing.last_seen, excluded.last_seen)`,
+    }),
+
     /**
      * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Skips locked rows. A leased row also gets
      * a `running_key`, so that claims see it as started.
@@ -48,52 +136,5 @@ export function queryStatements({ owed, named, once }: Schema) {
         where ${equalsByIndex("delivery.id", "locked.id")}
         returning 1`,
     }),
-
-    // $1 JSON of known keys, $2 grace in ms, $3 now. A skip scan: one index probe per distinct key.
-    strangers: named(
-      "strangers",
-      `
-with recursive k as (
-  (select d.receiver_key, d.available_at from ${owed}.deliveries d where d.completed_at is null
-   order by d.receiver_key, d.available_at, d.id limit 1)
-  union all
-  select n.* from k cross join lateral (
-    select d.receiver_key, d.available_at from ${owed}.deliveries d
-    where d.completed_at is null and d.receiver_key > k.receiver_key
-    order by d.receiver_key, d.available_at, d.id limit 1) n)
-select k.receiver_key from k
-where k.receiver_key <> all(array(select json_array_elements_text($1::text::json)))
-  and k.available_at <= ${clock(3)} - $2::float8 * interval '1 millisecond'
-  and not exists (
-    select from ${owed}.receivers r where r.receiver_key = k.receiver_key and r.app <> '${INTAKE_KEY}'
-      and r.last_seen > ${clock(3)} - $2::float8 * interval '1 millisecond')
-order by 1`,
-    ),
-
-    // $1 JSON of keys, $2 app, $3 release, $4 now. Inserts in key order to avoid deadlocks. Also deletes expired
-    // announcements, skipping locked ones.
-    announce: named(
-      "announce",
-      `
-with forgotten as (
-  delete from ${owed}.receivers r where (r.receiver_key, r.app, r.release) in (
-    select f.receiver_key, f.app, f.release from ${owed}.receivers f
-    where f.app = $2::text and f.release <> $3::text and f.last_seen < ${
-        clock(4)
-      } - interval '${ANNOUNCEMENT_RETENTION_DAYS} days'
-    for update skip locked))
-insert into ${owed}.receivers (receiver_key, app, release, last_seen)
-select distinct k, $2::text, $3::text, ${clock(4)} from json_array_elements_text($1::text::json) k order by k
-on conflict (receiver_key, app, release) do update set last_seen = greatest(${owed}.receivers.last_seen, excluded.last_seen)`,
-    ),
-
-    // $1 name, $2 JSON of ids. Indexed filters get their own text: a generic plan for `$2 is null or ...` reads the
-    // whole table.
-    findEvents: (_name, ids) =>
-      once("find_events", [Number(ids != null)], () => `
-select ${EVENT} from ${owed}.events e
-where ($1::text is null or e.name = $1::text)
-  and ${ids != null ? hasListedId : "$2::text is null"}
-order by e.recorded_at, e.id`),
-  } satisfies SomeQuerySql<Statement>;
+  } satisfies SomeStatements;
 }

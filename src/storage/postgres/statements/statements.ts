@@ -64,7 +64,7 @@ export function statementsOf(name: string) {
     ...blockedKeyStatements(schema),
     ...operationStatements(schema),
     ...sampleStatements(owed),
-    ...queryStatements(schema),
+    ...queryStatements(owed),
     ...erasureStatements(schema),
     ...inspectStatements(schema),
     ...pruneStatements(schema),

@@ -1,13 +1,23 @@
+import type { EventRecord } from "../../records.ts";
 import type { List, Now, Optional, Query } from "./query.ts";
+
+/** How long the announcements of an app's other releases are kept after they were last seen. */
+export const ANNOUNCEMENT_RETENTION_DAYS = 90;
 
 /** Queries of `Storage` itself. */
 export interface OutboxQueries {
-  /** event */
-  findEvents: [name: Optional<string>, ids: Optional<List>];
-  /** receiver */
-  strangers: [known: List, graceMs: number, now: Now];
-  /** Also deletes the app's announcements of other releases that were not seen for 90 days. */
-  announce: [receivers: List, app: string, release: string, now: Now];
+  /** The events that match every given filter, in firing order. */
+  findEvents: Query<{ name: Optional<string>; ids: Optional<List> }, EventRecord>;
+
+  /**
+   * The receivers that seem to have been removed from the application: they are not `known` to this process, no process
+   * has announced them within `graceMs`, and one of their deliveries has been due for at least that long.
+   */
+  strangers: Query<{ known: List; graceMs: number; now: Now }, { receiverKey: string }>;
+
+  /** Records that a release of an app lists these receivers, and deletes its other releases' expired announcements. */
+  announce: Query<{ receivers: List; app: string; release: string; now: Now }>;
+
   /**
    * Fills in the ordering key of owed deliveries that were fired before their receiver became ordered. Returns one row
    * for each. On Postgres, `limit` applies to each receiver.

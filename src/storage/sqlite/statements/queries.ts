@@ -1,55 +1,90 @@
-import type { SomeQuerySql } from "../../sql/runner.ts";
-import { isDue, isFree } from "./claim.ts";
-import { EVENT_ROW, micros, nowOr, type Tables } from "./fragments.ts";
+/** SQLite's statements for `OutboxQueries`, which says what each is for. */
+import { eventColumns, text } from "../../sql/columns.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
+import { optional, variants } from "../../sql/statement.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** The statements of `nextDue`, `strangers`, `announce` and `findEvents`. */
-export function queryStatements({ events, deliveries, receivers }: Tables) {
-  const queue = `${deliveries} where completed_at is null and receiver_key = k.value`;
+const ANNOUNCEMENT_RETENTION_MICROS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000_000;
+
+/** Builds the statements that find events and track which receivers exist. */
+export function queryStatements({ events, deliveries, receivers: announcements }: Tables) {
+  /** Each set of filters has its own text, because `? is null or ...` would keep SQLite from using an index. */
+  const findEvents = variants(({ hasName, hasIds }: { hasName: boolean; hasIds: boolean }) =>
+    statement({
+      parameters: { name: optional(parameter.text), ids: optional(parameter.list) },
+      sql: ({ name, ids }, columns) => `
+        select ${columns}
+        from ${events} event
+        where ${hasName ? `event.name = ${name}` : "true"}
+          and ${hasIds ? `event.id in (select listed.value from json_each(${ids}) listed)` : "true"}
+        order by event.rowid -- The order of insertion.`,
+      columns: eventColumns("event"),
+    })
+  );
+
   return {
-    // Finds each receiver's first row that no lease delays. Only the leased rows before it can be due sooner, so
-    // the scheduled rows after it are not read. Polling finds a lapsed lease beyond the first 1,000.
-    nextDue: `
-    with undelayed (value, at) as materialized (
-      select k.value, (select available_at from ${queue} and (leased_until is null or leased_until <= available_at)
-        order by available_at, id limit 1)
-      from json_each(?1) k)
-    select cast(max(0, min(at) - ${nowOr(2)}) as text) as row from (
-      select at from undelayed
-      union all
-      select (select min(leased_until) from (
-        select leased_until from ${queue} and available_at < coalesce(k.at, 0x7fffffffffffffff)
-        order by available_at, id limit 1000))
-      from undelayed k)`,
-    firstDue: `
-    select (select json_array(k.value, cast(available_at as text), cast(id as text)) from ${deliveries}
-      where completed_at is null and receiver_key = k.value and ${isDue(nowOr(2))} and ${isFree(nowOr(2))}
-      order by available_at, id limit 1) as row
-    from json_each(?1) k`,
-    // Loose index scan: one step per receiver with owed rows. The grace period applies to its oldest row.
-    strangers: `
-    with recursive keys (key) as (
-      select min(receiver_key) from ${deliveries} where completed_at is null
-      union all
-      select (select min(receiver_key) from ${deliveries} where completed_at is null and receiver_key > keys.key)
-      from keys where keys.key is not null)
-    select key as row from keys
-    where key is not null and key not in (select value from json_each(?1))
-      and exists (select 1 from ${deliveries} where completed_at is null and receiver_key = key
-        and available_at <= ${nowOr(3)} - ${micros(2)})
-      and not exists (select 1 from ${receivers} where receiver_key = key and last_seen > ${nowOr(3)} - ${micros(2)})`,
-    announce: [
-      `
-      insert into ${receivers} (receiver_key, app, release, last_seen)
-      select value, ?2, ?3, ${nowOr(4)} from json_each(?1) where true
-      on conflict (receiver_key, app, release) do update set last_seen = max(last_seen, excluded.last_seen)`,
-      `delete from ${receivers} where app = ?2 and release <> ?3 and last_seen < ${nowOr(4)} - ${90 * 86_400_000_000}`,
-    ],
+    findEvents: ({ name, ids }) => findEvents({ hasName: name != null, hasIds: ids != null }),
 
-    // In insertion (rowid) order. Unused filters are omitted, because `? is null or ...` prevents index use.
-    findEvents: (name, ids) => `
-    select ${EVENT_ROW} from ${events}
-    where ${name != null ? "name = ?1" : "?1 is null"}
-      and ${ids ? "id in (select value from json_each(?2))" : "?2 is null"}
-    order by rowid`,
-  } satisfies SomeQuerySql<string>;
+    /**
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. The CTE is a skip scan:
+     * one index lookup per receiver, however many deliveries it has. Its last row is null.
+     */
+    strangers: statement({
+      parameters: { known: parameter.list, graceMs: parameter.duration, now: parameter.clock },
+      sql: ({ known, graceMs, now }, columns) => `
+        with recursive with_backlog (receiver_key) as (
+          select min(delivery.receiver_key) from ${deliveries} delivery where delivery.completed_at is null
+          union all
+          select (
+            select min(delivery.receiver_key)
+            from ${deliveries} delivery
+            where delivery.completed_at is null and delivery.receiver_key > with_backlog.receiver_key
+          )
+          from with_backlog
+          where with_backlog.receiver_key is not null
+        )
+        select ${columns}
+        from with_backlog
+        where with_backlog.receiver_key is not null
+          and with_backlog.receiver_key not in (select known.value from json_each(${known}) known)
+          and exists (
+            select 1
+            from ${deliveries} delivery
+            where delivery.completed_at is null
+              and delivery.receiver_key = with_backlog.receiver_key
+              and delivery.available_at <= ${now} - ${graceMs}
+          )
+          and not exists (
+            select 1
+            from ${announcements} announcement
+            where announcement.receiver_key = with_backlog.receiver_key
+              and announcement.last_seen > ${now} - ${graceMs}
+          )`,
+      columns: { receiverKey: text("with_backlog.receiver_key") },
+    }),
+
+    /** Records that a release lists these receivers, and then deletes the expired announcements of other releases. */
+    announce: [
+      statement({
+        parameters: { receivers: parameter.list, app: parameter.text, release: parameter.text, now: parameter.clock },
+        sql: ({ receivers, app, release, now }) => `
+          insert into ${announcements} (receiver_key, app, release, last_seen)
+          select receiver.value, ${app}, ${release}, ${now}
+          from json_each(${receivers}) receiver
+          where true -- Without this, SQLite would parse the next ON as part of a join.
+          on conflict (receiver_key, app, release) do update
+          set last_seen = max(last_seen, excluded.last_seen)`,
+      }),
+      statement({
+        parameters: { app: parameter.text, release: parameter.text, now: parameter.clock },
+        sql: ({ app, release, now }) => `
+          delete from ${announcements}
+          where app = ${app}
+            and release <> ${release}
+            and last_seen < ${now} - ${ANNOUNCEMENT_RETENTION_MICROS}`,
+      }),
+    ],
+  } satisfies SomeStatements;
 }

@@ -22,6 +22,7 @@ import { migrationStatements } from "./migrations.ts";
 import { tablesOf } from "./tables.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
+import { nextDueStatements } from "./next_due.ts";
 import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
 import { blockedKeyStatements } from "./blocked_keys.ts";
@@ -56,6 +57,7 @@ export function statementsFor(names: Names) {
     ...operationStatements(tables),
     ...sampleStatements(tables),
     ...queryStatements(tables),
+    ...nextDueStatements(tables),
     ...erasureStatements(tables),
     ...inspectStatements(tables),
     ...pruneStatements(tables),
