@@ -100,7 +100,7 @@ export async function claimTargetsInOrder(
     !isCutShort && position === window && (claimedByScan.get(scan)?.length ?? 0) < quotas[scan]!.limit
   );
   const scanned = [...claimedKeys, ...windowEnds]
-    .map(({ scan, orderKey, position }): ScannedKey => [scan, orderKey, position]);
+    .map(({ scan, orderKey, position }): ScannedKey => ({ quotaIndex: scan, orderKey, position }));
   return { rows, next: nextOrderKeys(request, scanned, isCutShort) };
 }
 

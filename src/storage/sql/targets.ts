@@ -83,11 +83,18 @@ function finiteOrNull(ms: number | undefined): number | null {
   return ms !== undefined && Number.isFinite(ms) ? ms : null;
 }
 
-/** An order key that had a due head or ended the window. `position` counts from 1 in the scan, and is 0 for a named key. */
-export type ScannedKey = readonly [quotaIndex: number, orderKey: string, position: number];
+/** An ordering key that had a claimable delivery, or was the last of its scan's window. */
+export interface ScannedKey {
+  /** The index of its target in the request's `quotas`. */
+  readonly quotaIndex: number;
+  readonly orderKey: string;
+  /** Counts from 1 in the scan. It is 0 for a key that the request named. */
+  readonly position: number;
+}
 
 /**
- * Computes `ClaimedTargets.next`.
+ * Computes `ClaimedTargets.next`: the key after which each target's next scan starts. A target whose scan ran out of
+ * keys is left out, and so starts over.
  *
  * @param isCutShort whether the claim ended early, so that no scan is known to be complete
  */
@@ -96,11 +103,11 @@ export function nextOrderKeys(
   scanned: readonly ScannedKey[],
   isCutShort: boolean,
 ): Map<string, string> {
-  const byQuota = Map.groupBy(scanned.toSorted((a, b) => a[2] - b[2]), ([index]) => index);
+  const byQuota = Map.groupBy(scanned.toSorted((a, b) => a.position - b.position), ({ quotaIndex }) => quotaIndex);
   const next = new Map<string, string>();
   for (const [index, { target, limit, after = "" }] of quotas.entries()) {
     const keys = byQuota.get(index) ?? [];
-    const [, orderKey, position] = keys.at(-1) ?? [index, after, 0];
+    const { orderKey, position } = keys.at(-1) ?? { orderKey: after, position: 0 };
     if (isCutShort || keys.length === limit || position === window) next.set(target, position > 0 ? orderKey : after);
   }
   return next;

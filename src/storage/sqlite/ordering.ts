@@ -89,7 +89,7 @@ export async function claimTargetsInOrder<Tx>(
       const args = [now, receiver.key, quotasText(quotas), BigInt(window), BigInt(receiver.blocksOnDead), ignore];
       const found = (await read({ sql: sql.claimTargetsInOrder, args })).map(headOf);
       const fitting = withinBytes(found, remainingAfter({ limit: Infinity, maxBytes }, taken).maxBytes);
-      const scanned = fitting.map(({ quota, key, position }) => [quota, key!, position] as const);
+      const scanned = fitting.map(({ quota, key, position }) => ({ quotaIndex: quota, orderKey: key!, position }));
       next = nextOrderKeys({ ...request, quotas }, scanned, fitting.length < found.length);
       return { at: null, rows: fitting.flatMap(({ id, eventId }) => id === null ? [] : [{ id, eventId, leaseMs }]) };
     },
