@@ -325,7 +325,7 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/migrations/migrator.ts", "tests/postgres/storage/pg_conformance.test.ts", [
     [
       "Postgres: one process migrates at a time",
-      "    await this.#lock(tx, isFirst);\n",
+      "    await this.#lock(tx, isFirstAttempt);\n",
       "",
       "with pg migrate ",
     ],
