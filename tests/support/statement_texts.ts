@@ -17,7 +17,7 @@ const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   claimOfMany: { "": { depth: 1 } },
   claimTargets: { "": { depth: 1, backoff: "ignored" } },
   prunable: { ".succeeded": "succeeded", ".settled": "settled", ".own": "own", ".ordinary": "ordinary" },
-  settleMessage: { "": "dead" },
+  settleMessage: { "": { status: "dead" } },
 };
 
 type NamedText = [name: string, text: string];

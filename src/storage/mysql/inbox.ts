@@ -3,17 +3,21 @@ import type { Instant } from "../../util/instant.ts";
 import { type ClaimedMessage, type InboxClaim, type InboxMessage, LockConflict, type StorageInbox } from "../inbox.ts";
 import type { Fence } from "../settlement.ts";
 import { IDLE_LIMIT_MS } from "../shared/deadline.ts";
-import { claimedMessageOf, messageArguments, SqlInbox } from "../sql/inbox.ts";
+import { instant, integer, text } from "../sql/columns.ts";
+import { SqlInbox } from "../sql/inbox.ts";
+import { claimedMessageColumns, claimedMessageOf } from "../sql/message_columns.ts";
 import type { Runner } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { DEADLOCK, errnoOf, translateOutage } from "./drivers/errors.ts";
 import { blameOf } from "../shared/errors.ts";
-import { findIds, idsOf, lockFirst } from "./statements/batches.ts";
-import { byIds, isFree, lockRows, updateRows, writeRows } from "./statements/fragments.ts";
-import { insertMessage, isHeld, isParked, MESSAGE_COLUMNS } from "./statements/inbox.ts";
+import { findIds, lockFirst } from "./statements/fragments/index_search.ts";
+import { hasNoLiveLease } from "./statements/fragments/leases.ts";
+import { idsOf, lockRows, updateRows, writeRows } from "./statements/fragments/rows.ts";
+import { insertMessage, isHeldByAnyClaim, isParkedBy } from "./statements/inbox.ts";
+import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, columns, micros, sql, type SqlText } from "./sql.ts";
+import { clock, integers, micros, sql } from "./sql.ts";
 import { MysqlTransaction } from "./transaction.ts";
 
 const LOCK_WAIT_TIMEOUT = 1205;
@@ -28,7 +32,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
   }
 
   async begin(tx: StorageTransaction, message: InboxMessage, timeoutMs: number, now?: Instant): Promise<boolean> {
-    const session = await this.#limited(tx, timeoutMs);
+    const session = await this.#sessionWithTimeout(tx, timeoutMs);
     const at = clock(now);
     // The row is invisible until the commit, so it is written as processed, which saves an update.
     const row = {
@@ -39,7 +43,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
       available_at: at,
       completed_at: at,
     };
-    return await insertMessage(session, this.#connections.tables, messageArguments(message), row).catch(asConflict);
+    return await insertMessage(session, this.#connections.tables, message, row).catch(asConflict);
   }
 
   override async hold(...args: Parameters<StorageInbox["hold"]>): Promise<Fence | null> {
@@ -64,7 +68,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
       this.#connections.address,
       MysqlTransaction.of(tx).databaseFailure,
     );
-    // `hasSessionEnded` reports a lost connection.
+    // The handler may itself have caused a lost connection, so that is left to `hasSessionEnded`.
     return (blameOf(error) ?? "either") === "either" ? undefined : error as Error;
   }
 
@@ -72,85 +76,118 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
     return MysqlTransaction.of(tx).hasSessionEnded;
   }
 
+  /**
+   * Leases a consumer's oldest parked messages that are due. Skips locked rows. MySQL has no `returning`, so the locking
+   * read computes each row's new values, and an update then writes them.
+   *
+   * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
+   * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.
+   */
   async claim(
     { consumer, worker, limit, leaseMs, outside, exceptTopics = [] }: InboxClaim,
     now?: Instant,
   ): Promise<ClaimedMessage[]> {
     const { inbox } = this.#connections.tables;
     const at = clock(now);
-    const hasSlot = exceptTopics.length === 0 ? true : sql`coalesce(d.topic, '') not in (${exceptTopics})`;
-    const condition = sql`${isParked(consumer)} and d.queue_at <= ${at} and ${isFree(at)} and ${hasSlot}`;
-    const due = { table: inbox, index: "queue", condition, order: "d.queue_at, d.id" };
+    const isTopicWanted = exceptTopics.length === 0 ? true : sql`coalesce(message.topic, '') not in (${exceptTopics})`;
+    const due = {
+      table: inbox,
+      alias: "message",
+      index: "queue",
+      where: sql`${isParkedBy("message", consumer)}
+        and message.queue_at <= ${at}
+        and ${hasNoLiveLease("message", at)}
+        and ${isTopicWanted}`,
+      orderBy: "message.queue_at, message.id",
+    };
     const session = this.#connections.session("claim messages", "relay");
     // An empty poll opens no transaction.
-    if ((await findIds(session, due, 1)).length === 0) return [];
-    const claimed = columns(
-      "d.id",
-      // Each claim has its own fence, even if the clock stands still.
-      sql`greatest(${at}, coalesce(d.claimed_at, 0) + 1)`,
-      ...MESSAGE_COLUMNS,
-      "d.attempts",
-      "d.max_attempts",
-      "d.lapses + (d.leased_until is not null)",
-      sql`(${at} - d.received_at) * 0.001`,
-      "hex(d.body)",
-      "d.headers",
-    );
+    if ((await findIds(session, { ...due, limit: 1 })).length === 0) return [];
+
+    const columns = {
+      ...claimedMessageColumns("message", {
+        ageInMicroseconds: sql`${at} - message.received_at`,
+        bodyInHex: "hex(message.body)",
+      }),
+      // Each claim gets its own fence, even if the clock stands still.
+      claimedAt: instant(sql`greatest(${at}, coalesce(message.claimed_at, 0) + 1)`),
+      lapses: integer("message.lapses + (message.leased_until is not null)"),
+    };
     return await session.atomically(async (tx) => {
-      const messages = (await lockFirst(tx, due, limit, claimed))
-        .map((row) => claimedMessageOf(row, worker, (column) => BigInt(String(column))));
-      const lease = {
-        claimed_by: worker,
-        leased_until: sql`${at} + ${micros(leaseMs)}`,
-        status: outside ? "claimed" : "parked",
-      };
-      const claims = messages.map(({ fence, lapses }) => ({
-        id: BigInt(fence.id),
-        claimed_at: fence.claimedAt,
-        lapses,
-      }));
-      await writeRows(tx, inbox, claims.map((claim) => ({ ...claim, ...lease })));
-      return messages;
+      const locked = await lockFirst(tx, { ...due, limit, columns });
+      await writeRows(tx, {
+        table: inbox,
+        rows: locked.map(({ id, claimedAt, lapses }) => ({
+          id: BigInt(id),
+          claimed_at: claimedAt,
+          lapses,
+          claimed_by: worker,
+          leased_until: sql`${at} + ${micros(leaseMs)}`,
+          status: outside ? "claimed" : "parked",
+        })),
+      });
+      return locked.map((row) => claimedMessageOf(row, worker));
     });
   }
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
-    const session = await this.#limited(tx, timeoutMs);
-    return (await session.query(sql`${this.#selectHeld([fence])} for update`)).length > 0;
+    const held = await select(await this.#sessionWithTimeout(tx, timeoutMs), {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${this.#connections.tables.inbox} message force index (primary)
+        where message.id = ${BigInt(fence.id)} and ${isHeldByAnyClaim("message", [fence])}
+        for update`,
+      columns: { id: text("message.id") },
+    });
+    return held.length > 0;
   }
 
   async renew(fences: readonly Fence[], leaseMs: number, now?: Instant): Promise<Set<string>> {
     if (fences.length === 0) return new Set();
     const { inbox } = this.#connections.tables;
+    const isHeld = isHeldByAnyClaim("message", fences);
     return await this.#connections.session("renew claims of messages", "relay").atomically(async (tx) => {
-      // A locked row is protected by its own transaction, and needs no renewal.
-      const rows = await lockRows(tx, inbox, fences.map(({ id }) => id), columns("d.id"), isHeldUnder(fences));
-      const extend = sql`d.leased_until = greatest(d.leased_until, ${clock(now)} + ${micros(leaseMs)})`;
-      await updateRows(tx, inbox, idsOf(rows), extend);
-      return new Set(idsOf(rows.length === fences.length ? rows : await tx.query(this.#selectHeld(fences))));
+      const locked = await lockRows(tx, {
+        table: inbox,
+        alias: "message",
+        ids: idsOf(fences),
+        where: isHeld,
+        columns: { id: text("message.id") },
+      });
+      await updateRows(tx, {
+        table: inbox,
+        alias: "message",
+        ids: idsOf(locked),
+        set: sql`message.leased_until = greatest(message.leased_until, ${clock(now)} + ${micros(leaseMs)})`,
+      });
+      if (locked.length === fences.length) return new Set(idsOf(locked));
+
+      // A skipped row may be locked by its handler's transaction. Its claim then holds, and needs no renewal.
+      const held = await select(tx, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${inbox} message force index (primary)
+          where message.id in (${integers(idsOf(fences))}) and ${isHeld}`,
+        columns: { id: text("message.id") },
+      });
+      return new Set(idsOf(held));
     });
   }
 
-  /** The server ends such sessions itself, after the `wait_timeout` of their transaction. */
+  /** The server ends stalled sessions itself, after the `wait_timeout` of their transaction. */
   endStalled(): Promise<number> {
     return Promise.resolve(0);
   }
 
-  async #limited(tx: StorageTransaction, timeoutMs: number): Promise<MysqlSession> {
+  async #sessionWithTimeout(tx: StorageTransaction, timeoutMs: number): Promise<MysqlSession> {
     await MysqlTransaction.of(tx).limitTo(timeoutMs);
     return this.#connections.sessionOf("process a message", tx, "work");
   }
-
-  #selectHeld(fences: readonly Fence[]): SqlText {
-    const rows = byIds(this.#connections.tables.inbox, fences.map(({ id }) => id));
-    return sql`select ${columns("d.id")} from ${rows} and ${isHeldUnder(fences)}`;
-  }
 }
 
-function isHeldUnder(fences: readonly Fence[]): SqlText {
-  return isHeld(fences.map(({ id, claimedBy, claimedAt }) => [id, claimedBy, claimedAt]));
-}
-
+/** Rethrows an error, as a `LockConflict` if another transaction's lock caused it. */
 function asConflict(error: unknown): never {
   const errno = errnoOf(error);
   throw errno === DEADLOCK || errno === LOCK_WAIT_TIMEOUT ? new LockConflict(error) : error;

@@ -12,6 +12,7 @@ import { erasureQueries } from "./statements/erasure.ts";
 import { eventOf } from "./statements/fragments.ts";
 import { inboxQueries } from "./statements/inbox.ts";
 import { limitQueries } from "./statements/limits.ts";
+import { messageQueries } from "./statements/messages.ts";
 import { operationQueries } from "./statements/operations.ts";
 import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
@@ -79,6 +80,7 @@ function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
     ...relayQueries(tables),
     ...targetQueries(tables),
     ...inboxQueries(tables),
+    ...messageQueries(tables),
     ...pruneQueries(tables),
   };
 }

@@ -10,17 +10,17 @@ import type {
   StorageInbox,
 } from "../inbox.ts";
 import type { Fence } from "../settlement.ts";
-import { claimedMessageOf, SqlInbox } from "../sql/inbox.ts";
+import { SqlInbox } from "../sql/inbox.ts";
+import { claimedMessageOf } from "../sql/message_columns.ts";
 import type { StorageTransaction } from "../storage.ts";
-import type { Row, Run, Statement } from "./drivers/client.ts";
+import type { Run, Statement } from "./drivers/client.ts";
 import { isSessionEnd } from "./drivers/errors.ts";
 import type { Connections } from "./connection/connections.ts";
 import { storable } from "./connection/encoding.ts";
-import { instant, stamp, stampOrNull } from "./rows.ts";
 import type { PostgresRunner } from "./runner.ts";
-import { fenceParameters, ifHeld } from "./positional.ts";
+import { RESTORE_ROLE, switchRole, type Timeouts } from "./statements/fragments/session.ts";
+import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
-import { RESTORE_ROLE, switchRole } from "./statements/fragments.ts";
 import { asPostgres } from "./transaction.ts";
 
 /** The consumers' inbox on Postgres. */
@@ -39,12 +39,10 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   }
 
   async begin(tx: StorageTransaction, message: InboxMessage, timeoutMs: number, now?: Instant): Promise<boolean> {
-    const { consumer, messageId, topic, version, key } = message;
-    const parameters = [consumer, messageId, topic, version, key, String(Math.ceil(timeoutMs)), stampOrNull(now)];
-    const [row] = await this.#runner.beforeHandler(tx)(this.#statements.beginMessage, parameters);
-    const [isNew, ...session] = row!;
-    recordSession(tx, session);
-    return isNew === "true";
+    const run = this.#runner.beforeHandler(tx);
+    const [begun] = await query(run, this.#statements.beginMessage, { ...message, timeoutMs, now });
+    recordSession(tx, begun!);
+    return begun!.isNew;
   }
 
   /** Nothing to check: Postgres does not commit an aborted transaction. */
@@ -69,26 +67,21 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     return await super.bury(message, await this.#storable(burial), now);
   }
 
-  async claim(
-    { consumer, worker, limit, leaseMs, outside, exceptTopics = [] }: InboxClaim,
-    now?: Instant,
-  ): Promise<ClaimedMessage[]> {
-    const except = JSON.stringify(exceptTopics);
-    const parameters = [consumer, worker, limit, String(leaseMs), String(outside), stampOrNull(now), except];
-    const rows = await this.#connections.onRelayPool("claim messages", this.#statements.claimMessages, parameters);
-    return rows.map((row) => claimedMessageOf(row, worker, instant));
+  async claim({ exceptTopics = [], ...claim }: InboxClaim, now?: Instant): Promise<ClaimedMessage[]> {
+    const run = this.#onRelayPool("claim messages");
+    const rows = await query(run, this.#statements.claimMessages, { ...claim, exceptTopics, now });
+    return rows.map((row) => claimedMessageOf(row, claim.worker));
   }
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
-    const parameters = [...fenceParameters(fence), String(Math.ceil(timeoutMs))];
-    const row = ifHeld(await this.#runner.beforeHandler(tx)(this.#statements.openMessage, parameters));
-    if (row === undefined) return false;
-    const [role, ...session] = row;
-    recordSession(tx, session);
-    this.#roles.set(tx, String(role));
+    const [opened] = await query(this.#runner.beforeHandler(tx), this.#statements.openMessage, { ...fence, timeoutMs });
+    if (!opened?.isHeld) return false;
+    recordSession(tx, opened);
+    this.#roles.set(tx, opened.initialRole);
     return true;
   }
 
+  /** In a handler's transaction, this writes under the initial role and then restores the handler's. */
   override async settle(
     fence: Fence,
     settlement: InboxSettlement,
@@ -97,31 +90,30 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   ): Promise<boolean> {
     const stored = await this.#storable(settlement, within);
     const role = within && this.#roles.get(within);
-    // Both role switches are pipelined; if either fails, so does the commit.
-    const alone = (statement: Statement) => void asPostgres(within!).joined.run(statement, [], false).catch(() => {});
-    if (role !== undefined) alone(switchRole(role));
+    if (within === undefined || role === undefined) return await super.settle(fence, stored, now, within);
+    pipeline(within, switchRole(role));
     const isSettled = await super.settle(fence, stored, now, within);
-    if (role !== undefined) alone(RESTORE_ROLE);
+    pipeline(within, RESTORE_ROLE);
     return isSettled;
   }
 
   async renew(fences: readonly Fence[], leaseMs: number, now?: Instant): Promise<Set<string>> {
     if (fences.length === 0) return new Set();
-    const list = fences.map(({ id, claimedBy, claimedAt }) => ({ i: id, w: claimedBy, c: stamp(claimedAt) }));
-    const parameters = [JSON.stringify(list), String(leaseMs), stampOrNull(now)];
-    const rows = await this.#connections.onRelayPool(
-      "renew claims of messages",
-      this.#statements.renewMessages,
-      parameters,
-    );
-    return new Set(rows.map(([id]) => String(id)));
+    const run = this.#onRelayPool("renew claims of messages");
+    const held = await query(run, this.#statements.renewMessages, { fences, leaseMs, now });
+    return new Set(held.map(({ id }) => id));
   }
 
   async endStalled(afterMs: number): Promise<number> {
-    const { endStalledMessages } = this.#statements;
-    return (await this.#connections.onRelayPool("find stalled sessions", endStalledMessages, [String(afterMs)])).length;
+    const run = this.#onRelayPool("find stalled sessions");
+    return (await query(run, this.#statements.endStalledMessages, { afterMs })).length;
   }
 
+  #onRelayPool(what: string): Run {
+    return (statement, parameters) => this.#connections.onRelayPool(what, statement, parameters);
+  }
+
+  /** Adapts an outcome's error text to the database's encoding, which may lack some of its characters. */
   async #storable<Outcome extends object>(outcome: Outcome, within?: StorageTransaction): Promise<Outcome> {
     const run: Run = (statement, parameters) =>
       within === undefined
@@ -132,9 +124,14 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   }
 }
 
-/** Records what a message's first statement has returned about its session. */
-function recordSession(tx: StorageTransaction, [pid, idleLimit, totalLimit]: Row): void {
+/** Sends a statement without waiting for its reply. If it fails, so does the transaction's commit. */
+function pipeline(tx: StorageTransaction, statement: Statement): void {
+  asPostgres(tx).joined.run(statement, [], false).catch(() => {});
+}
+
+/** Tells the transaction's tracker which server process runs it, and after how long the server would end it. */
+function recordSession(tx: StorageTransaction, session: Timeouts & { readonly pid: string }): void {
   const { tracker } = asPostgres(tx);
-  tracker?.timeouts.set(idleLimit, totalLimit);
-  if (tracker?.session) tracker.session.pid = String(pid);
+  tracker?.timeouts.set(session.idleTimeout, session.transactionTimeout);
+  if (tracker?.session) tracker.session.pid = session.pid;
 }

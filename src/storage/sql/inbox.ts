@@ -2,7 +2,6 @@ import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
 import type {
   Burial,
-  ClaimedMessage,
   ConsumerHealthRecord,
   DeadMessageRecord,
   DeadReason,
@@ -18,17 +17,21 @@ import type {
 } from "../inbox.ts";
 import type { Fence } from "../settlement.ts";
 import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
-import { columnsOfMessage, failureJson } from "../shared/settle.ts";
+import { columnsOfMessage } from "../shared/settle.ts";
 import type { StorageTransaction } from "../transaction.ts";
-import { type ColumnsOf, instant, integer, json, mapped, nullable, text } from "./columns.ts";
+import { instant, integer, json, mapped, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { hasNoLiveLease } from "./fragments.ts";
+import { messageColumns } from "./message_columns.ts";
 import { copyMethods } from "./own_methods.ts";
-import type { MessageArguments, WaitArguments, WholeMessage } from "./queries/inbox.ts";
+import type { RetryTime, TopicVersions } from "./queries/inbox.ts";
 import { Reader } from "./reader.ts";
-import { textOrNull, waitOf } from "./rows.ts";
-import type { Columns, Runner } from "./runner.ts";
+import { waitOf } from "./rows.ts";
+import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
+
+/** The attempt limit of a replayed message whose inbox row, which held its own limit, was deleted by hand. */
+export const RESTORED_MAX_ATTEMPTS = 5;
 
 const PROCESS = "process a message";
 
@@ -54,34 +57,34 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     { worker, leaseMs, maxAttempts, parked }: HoldLease,
     now?: Instant,
   ): Promise<Fence | null> {
-    const on = this.#runner.on(PROCESS, tx);
     const status = parked ? "parked" : "claimed";
-    const [row] = await on.rows("holdMessage", ...wholeMessage(message), worker, leaseMs, maxAttempts, now, status);
-    return row ? { id: String(row[0]), claimedBy: worker, claimedAt: this.#runner.instant(row[1]) } : null;
+    const [held] = await this.#runner.on(PROCESS, tx)
+      .run("holdMessage", { ...message, worker, leaseMs, maxAttempts, status, now });
+    return held ? { id: held.id, claimedBy: worker, claimedAt: held.claimedAt } : null;
   }
 
   async rank(tx: StorageTransaction, message: InboxMessage, rank: bigint, now?: Instant): Promise<boolean> {
     const { consumer, key, messageId } = message;
-    const on = this.#runner.on(PROCESS, tx);
-    return (await on.values("rankMessage", consumer, key, String(rank), messageId, now)).length > 0;
+    const stored = await this.#runner.on(PROCESS, tx).run("rankMessage", { consumer, key, rank, messageId, now });
+    return stored.length > 0;
   }
 
   async outrank(tx: StorageTransaction, { consumer, messageId }: InboxMessage, now?: Instant): Promise<void> {
-    await this.#runner.on(PROCESS, tx).values("outrankMessage", consumer, messageId, now);
+    await this.#runner.on(PROCESS, tx).run("outrankMessage", { consumer, messageId, now });
   }
 
   async park(message: KeptMessage, parking: Parking, now?: Instant): Promise<boolean> {
-    const { attempts, maxAttempts, wait, error } = parking;
-    const outcome = [attempts, maxAttempts, ...waitArguments(wait), error, now, failureJson(parking)] as const;
-    const on = this.#runner.on("park a message");
-    return (await on.values("parkMessage", ...wholeMessage(message), ...outcome)).length > 0;
+    const { attempts, maxAttempts, wait, error, failure } = parking;
+    const inserted = await this.#runner.on("park a message")
+      .run("parkMessage", { ...message, attempts, maxAttempts, ...retryTimeOf(wait), error, failure, now });
+    return inserted.length > 0;
   }
 
   async bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean> {
-    const { attempts, maxAttempts, reason, error } = burial;
-    const outcome = [attempts, maxAttempts, reason, error, now, failureJson(burial)] as const;
-    const on = this.#runner.on("dead-letter a message");
-    return (await on.values("buryMessage", ...wholeMessage(message), ...outcome)).length > 0;
+    const { attempts, maxAttempts, reason, error, failure } = burial;
+    const inserted = await this.#runner.on("dead-letter a message")
+      .run("buryMessage", { ...message, attempts, maxAttempts, reason, error, failure, now });
+    return inserted.length > 0;
   }
 
   async settle(
@@ -91,13 +94,22 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     within?: StorageTransaction,
   ): Promise<boolean> {
     const { status, attempts, wait, error, reason } = columnsOfMessage(settlement);
-    const outcome = [status, attempts, ...waitArguments(wait), error, reason, now, failureJson(settlement)] as const;
-    const on = this.#runner.on("settle a message", within);
-    return (await on.values("settleMessage", fence.id, fence.claimedBy, fence.claimedAt, ...outcome)).length > 0;
+    const settled = await this.#runner.on("settle a message", within).run("settleMessage", {
+      ...fence,
+      status,
+      attemptsUsed: attempts,
+      ...retryTimeOf(wait),
+      error,
+      reason,
+      failure: "failure" in settlement ? settlement.failure : undefined,
+      now,
+    });
+    return settled.length > 0;
   }
 
   async nextDue(consumer: string, now?: Instant): Promise<number | null> {
-    return waitOf((await this.#runner.on("find the next message").values("nextMessage", consumer, now))[0]);
+    const [next] = await this.#runner.on("find the next message").run("nextMessage", { consumer, now });
+    return waitOf(next?.waitMs);
   }
 
   /** Reads a page of dead letters, without their content, in the order of their ids. */
@@ -114,7 +126,7 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
           limit ${filter.limit}`,
       columns: {
         id: text("message.id"),
-        ...inboxMessageColumns("message"),
+        ...messageColumns("message"),
         reason: text<DeadReason>("message.reason"),
         error: nullable(text("message.error")),
         attempts: integer("message.attempts"),
@@ -168,7 +180,7 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
           limit ${filter.limit}`,
       columns: {
         id: text("message.id"),
-        ...inboxMessageColumns("message"),
+        ...messageColumns("message"),
         attempts: integer("message.attempts"),
         claimedBy: text("message.claimed_by"),
         claimedAt: instant("message.claimed_at"),
@@ -178,12 +190,11 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   }
 
   async prune(consumer: string, windowMs: number, limit: number, now?: Instant): Promise<number> {
-    return (await this.#runner.on("prune messages").values("pruneMessages", consumer, windowMs, limit, now)).length;
+    return (await this.#runner.on("prune messages").run("pruneMessages", { consumer, windowMs, limit, now })).length;
   }
 
-  async announce(consumer: string, reads: Parameters<StorageInbox["announce"]>[1], now?: Instant): Promise<void> {
-    const json = JSON.stringify(reads.map(({ topic, version }) => ({ t: topic, v: version })));
-    await this.#runner.on("announce a consumer").values("announceConsumer", consumer, json, now);
+  async announce(consumer: string, reads: TopicVersions, now?: Instant): Promise<void> {
+    await this.#runner.on("announce a consumer").run("announceConsumer", { consumer, reads, now });
   }
 
   /** Lists the topics and versions that each consumer has announced. */
@@ -237,53 +248,13 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
   async #change(verb: "replay" | "discard" | "reconcile", all: readonly string[], now?: Instant): Promise<number> {
     const ids = validIds(all);
     if (ids.length === 0) return 0;
-    return (await this.#runner.on(`${verb} messages`).values(`${verb}Messages`, ids, now)).length;
+    return (await this.#runner.on(`${verb} messages`).run(`${verb}Messages`, { ids, now })).length;
   }
 }
 
-/** The arguments that identify a message. */
-export function messageArguments({ consumer, messageId, topic, version, key }: InboxMessage): MessageArguments {
-  return [consumer, messageId, topic, version, key];
-}
-
-/**
- * Decodes a claimed message: id, claimed at, message, attempts, most attempts, lapses, age in milliseconds, body in
- * hexadecimal, headers.
- */
-export function claimedMessageOf(row: Columns, worker: string, instantOf: Runner["instant"]): ClaimedMessage {
-  return {
-    fence: { id: String(row[0]), claimedBy: worker, claimedAt: instantOf(row[1]) },
-    consumer: String(row[2]),
-    messageId: String(row[3]),
-    topic: String(row[4] ?? ""),
-    version: row[5] === null ? null : Number(row[5]),
-    key: textOrNull(row[6]),
-    attempts: Number(row[7]),
-    maxAttempts: Number(row[8]),
-    lapses: Number(row[9]),
-    ageMs: Number(row[10]),
-    body: new Uint8Array(Buffer.from(String(row[11] ?? ""), "hex")),
-    headers: JSON.parse(String(row[12] ?? "{}")),
-  };
-}
-
-function wholeMessage(message: KeptMessage): WholeMessage {
-  return [...messageArguments(message), Buffer.from(message.body).toString("hex"), JSON.stringify(message.headers)];
-}
-
-function waitArguments(wait: Parking["wait"] | null): WaitArguments {
-  return wait === null ? [null, null] : "ms" in wait ? [wait.ms, null] : [null, wait.until];
-}
-
-/** The columns that identify a row of `inbox` or `dead_messages`. */
-function inboxMessageColumns(message: string): ColumnsOf<InboxMessage> {
-  return {
-    consumer: text(`${message}.consumer`),
-    messageId: text(`${message}.message_id`),
-    topic: text(`coalesce(${message}.topic, '')`),
-    version: nullable(integer(`${message}.version`)),
-    key: nullable(text(`${message}.key`)),
-  };
+function retryTimeOf(wait: Parking["wait"] | null): RetryTime {
+  if (wait === null) return { retryInMs: null, retryAt: null };
+  return "ms" in wait ? { retryInMs: wait.ms, retryAt: null } : { retryInMs: null, retryAt: wait.until };
 }
 
 /** Whether an owed message is a gap: its claim expired without an outcome, so nobody knows whether it took effect. */

@@ -75,7 +75,7 @@ function onPostgres(): [object, object[]] {
       acknowledgeOnPostgres(schema.owed),
       reopenOnPostgres(schema),
       pruneOnPostgres(schema),
-      inboxOnPostgres(schema),
+      inboxOnPostgres(schema.owed),
     ],
   ];
 }

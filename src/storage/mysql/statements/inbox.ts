@@ -1,59 +1,79 @@
-/** The queries of consumers. In the index `queue`, an owed row is at its due time, and any other at its end. */
+/**
+ * The queries with which a consumer processes messages. `storage/inbox.ts` describes the statuses, and `../inbox.ts` has
+ * the claims.
+ *
+ * MySQL has no partial indexes, so the index `queue` holds two generated columns instead. While a message is owed, its
+ * `phase` is `owed` and its `queue_at` is its due time. Afterwards `queue_at` is the time at which it ended.
+ */
 import type { Instant } from "../../../util/instant.ts";
-import type { InboxQueries, MessageArguments, WaitArguments, WholeMessage } from "../../sql/queries/inbox.ts";
-import type { Now, Optional } from "../../sql/queries/query.ts";
+import type { InboxMessage, KeptMessage } from "../../inbox.ts";
+import type { Fence } from "../../settlement.ts";
+import { type Column, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
+import type { ConsumingQueries, RetryTime } from "../../sql/queries/inbox.ts";
 import { DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
-import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, columns, integers, micros, raw, sql, type SqlText, type SqlValue, when } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { deleteIds, idsOf, lockFirst } from "./batches.ts";
-import { byIds, updateRows, withFailure } from "./fragments.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue, when } from "../sql.ts";
+import { withFailure } from "./fragments/failures.ts";
+import { updateRows } from "./fragments/rows.ts";
 
-/** The attempt limit of a replayed message whose inbox row was deleted by hand. */
-const DEFAULT_ATTEMPTS = 5;
 /** Smaller content fits the `max_allowed_packet` of any usable server. */
 const SMALL_CONTENT_BYTES = 512 * 1024;
 /** Bounds the rest of a statement that stores a message. */
 const STATEMENT_BYTES = 256 * 1024;
 
-const MESSAGE = raw("consumer, message_id, topic, version, `key`");
-const DEAD_MESSAGE = sql`${MESSAGE}, reason, error, attempts, received_at, died_at, body, headers`;
+/** The result of a query whose caller only counts its rows. */
+const ONE_ROW = [{}];
 
-/** The fields of `InboxMessage` in row `d`. */
-export const MESSAGE_COLUMNS: readonly string[] = ["d.consumer", "d.message_id", "d.topic", "d.version", "d.key"];
-
-/** Whether row `d` is still under one of these claims. */
-export function isHeld(claims: readonly (readonly [id: string, claimedBy: string, claimedAt: Instant])[]): SqlText {
-  const fences = claims.map(([id, claimedBy, claimedAt]) => sql`(${BigInt(id)}, ${claimedBy}, ${claimedAt})`);
-  return sql`(d.id, d.claimed_by, d.claimed_at) in (${fences})
-    and d.completed_at is null and d.leased_until is not null`;
+/** Implements `ConsumingQueries`. */
+export function inboxQueries(tables: MysqlTables): MysqlQueries<ConsumingQueries> {
+  return { ...arrivalQueries(tables), ...rankQueries(tables), ...retryQueries(tables) };
 }
 
-/** Whether row `d` is one of a consumer's parked messages. */
-export function isParked(consumer: string): SqlText {
-  return sql`d.phase = 'owed' and d.consumer = ${consumer} and d.status = 'parked'`;
+/** Whether one of these claims still holds a message. */
+export function isHeldByAnyClaim(alias: string, fences: readonly Fence[]): SqlText {
+  const message = raw(alias);
+  const claims = fences.map(({ id, claimedBy, claimedAt }) => sql`(${BigInt(id)}, ${claimedBy}, ${claimedAt})`);
+  return sql`(${message}.id, ${message}.claimed_by, ${message}.claimed_at) in (${claims})
+    and ${message}.completed_at is null and ${message}.leased_until is not null`;
+}
+
+/** Whether a message awaits a retry by this consumer. */
+export function isParkedBy(alias: string, consumer: string): SqlText {
+  const message = raw(alias);
+  return sql`${message}.phase = 'owed' and ${message}.consumer = ${consumer} and ${message}.status = 'parked'`;
 }
 
 /**
  * Inserts a message's row in a transaction. Waits for any other transaction that is inserting the same message.
  *
+ * A locking read does the waiting, because it locks only that row. An insert that waits also locks the index gap before
+ * the row, and keeps that lock if the other copy rolls back. Unrelated messages would then wait for this one's handler.
+ *
+ * @param values the row's other values, by column name
  * @returns false for a duplicate
  */
 export async function insertMessage(
   tx: MysqlSession,
   { inbox }: MysqlTables,
-  message: MessageArguments,
-  row: Readonly<Record<string, SqlValue>>,
+  { consumer, messageId, topic, version, key }: InboxMessage,
+  values: Readonly<Record<string, SqlValue>>,
 ): Promise<boolean> {
-  const [consumer, messageId] = message;
-  // Waits in a read, which locks only the row. An insert that waits also locks the gap before it, and keeps that lock if
-  // the other copy rolls back: unrelated messages would wait for this one's handler.
-  const copies = await tx.query(sql`select ${columns("1")} from ${rowOf(inbox, consumer, messageId)} for share`);
+  const copies = await select(tx, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${inbox} message force index (message)
+      where message.message_id = ${messageId} and message.consumer = ${consumer}
+      for share`,
+    columns: { found: integer("1") },
+  });
   if (copies.length > 0) return false;
   try {
-    await tx.execute(
-      sql`insert into ${inbox} (${MESSAGE}, ${Object.keys(row).map(raw)}) values (${message}, ${Object.values(row)})`,
-    );
+    await tx.execute(sql`
+      insert into ${inbox} (consumer, message_id, topic, version, \`key\`, ${Object.keys(values).map(raw)})
+      values (${consumer}, ${messageId}, ${topic}, ${version}, ${key}, ${Object.values(values)})`);
     return true;
   } catch (error) {
     if (errnoOf(error) === DUPLICATE_KEY) return false;
@@ -61,23 +81,16 @@ export async function insertMessage(
   }
 }
 
-/** Implements `InboxQueries`. */
-export function inboxQueries(tables: MysqlTables): MysqlQueries<InboxQueries> {
-  return { ...arrivalQueries(tables), ...retryQueries(tables), ...deadQueries(tables), ...upkeepQueries(tables) };
-}
+type QueryGroup<Name extends keyof ConsumingQueries> = MysqlQueries<Pick<ConsumingQueries, Name>>;
 
-type InboxQueryGroup<Name extends keyof InboxQueries> = MysqlQueries<Pick<InboxQueries, Name>>;
-
-function arrivalQueries(
-  tables: MysqlTables,
-): InboxQueryGroup<"holdMessage" | "rankMessage" | "outrankMessage" | "parkMessage" | "buryMessage"> {
-  const { inbox, ranks, deadMessages } = tables;
+function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMessage" | "buryMessage"> {
+  const { inbox, deadMessages } = tables;
   return {
-    async holdMessage(tx, ...args) {
-      const [message, content, [worker, leaseMs, maxAttempts, now, status]] = split(args);
+    /** Inserts a message with a lease. It is committed before the handler runs, so that a crash leaves a record. */
+    async holdMessage(tx, { worker, leaseMs, maxAttempts, status, now, ...message }) {
       const at = clock(now);
       const isNew = await insertMessage(tx, tables, message, {
-        ...await contentOf(tx, content),
+        ...await storableContent(tx, message),
         status,
         max_attempts: maxAttempts,
         received_at: at,
@@ -87,57 +100,37 @@ function arrivalQueries(
         leased_until: sql`${at} + ${micros(leaseMs)}`,
       });
       if (!isNew) return [];
-      return await tx.query(
-        sql`select ${columns("d.id", "d.claimed_at")} from ${rowOf(inbox, message[0], message[1])}`,
-      );
+      return await select(tx, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${inbox} message force index (message)
+          where message.message_id = ${message.messageId} and message.consumer = ${message.consumer}`,
+        columns: { id: text("message.id"), claimedAt: instant("message.claimed_at") },
+      });
     },
 
-    async rankMessage(tx, consumer, key, text, messageId, now) {
-      const rank = BigInt(text);
-      const lock = async (): Promise<bigint | undefined> => {
-        const [row] = await tx.query(sql`select ${columns("r.rank")} from ${ranks} r
-          where r.key = ${key} and r.consumer = ${consumer} for update`);
-        return row && BigInt(row[0]!);
-      };
-      // As in `insertMessage`, a read does the waiting.
-      const stored = await lock();
-      if (stored !== undefined && stored > rank) return [];
-      await tx.execute(sql`insert into ${ranks} (consumer, \`key\`, \`rank\`, message_id, updated_at)
-        values (${consumer}, ${key}, ${rank}, ${messageId}, ${clock(now)}) on duplicate key update
-          message_id = if(\`rank\` <= ${rank}, ${messageId}, message_id),
-          updated_at = if(\`rank\` <= ${rank}, ${clock(now)}, updated_at), \`rank\` = greatest(\`rank\`, ${rank})`);
-      // Another message may have inserted the key's first rank meanwhile.
-      return stored !== undefined || await lock() === rank ? [[1]] : [];
-    },
-
-    async outrankMessage(tx, consumer, messageId, now) {
-      await tx.execute(sql`update ${inbox} d force index (message) set d.status = 'stale',
-          d.completed_at = ${clock(now)}, d.leased_until = null, d.body = null, d.headers = null
-        where d.message_id = ${messageId} and d.consumer = ${consumer}`);
-      return [];
-    },
-
-    parkMessage: (session, ...args) =>
+    /** Inserts a message with its content, so that it can be retried without the broker. */
+    parkMessage: (session, { attempts, maxAttempts, retryInMs, retryAt, error, failure, now, ...message }) =>
       session.atomically(async (tx) => {
-        const [message, content, [attempts, maxAttempts, delayMs, until, error, now, failure]] = split(args);
-        const at = await timeOf(tx, now);
+        const at = now ?? await selectValue(tx, instant(DATABASE_CLOCK));
         const isNew = await insertMessage(tx, tables, message, {
-          ...await contentOf(tx, content),
+          ...await storableContent(tx, message),
           status: "parked",
           attempts,
           max_attempts: maxAttempts,
           received_at: at,
-          available_at: dueOf([delayMs, until], at),
+          available_at: dueTimeOf({ retryInMs, retryAt }, at),
           last_error: error,
-          failures: historyOf(null, failure, at),
+          failures: withFailure(null, failure, at),
         });
-        return isNew ? [[1]] : [];
+        return isNew ? ONE_ROW : [];
       }),
 
-    buryMessage: (session, ...args) =>
+    /** Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. */
+    buryMessage: (session, { attempts, maxAttempts, reason, error, failure, now, ...message }) =>
       session.atomically(async (tx) => {
-        const [message, content, [attempts, maxAttempts, reason, error, now, failure]] = split(args);
-        const at = await timeOf(tx, now);
+        const at = now ?? await selectValue(tx, instant(DATABASE_CLOCK));
         const isNew = await insertMessage(tx, tables, message, {
           status: "dead",
           attempts,
@@ -146,191 +139,175 @@ function arrivalQueries(
           available_at: at,
           completed_at: at,
           last_error: error,
-          failures: historyOf(null, failure, at),
+          failures: withFailure(null, failure, at),
         });
         if (!isNew) return [];
-        const { body, headers } = await contentOf(tx, content);
-        await tx.execute(sql`insert into ${deadMessages} (${DEAD_MESSAGE})
-          values (${message}, ${[reason, error, attempts, at, at, body, headers]})`);
-        return [[1]];
+        const { body, headers } = await storableContent(tx, message);
+        await tx.execute(sql`
+          insert into ${deadMessages} (
+            consumer, message_id, topic, version, \`key\`,
+            reason, error, attempts, received_at, died_at, body, headers
+          )
+          values (
+            ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+            ${reason}, ${error}, ${attempts}, ${at}, ${at}, ${body}, ${headers}
+          )`);
+        return ONE_ROW;
       }),
   };
 }
 
-function retryQueries(
-  { inbox, deadMessages }: MysqlTables,
-): InboxQueryGroup<"settleMessage" | "nextMessage" | "reconcileMessages"> {
+function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | "outrankMessage"> {
   return {
-    settleMessage: (session, id, claimedBy, claimedAt, status, attempts, delayMs, until, error, reason, now, failure) =>
-      session.atomically(async (tx) => {
-        const [row] = await tx.query(sql`select ${columns("d.failures", clock(now))}
-          from ${byIds(inbox, [id])} and ${isHeld([[id, claimedBy, claimedAt]])} for update`);
-        if (row === undefined) return [];
-        const at = BigInt(row[1]!);
-        if (status === "dead") {
-          await tx.execute(sql`insert into ${deadMessages} (${DEAD_MESSAGE})
-            select ${MESSAGE}, ${reason}, ${error}, attempts + ${attempts}, received_at, ${at}, body, headers
-            from ${byIds(inbox, [id])}`);
-        }
-        await updateRows(
-          tx,
-          inbox,
-          [id],
-          sql`${[
-            sql`d.status = ${status}, d.attempts = d.attempts + ${attempts}, d.leased_until = null`,
-            sql`d.last_error = coalesce(${error}, d.last_error), d.failures = ${historyOf(row[0]!, failure, at)}`,
-            status === "parked"
-              ? sql`d.available_at = ${dueOf([delayMs, until], at)}`
-              : sql`d.completed_at = ${at}, d.body = null, d.headers = null`,
-          ]}`,
-        );
-        return [[1]];
-      }),
+    /**
+     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction ends,
+     * so the messages of a key take turns. A read does the waiting, for the same reason as in `insertMessage`.
+     */
+    async rankMessage(tx, { consumer, key, rank, messageId, now }) {
+      async function lockRank(): Promise<bigint | undefined> {
+        const [highest] = await select(tx, {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${ranks} highest
+            where highest.key = ${key} and highest.consumer = ${consumer}
+            for update`,
+          columns: { rank: mapped(text("highest.rank"), BigInt) },
+        });
+        return highest?.rank;
+      }
 
-    async nextMessage(session, consumer, now) {
-      const parked = sql`${inbox} d force index (queue) where ${isParked(consumer)}`;
-      const [[first] = []] = await session.query(
-        sql`select ${columns("d.queue_at")} from ${parked} and d.leased_until is null order by d.queue_at limit 1`,
-      );
-      // Only leased rows that precede the first unleased one can be due sooner.
-      const due = sql`min(greatest(d.queue_at, coalesce(d.leased_until, d.queue_at)))`;
-      const [[leased, at] = []] = await session.query(sql`select ${columns(due, clock(now))}
-        from ${parked} and ${when(first, (time) => sql`d.queue_at < ${BigInt(time)}`)}`);
-      const waits = [first, leased].flatMap((time) => time ? [Number(BigInt(time) - BigInt(at!)) / 1000] : []);
-      return [[waits.length === 0 ? null : Math.ceil(Math.min(...waits))]];
+      const stored = await lockRank();
+      if (stored !== undefined && stored > rank) return [];
+      await tx.execute(sql`
+        insert into ${ranks} (consumer, \`key\`, \`rank\`, message_id, updated_at)
+        values (${consumer}, ${key}, ${rank}, ${messageId}, ${clock(now)})
+        on duplicate key update
+          message_id = if(\`rank\` <= ${rank}, ${messageId}, message_id),
+          updated_at = if(\`rank\` <= ${rank}, ${clock(now)}, updated_at),
+          \`rank\` = greatest(\`rank\`, ${rank})`);
+      // If there was no row to lock, another message may have inserted a higher rank meanwhile.
+      const isHighest = stored !== undefined || await lockRank() === rank;
+      return isHighest ? ONE_ROW : [];
     },
 
-    reconcileMessages: (session, ids, now) =>
-      session.atomically(async (tx) => {
-        // Rechecked under the lock, because a slow worker may just have settled it.
-        const gaps = await tx.query(
-          sql`select ${columns("d.id")} from ${byIds(inbox, ids)} and ${isGap(now)} for update`,
-        );
-        const park = sql`d.status = 'parked', d.available_at = ${
-          clock(now)
-        }, d.claimed_by = null, d.leased_until = null`;
-        await updateRows(tx, inbox, idsOf(gaps), park);
-        return gaps;
-      }),
-  };
-}
-
-function deadQueries(
-  { inbox, deadMessages }: MysqlTables,
-): InboxQueryGroup<"replayMessages" | "discardMessages"> {
-  const inboxRow = sql`${inbox} d force index (message) on d.message_id = m.message_id and d.consumer = m.consumer`;
-  const dead = sql`${deadMessages} m force index (primary)`;
-  /** Locks dead messages `m` and their inbox rows `d`. A concurrent call waits, and then finds nothing. */
-  const lock = (tx: MysqlSession, ids: readonly string[]) =>
-    tx.query(sql`select ${columns("m.id", "d.status", "m.consumer", "m.message_id")} from ${dead} left join ${inboxRow}
-      where m.id in (${integers(ids)}) for update`);
-  const update = (tx: MysqlSession, ids: readonly string[], assignments: SqlText) =>
-    tx.execute(sql`update ${dead} straight_join ${inboxRow} set ${assignments}
-      where m.id in (${integers(ids)}) and d.status = 'dead'`);
-
-  return {
-    replayMessages: (session, ids, now) =>
-      session.atomically(async (tx) => {
-        const rows = (await lock(tx, ids)).filter(([, status]) => status === "dead" || status === null);
-        const at = clock(now);
-        // Keeps `claimed_at`, which the next claim must exceed.
-        await update(
-          tx,
-          idsOf(rows),
-          sql`d.status = 'parked', d.received_at = ${at}, d.available_at = ${at}, d.completed_at = null, d.attempts = 0,
-            d.lapses = 0, d.claimed_by = null, d.leased_until = null, d.last_error = null, d.body = m.body,
-            d.headers = m.headers`,
-        );
-        // Dead inbox rows are never pruned, so one is missing only after a manual delete.
-        const missing = Map.groupBy(
-          rows.filter(([, status]) => status === null),
-          (row) => JSON.stringify(row.slice(2)),
-        );
-        for (const copies of missing.values()) {
-          await tx.execute(sql`insert into ${inbox}
-              (${MESSAGE}, body, headers, received_at, available_at, max_attempts, status)
-            select ${MESSAGE}, body, headers, ${at}, ${at}, ${DEFAULT_ATTEMPTS}, 'parked'
-            from ${byIds(deadMessages, idsOf(copies).slice(0, 1))}`);
-        }
-        await deleteIds(tx, deadMessages, idsOf(rows));
-        return rows;
-      }),
-
-    discardMessages: (session, ids, now) =>
-      session.atomically(async (tx) => {
-        const rows = await lock(tx, ids);
-        // The deduplication window starts now.
-        await update(tx, idsOf(rows), sql`d.status = 'discarded', d.completed_at = ${clock(now)}`);
-        await deleteIds(tx, deadMessages, idsOf(rows));
-        return rows;
-      }),
-  };
-}
-
-function upkeepQueries(
-  { inbox, consumersSeen }: MysqlTables,
-): InboxQueryGroup<"pruneMessages" | "announceConsumer"> {
-  return {
-    // Dead rows stay as long as their dead message, so that a redelivery is a duplicate.
-    pruneMessages: (session, consumer, windowMs, limit, now) =>
-      session.atomically(async (tx) => {
-        const condition = sql`d.phase = 'finished' and d.consumer = ${consumer}
-          and d.queue_at < ${clock(now)} - ${micros(windowMs)}`;
-        const rows = await lockFirst(tx, { table: inbox, index: "queue", condition, order: "d.queue_at, d.id" }, limit);
-        await deleteIds(tx, inbox, idsOf(rows));
-        return rows;
-      }),
-
-    async announceConsumer(session, consumer, json, now) {
-      const reads: { t: string; v: number }[] = JSON.parse(json);
-      if (reads.length === 0) return [];
-      await session.atomically((tx) =>
-        tx.execute(sql`insert into ${consumersSeen} (consumer, topic, version, last_seen)
-          values ${reads.map(({ t, v }) => sql`(${consumer}, ${t}, ${v}, ${clock(now)})`)}
-          on duplicate key update last_seen = ${clock(now)}`)
-      );
+    /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
+    async outrankMessage(tx, { consumer, messageId, now }) {
+      await tx.execute(sql`
+        update ${inbox} force index (message)
+        set status = 'stale', completed_at = ${clock(now)}, leased_until = null, body = null, headers = null
+        where message_id = ${messageId} and consumer = ${consumer}`);
       return [];
     },
   };
 }
 
-type MessageContent = [body: string, headers: string];
+function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleMessage" | "nextMessage"> {
+  return {
+    /**
+     * Records a message's outcome, if its claim still holds. Waits for the row's lock. Only a parked message keeps its
+     * content, so a dead one is first copied to `dead_messages`.
+     */
+    settleMessage: (session, { status, attemptsUsed, retryInMs, retryAt, error, reason, failure, now, ...fence }) =>
+      session.atomically(async (tx) => {
+        const [held] = await select(tx, {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${inbox} message force index (primary)
+            where message.id = ${BigInt(fence.id)} and ${isHeldByAnyClaim("message", [fence])}
+            for update`,
+          columns: { failures: nullable(text("message.failures")), settledAt: instant(clock(now)) },
+        });
+        if (held === undefined) return [];
+        const { failures, settledAt } = held;
+        if (status === "dead") {
+          await tx.execute(sql`
+            insert into ${deadMessages} (
+              consumer, message_id, topic, version, \`key\`,
+              reason, error, attempts, received_at, died_at, body, headers
+            )
+            select consumer, message_id, topic, version, \`key\`,
+              ${reason}, ${error}, attempts + ${attemptsUsed}, received_at, ${settledAt}, body, headers
+            from ${inbox} message force index (primary)
+            where message.id = ${BigInt(fence.id)}`);
+        }
+        const retryOrEnd = status === "parked"
+          ? sql`message.available_at = ${dueTimeOf({ retryInMs, retryAt }, settledAt)}`
+          : sql`message.completed_at = ${settledAt}, message.body = null, message.headers = null`;
+        await updateRows(tx, {
+          table: inbox,
+          alias: "message",
+          ids: [fence.id],
+          set: sql`message.status = ${status},
+            message.attempts = message.attempts + ${attemptsUsed},
+            message.leased_until = null,
+            message.last_error = coalesce(${error}, message.last_error),
+            message.failures = ${withFailure(failures, failure, settledAt)},
+            ${retryOrEnd}`,
+        });
+        return ONE_ROW;
+      }),
 
-function split<Rest extends unknown[]>(args: [...WholeMessage, ...Rest]): [MessageArguments, MessageContent, Rest] {
-  const [consumer, messageId, topic, version, key, body, headers, ...rest] = args;
-  return [[consumer, messageId, topic, version, key], [body, headers], rest];
+    /**
+     * Finds how long it is until a parked message can be claimed, which takes both its due time and the end of any
+     * lease. Locks nothing. In the order of due times, no message after the first unleased one can be sooner than that
+     * one. So only the leased messages before it are compared with it.
+     */
+    async nextMessage(session, { consumer, now }) {
+      const [firstUnleased] = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${inbox} message force index (queue)
+          where ${isParkedBy("message", consumer)} and message.leased_until is null
+          order by message.queue_at
+          limit 1`,
+        columns: { claimableAt: instant("message.queue_at") },
+      });
+      const [leased] = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${inbox} message force index (queue)
+          where ${isParkedBy("message", consumer)}
+            and ${when(firstUnleased, ({ claimableAt }) => sql`message.queue_at < ${claimableAt}`)}`,
+        columns: {
+          claimableAt: nullable(
+            instant("min(greatest(message.queue_at, coalesce(message.leased_until, message.queue_at)))"),
+          ),
+          readAt: instant(clock(now)),
+        },
+      });
+      const times = [firstUnleased, leased].flatMap((candidate) => candidate?.claimableAt ?? []);
+      const waitsMs = times.map((time) => Number(time - leased!.readAt) / 1000);
+      return [{ waitMs: waitsMs.length === 0 ? null : Math.ceil(Math.min(...waitsMs)) }];
+    },
+  };
 }
 
-/** The server would close the connection on an oversized statement, which looks like an outage. */
-async function contentOf(tx: MysqlSession, [hex, json]: MessageContent): Promise<Record<"body" | "headers", SqlText>> {
-  const content = { body: raw(`x'${hex}'`), headers: sql`${json}` };
+/**
+ * A message's body and headers as SQL.
+ *
+ * @throws {RangeError} if they do not fit in a statement. The server would close the connection, as in an outage.
+ */
+async function storableContent(tx: MysqlSession, message: KeptMessage): Promise<{ body: SqlText; headers: SqlText }> {
+  const content = { body: sql`${message.body}`, headers: sql`${JSON.stringify(message.headers)}` };
   const bytes = content.body.text.length + content.headers.text.length;
   if (bytes <= SMALL_CONTENT_BYTES) return content;
-  const [[allowed] = []] = await tx.query(sql`select ${columns("@@max_allowed_packet")}`);
-  if (bytes + STATEMENT_BYTES <= Number(allowed)) return content;
+  const allowed = await selectValue(tx, integer("@@max_allowed_packet"));
+  if (bytes + STATEMENT_BYTES <= allowed) return content;
   throw new RangeError(
-    `Cannot store a message of ${hex.length / 2} bytes: raise MySQL's max_allowed_packet from ${allowed} to at least ` +
-      `${bytes + STATEMENT_BYTES}, or lower maxStoredBytes and maxPayloadBytes`,
+    `Cannot store a message of ${message.body.length} bytes: raise MySQL's max_allowed_packet from ${allowed} to at ` +
+      `least ${bytes + STATEMENT_BYTES}, or lower maxStoredBytes and maxPayloadBytes`,
   );
 }
 
-function rowOf(inbox: SqlText, consumer: string, messageId: string): SqlText {
-  return sql`${inbox} d force index (message) where d.message_id = ${messageId} and d.consumer = ${consumer}`;
+async function selectValue<T>(session: MysqlSession, value: Column<T>): Promise<T> {
+  const [row] = await select(session, { sql: (columns) => sql`select ${columns}`, columns: { value } });
+  return row!.value;
 }
 
-/** Whether row `d` is an unsettled claim whose lease has expired. */
-function isGap(now: Now): SqlText {
-  return sql`d.phase = 'owed' and d.status = 'claimed' and coalesce(d.leased_until, 0) <= ${clock(now)}`;
-}
-
-async function timeOf(session: MysqlSession, now: Now): Promise<Instant> {
-  return now ?? BigInt((await session.query(sql`select ${columns(clock(now))}`))[0]![0]!);
-}
-
-function dueOf([delayMs, until]: WaitArguments, now: Instant): Instant {
-  return until ?? now + micros(delayMs!);
-}
-
-function historyOf(stored: string | null, failure: Optional<string>, now: Instant): string | null {
-  return withFailure(stored, failure ? JSON.parse(failure) : undefined, now);
+function dueTimeOf({ retryInMs, retryAt }: RetryTime, now: Instant): Instant {
+  return retryAt ?? now + micros(retryInMs!);
 }

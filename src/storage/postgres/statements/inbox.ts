@@ -1,196 +1,462 @@
+/**
+ * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
+ *
+ * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction. If
+ * the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * `holdMessage` inserts a row that is committed before the handler runs.
+ *
+ * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
+ * `settleMessage`. See `fragments/leases.ts` for leases and fences, and `fragments/planner.ts` for the idioms.
+ */
+import { Buffer } from "node:buffer";
+import type { NewFailure } from "../../failures.ts";
+import type { KeptMessage } from "../../inbox.ts";
+import type { Fence } from "../../settlement.ts";
 import { IDLE_LIMIT_MS } from "../../shared/deadline.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { flag, instant, mapped, nullable, text } from "../../sql/columns.ts";
+import { claimedMessageColumns } from "../../sql/message_columns.ts";
+import type { List } from "../../sql/queries/query.ts";
+import { optional } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";
-import { encodeInstant } from "../rows.ts";
-import { allHeld, clock, fence, idleLimit, type Schema, stalled, timeouts } from "./fragments.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
+import { FENCE_PARAMETERS, fenceIn, fenceJson, hasNoLiveLease, isHeldByClaim } from "./fragments/leases.ts";
+import { idleLimit, setTimeouts, stalledSessions, TIMEOUT_MS } from "./fragments/session.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Message parameters: $1 consumer, $2 id, $3 topic, $4 version, $5 key. */
-const MESSAGE = "$1::text, $2::text, $3::text, $4::int, $5::text";
-/** Columns copied to `dead_messages`. */
-const DEAD_MESSAGE_COLUMNS = "consumer, message_id, topic, version, key";
+/**
+ * Skips the insert if the consumer already has a row for the message id. If that row is not committed yet, the insert
+ * waits, and goes ahead only if the other transaction rolls back. So two copies of a message are never both processed.
+ */
+const UNLESS_DUPLICATE = "on conflict on constraint inbox_message do nothing";
 
-/** Builds a schema's statements for an inbox. */
-export function inboxStatements({ owed, named, lookup }: Schema) {
-  const inbox = `${owed}.inbox`;
-  const ms = (parameter: number): string => `$${parameter}::text::float8 * interval '1 millisecond'`;
-  const body = (parameter: number): string => `decode($${parameter}::text, 'hex')`;
-  const once = "on conflict on constraint inbox_message do nothing";
-  const free = (now: string): string => `(d.leased_until is null or d.leased_until <= ${now})`;
+const BODY: parameter.Type<Uint8Array> = {
+  sql: (placeholder) => `decode(${placeholder}::text, 'hex')`,
+  encode: (body) => Buffer.from(body).toString("hex"),
+};
 
-  // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
+const MESSAGE_PARAMETERS = {
+  consumer: parameter.text,
+  messageId: parameter.text,
+  topic: parameter.text,
+  version: optional(parameter.integer),
+  key: optional(parameter.text),
+};
+const CONTENT_PARAMETERS = { body: BODY, headers: parameter.json<KeptMessage["headers"]>() };
+const FAILURE_PARAMETERS = { error: optional(parameter.text), failure: optional(jsonb<NewFailure>()) };
+const RETRY_PARAMETERS = { retryInMs: optional(parameter.duration), retryAt: optional(parameter.timestamp) };
+
+/** Builds the statements of consumers. `owed` is the schema's quoted name. */
+export function inboxStatements(owed: string) {
+  return { ...arrivalStatements(owed), ...retryStatements(owed) };
+}
+
+/**
+ * The statements for a message that has just arrived. The inserts that precede a handler set `failures` although it is
+ * null by default. If the migration that adds this column is missing, they then fail before the handler runs.
+ */
+function arrivalStatements(owed: string) {
   return {
-    // $1 milliseconds. An uncommitted message is invisible, so this matches the table lock: only consumers write here.
-    endStalledMessages: named(
-      "end_stalled_messages",
-      `
-with s as materialized (${stalled(ms(1))})
-select pg_terminate_backend(pid)::text from s where exists (
-  select from pg_locks l
-  where l.pid = s.pid and l.relation = ${literal(inbox)}::regclass and l.mode = 'RowExclusiveLock' and l.granted)`,
-    ),
+    /**
+     * Inserts a message in its handler's transaction, and sets that transaction's timeouts. Nobody sees the row unless
+     * the handler's work commits, so it is written as processed, which saves an update.
+     */
+    beginMessage: statement({
+      name: "begin_message",
+      parameters: { ...MESSAGE_PARAMETERS, timeoutMs: TIMEOUT_MS, now: parameter.clock },
+      sql: ({ consumer, messageId, topic, version, key, now }, columns) => `
+        with inserted as (
+          insert into ${owed}.inbox (
+            consumer, message_id, topic, version, key,
+            received_at, available_at, completed_at, attempts, max_attempts, status, failures
+          )
+          values (
+            ${consumer}, ${messageId}, ${topic}, ${version}, ${key},
+            ${now}, ${now}, ${now}, 1, 1, 'processed', null
+          )
+          ${UNLESS_DUPLICATE}
+          returning id
+        )
+        select ${columns}`,
+      columns: ({ timeoutMs }) => ({
+        isNew: flag("exists (select from inserted)"),
+        pid: text("pg_backend_pid()"),
+        ...setTimeouts(timeoutMs),
+      }),
+    }),
 
-    // $6 timeout in ms, $7 now. The unique constraint deduplicates, waiting for any concurrent insert of the message.
-    // The row is invisible until commit, so it is written as processed, which saves an update.
-    beginMessage: named(
-      "begin_message",
-      `
-with i as (
-  insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-    max_attempts, status, failures)
-  values (${MESSAGE}, ${clock(7)}, ${clock(7)}, ${clock(7)}, 1, 1, 'processed', null) ${once} returning id)
-select exists (select from i)::text as is_new, pg_backend_pid() as pid, ${timeouts(6)}`,
-    ),
+    /** Inserts a message with a lease. It is committed before the handler runs, so that a crash leaves a record. */
+    holdMessage: statement({
+      name: "hold_message",
+      parameters: {
+        ...MESSAGE_PARAMETERS,
+        ...CONTENT_PARAMETERS,
+        worker: parameter.text,
+        leaseMs: parameter.duration,
+        maxAttempts: parameter.integer,
+        now: parameter.clock,
+        status: parameter.text,
+      },
+      sql: ({ worker, leaseMs, maxAttempts, now, status, ...message }, columns) => `
+        insert into ${owed}.inbox as message (
+          consumer, message_id, topic, version, key,
+          body, headers, received_at, available_at,
+          claimed_by, claimed_at, leased_until, max_attempts, status, failures
+        )
+        values (
+          ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+          ${message.body}, ${message.headers}, ${now}, ${now},
+          ${worker}, ${now}, ${now} + ${leaseMs}, ${maxAttempts}, ${status}, null
+        )
+        ${UNLESS_DUPLICATE}
+        returning ${columns}`,
+      columns: {
+        id: text("message.id"),
+        claimedAt: instant("message.claimed_at"),
+        // Selected for its effect: if this client vanishes before it commits, other copies do not wait forever.
+        idleTimeout: text(idleLimit(IDLE_LIMIT_MS)),
+      },
+    }),
 
-    // $6 body, $7 headers, $8 worker, $9 lease in ms, $10 max attempts, $11 now, $12 status. Committed before the
-    // handler runs, so that a crash leaves evidence.
-    holdMessage: named(
-      "hold_message",
-      `
-insert into ${inbox} as d (consumer, message_id, topic, version, key, body, headers, received_at, available_at, claimed_by,
-  claimed_at, leased_until, max_attempts, status, failures)
-values (${MESSAGE}, ${body(6)}, $7::text::json, ${clock(11)}, ${clock(11)}, $8::text, ${clock(11)}, ${clock(11)} + ${
-        ms(9)
-      }, $10::int, $12::text, null) ${once}
-returning d.id::text, ${encodeInstant("d.claimed_at")}, ${idleLimit(IDLE_LIMIT_MS)} as idle_limit`,
-    ),
+    /**
+     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction ends.
+     * So the messages of a key take turns, and each is compared with the last committed rank.
+     */
+    rankMessage: statement({
+      name: "rank_message",
+      parameters: {
+        consumer: parameter.text,
+        key: optional(parameter.text),
+        rank: parameter.bigint,
+        messageId: parameter.text,
+        now: parameter.clock,
+      },
+      sql: ({ consumer, key, rank, messageId, now }) => `
+        insert into ${owed}.ranks as highest (consumer, key, rank, message_id, updated_at)
+        values (${consumer}, ${key}, ${rank}, ${messageId}, ${now})
+        on conflict (consumer, key) do update
+        set rank = excluded.rank, message_id = excluded.message_id, updated_at = excluded.updated_at
+        where highest.rank <= excluded.rank
+        returning 1`,
+    }),
 
-    // $1 consumer, $2 key, $3 rank, $4 message id, $5 now. The row lock serializes a key's messages, so each compares
-    // against the last committed rank.
-    rankMessage: named(
-      "rank_message",
-      `
-insert into ${owed}.ranks as r (consumer, key, rank, message_id, updated_at)
-values ($1::text, $2::text, $3::text::bigint, $4::text, ${clock(5)})
-on conflict (consumer, key) do update set rank = excluded.rank, message_id = excluded.message_id,
-  updated_at = excluded.updated_at
-where r.rank <= excluded.rank returning 1`,
-    ),
+    /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
+    outrankMessage: statement({
+      name: "outrank_message",
+      plan: "each execution",
+      parameters: { consumer: parameter.text, messageId: parameter.text, now: parameter.clock },
+      sql: ({ consumer, messageId, now }) => `
+        update ${owed}.inbox message
+        set status = 'stale', completed_at = ${now}, leased_until = null, body = null, headers = null
+        where message.consumer = ${consumer} and message.message_id = ${messageId}`,
+    }),
 
-    // $1 consumer, $2 message id, $3 now.
-    outrankMessage: lookup(
-      "outrank_message",
-      `
-update ${inbox} d set status = 'stale', completed_at = ${clock(3)}, leased_until = null, body = null, headers = null
-where d.consumer = $1::text and d.message_id = $2::text`,
-    ),
+    /** Inserts a message with its content, so that it can be retried without the broker. */
+    parkMessage: statement({
+      name: "park_message",
+      parameters: {
+        ...MESSAGE_PARAMETERS,
+        ...CONTENT_PARAMETERS,
+        attempts: parameter.integer,
+        maxAttempts: parameter.integer,
+        ...RETRY_PARAMETERS,
+        ...FAILURE_PARAMETERS,
+        now: parameter.clock,
+      },
+      sql: ({ attempts, maxAttempts, retryInMs, retryAt, error, failure, now, ...message }) => `
+        insert into ${owed}.inbox (
+          consumer, message_id, topic, version, key,
+          body, headers, received_at, available_at,
+          attempts, max_attempts, last_error, status, failures
+        )
+        values (
+          ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+          ${message.body}, ${message.headers}, ${now}, coalesce(${retryAt}, ${now} + ${retryInMs}),
+          ${attempts}, ${maxAttempts}, ${error}, 'parked', ${firstFailure(failure, now)}
+        )
+        ${UNLESS_DUPLICATE}
+        returning 1`,
+    }),
 
-    // $6 body, $7 headers, $8 attempts, $9 max attempts, $10 delay in ms or $11 due time, $12 error, $13 now,
-    // $14 history entry.
-    parkMessage: named(
-      "park_message",
-      `
-insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, attempts,
-  max_attempts, last_error, status, failures)
-values (${MESSAGE}, ${body(6)}, $7::text::json, ${clock(13)},
-  coalesce($11::text::timestamptz, ${clock(13)} + ${ms(10)}), $8::int, $9::int, $12::text, 'parked',
-  ${firstFailure("$14::text::jsonb", clock(13))})
-${once} returning 1`,
-    ),
+    /**
+     * Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. One
+     * statement inserts both, so that a crash cannot leave the first without the second.
+     */
+    buryMessage: statement({
+      name: "bury_message",
+      parameters: {
+        ...MESSAGE_PARAMETERS,
+        ...CONTENT_PARAMETERS,
+        attempts: parameter.integer,
+        maxAttempts: parameter.integer,
+        reason: parameter.text,
+        ...FAILURE_PARAMETERS,
+        now: parameter.clock,
+      },
+      sql: ({ attempts, maxAttempts, reason, error, failure, now, ...message }) => `
+        with inserted as (
+          insert into ${owed}.inbox (
+            consumer, message_id, topic, version, key,
+            received_at, available_at, completed_at, attempts, max_attempts, last_error, status, failures
+          )
+          values (
+            ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+            ${now}, ${now}, ${now}, ${attempts}, ${maxAttempts}, ${error}, 'dead', ${firstFailure(failure, now)}
+          )
+          ${UNLESS_DUPLICATE}
+          returning *
+        )
+        insert into ${owed}.dead_messages (
+          consumer, message_id, topic, version, key,
+          reason, error, attempts, received_at, died_at, body, headers
+        )
+        select consumer, message_id, topic, version, key,
+          ${reason}, last_error, attempts, received_at, completed_at, ${message.body}, ${message.headers}
+        from inserted
+        returning 1`,
+    }),
 
-    // $6 body, $7 headers, $8 attempts, $9 max attempts, $10 reason, $11 error, $12 now, $13 history entry. One
-    // statement, so that a crash cannot leave a dead inbox row without its dead message.
-    buryMessage: named(
-      "bury_message",
-      `
-with i as (
-  insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-    max_attempts, last_error, status, failures)
-  values (${MESSAGE}, ${clock(12)}, ${clock(12)}, ${clock(12)}, $8::int, $9::int, $11::text, 'dead',
-    ${firstFailure("$13::text::jsonb", clock(12))}) ${once} returning *)
-insert into ${owed}.dead_messages (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
-select ${DEAD_MESSAGE_COLUMNS}, $10::text, last_error, attempts, received_at, completed_at, ${
-        body(6)
-      }, $7::text::json from i
-returning 1`,
-    ),
+    /**
+     * Ends the stalled sessions that have written to the inbox, since copies of their messages would wait forever. An
+     * uncommitted row is invisible, so they are recognised by their lock on the table, which only consumers write to.
+     */
+    endStalledMessages: statement({
+      name: "end_stalled_messages",
+      parameters: { afterMs: parameter.duration },
+      sql: ({ afterMs }) => `
+        with stalled as materialized (${stalledSessions(afterMs)})
+        select pg_terminate_backend(stalled.pid)::text
+        from stalled
+        where exists (
+          select
+          from pg_locks table_lock
+          where table_lock.pid = stalled.pid
+            and table_lock.relation = ${literal(`${owed}.inbox`)}::regclass
+            and table_lock.mode = 'RowExclusiveLock'
+            and table_lock.granted
+        )`,
+    }),
+  } satisfies SomeStatements;
+}
 
-    // $1 consumer, $2 worker, $3 limit, $4 lease in ms, $5 whether to set the status to claimed, $6 now, $7 JSON of
-    // topics to skip. Scans `inbox_owed`, which also holds the few gaps. The planner may scan a small table for the
-    // update, so EXISTS skips the update when no message is due.
-    claimMessages: named(
-      "claim_messages",
-      `
-with c as materialized (
-  select d.id from ${inbox} d
-  where d.consumer = $1::text and d.completed_at is null and d.status = 'parked' and d.available_at <= ${clock(6)}
-    and ${free(clock(6))} and not jsonb_exists($7::text::jsonb, coalesce(d.topic, ''))
-  order by d.available_at, d.id limit $3::int for no key update skip locked),
-u as (
-  update ${inbox} d set
-    claimed_by = $2::text, claimed_at = greatest(${clock(6)}, d.claimed_at + interval '1 microsecond'),
-    ${REQUIRE_FAILURES_COLUMN},
-    leased_until = ${clock(6)} + ${ms(4)}, lapses = d.lapses + (d.leased_until is not null)::int,
-    status = case when $5::text::boolean then 'claimed' else d.status end
-  where exists (select from c) and d.id = any(array(select id from c)) returning d.*)
-select u.id::text, ${encodeInstant("u.claimed_at")}, u.consumer, u.message_id, u.topic, u.version, u.key, u.attempts,
-  u.max_attempts, u.lapses, (extract(epoch from ${clock(6)} - u.received_at) * 1000)::float8::text,
-  encode(u.body, 'hex'), u.headers::text
-from u order by u.available_at, u.id`,
-    ),
+/** The statements for messages that are already in the inbox. */
+function retryStatements(owed: string) {
+  return {
+    /**
+     * Leases a consumer's oldest parked messages that are due. Skips locked rows. It scans the index `inbox_owed`, which
+     * also holds the few messages whose status is `claimed`.
+     *
+     * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
+     * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.
+     */
+    claimMessages: statement({
+      name: "claim_messages",
+      parameters: {
+        consumer: parameter.text,
+        worker: parameter.text,
+        limit: parameter.integer,
+        leaseMs: parameter.duration,
+        outside: parameter.boolean,
+        now: parameter.clock,
+        exceptTopics: jsonb<List>(),
+      },
+      sql: ({ consumer, worker, limit, leaseMs, outside, now, exceptTopics }, columns) => `
+        with locked as materialized (
+          select message.id
+          from ${owed}.inbox message
+          where message.consumer = ${consumer}
+            and message.completed_at is null
+            and message.status = 'parked'
+            and message.available_at <= ${now}
+            and ${hasNoLiveLease("message", now)}
+            and not jsonb_exists(${exceptTopics}, coalesce(message.topic, ''))
+          order by message.available_at, message.id
+          limit ${limit}
+          for no key update skip locked
+        ),
+        claimed as (
+          update ${owed}.inbox message
+          set claimed_by = ${worker},
+            -- Each claim gets its own fence, even if the clock stands still.
+            claimed_at = greatest(${now}, message.claimed_at + interval '1 microsecond'),
+            leased_until = ${now} + ${leaseMs},
+            lapses = message.lapses + (message.leased_until is not null)::int,
+            status = case when ${outside} then 'claimed' else message.status end,
+            ${REQUIRE_FAILURES_COLUMN}
+          -- The planner may scan a small table for this update. EXISTS skips that scan when no message is due.
+          where exists (select from locked)
+            and message.id = any(array(select locked.id from locked))
+          returning message.*
+        )
+        select ${columns}
+        from claimed
+        order by claimed.available_at, claimed.id`,
+      columns: ({ now }) =>
+        claimedMessageColumns("claimed", {
+          ageInMicroseconds: `extract(epoch from ${now} - claimed.received_at) * 1000000`,
+          bodyInHex: "encode(claimed.body, 'hex')",
+        }),
+    }),
 
-    // $1 id, $2 claimed by, $3 claimed at, $4 timeout in ms. The row lock acts as the lease until the transaction ends.
-    openMessage: lookup(
-      "open_message",
-      `
-select ${allHeld("1")}, current_setting('role'), pg_backend_pid() as pid, ${timeouts(4)} from (
-  select 1 from ${inbox} d where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}
-  for no key update) held`,
-    ),
+    /**
+     * Locks a claimed message in its handler's transaction, and sets that transaction's timeouts. Until the transaction
+     * ends, other claims skip the row, even if its lease expires.
+     *
+     * The count gives the statement a row even if the claim is lost, so the timeouts are set then too. They are needed,
+     * because a row that changed while the statement waited for it stays locked.
+     */
+    openMessage: statement({
+      name: "open_message",
+      plan: "each execution",
+      parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
+      sql: (fence, columns) => `
+        select ${columns}
+        from (
+          select 1
+          from ${owed}.inbox message
+          where ${isHeldByClaim("message", fence)}
+          for no key update
+        ) held`,
+      columns: ({ timeoutMs }) => ({
+        isHeld: flag("count(*) = 1"),
+        initialRole: text("current_setting('role')"),
+        pid: text("pg_backend_pid()"),
+        ...setTimeouts(timeoutMs),
+      }),
+    }),
 
-    // $1 id, $2 claimed by, $3 claimed at, $4 status, $5 attempts spent, $6 delay in ms or $7 due time, $8 error, $9
-    // reason, $10 now, $11 history entry. A dead message's body and headers move to `dead_messages` atomically.
-    settleMessage: lookup(
-      "settle_message",
-      `
-with f as materialized (
-  select d.* from ${inbox} d where ${fence("$1::text::bigint", "$2::text", "$3::text::timestamptz")}
-  for no key update),
-u as (
-  update ${inbox} d set
-    status = $4::text, attempts = d.attempts + $5::int, leased_until = null,
-    available_at = coalesce($7::text::timestamptz, ${clock(10)} + ${ms(6)}, d.available_at),
-    completed_at = case when $4::text <> 'parked' then ${clock(10)} end, last_error = coalesce($8::text, d.last_error),
-    failures = ${appendFailure("d.failures", "$11::text::jsonb", clock(10))},
-    body = case when $4::text = 'parked' then d.body end, headers = case when $4::text = 'parked' then d.headers end
-  where d.id = (select id from f) returning d.id, d.attempts, d.completed_at),
-b as (
-  insert into ${owed}.dead_messages (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
-  select ${DEAD_MESSAGE_COLUMNS}, $9::text, $8::text, u.attempts, f.received_at, u.completed_at, f.body, f.headers
-  from f join u on u.id = f.id where $4::text = 'dead')
-select 1 from u`,
-    ),
+    /**
+     * Records a message's outcome, if its claim still holds. Waits for the row's lock. Only a parked message keeps its
+     * content. That of a dead message moves to `dead_messages` from `held`, which has the row as it was before the update.
+     */
+    settleMessage: statement({
+      name: "settle_message",
+      plan: "each execution",
+      parameters: {
+        ...FENCE_PARAMETERS,
+        status: parameter.text,
+        attemptsUsed: parameter.integer,
+        ...RETRY_PARAMETERS,
+        ...FAILURE_PARAMETERS,
+        reason: optional(parameter.text),
+        now: parameter.clock,
+      },
+      sql: ({ status, attemptsUsed, retryInMs, retryAt, error, failure, reason, now, ...fence }) => `
+        with held as materialized (
+          select message.*
+          from ${owed}.inbox message
+          where ${isHeldByClaim("message", fence)}
+          for no key update
+        ),
+        settled as (
+          update ${owed}.inbox message
+          set status = ${status},
+            attempts = message.attempts + ${attemptsUsed},
+            leased_until = null,
+            available_at = coalesce(${retryAt}, ${now} + ${retryInMs}, message.available_at),
+            completed_at = case when ${status} <> 'parked' then ${now} end,
+            last_error = coalesce(${error}, message.last_error),
+            failures = ${appendFailure("message.failures", failure, now)},
+            body = case when ${status} = 'parked' then message.body end,
+            headers = case when ${status} = 'parked' then message.headers end
+          where message.id = (select held.id from held)
+          returning message.id, message.attempts, message.completed_at
+        ),
+        dead_lettered as (
+          insert into ${owed}.dead_messages (
+            consumer, message_id, topic, version, key,
+            reason, error, attempts, received_at, died_at, body, headers
+          )
+          select held.consumer, held.message_id, held.topic, held.version, held.key,
+            ${reason}, ${error}, settled.attempts, held.received_at, settled.completed_at, held.body, held.headers
+          from held
+          join settled on settled.id = held.id
+          where ${status} = 'dead'
+        )
+        select 1 from settled`,
+    }),
 
-    // $1 JSON [{i: id, w: claimed by, c: claimed at}], $2 lease in ms, $3 now. Returns the claims still held. OFFSET
-    // forces a lookup per row instead of a join. A locked row is protected by its own transaction and needs no renewal.
-    renewMessages: named(
-      "renew_messages",
-      `
-with r as materialized (select * from json_to_recordset($1::text::json) r(i bigint, w text, c timestamptz)),
-l as materialized (
-  select x.id from r cross join lateral (
-    select d.id from ${inbox} d where ${fence("r.i", "r.w", "r.c")} limit 1 for no key update skip locked) x),
-u as (
-  update ${inbox} d set leased_until = greatest(d.leased_until, ${clock(3)} + ${ms(2)})
-  where d.id = any(array(select id from l)) returning 1)
-select r.i::text from r where exists (select from ${inbox} d where ${fence("r.i", "r.w", "r.c")} offset 0)`,
-    ),
+    /**
+     * Extends leases, and returns the messages whose claims still hold. A locked row is skipped, but is still returned:
+     * its handler's transaction keeps other claims away, so it needs no renewal.
+     */
+    renewMessages: statement({
+      name: "renew_messages",
+      parameters: {
+        fences: parameter.json((fences: readonly Fence[]) => fences.map(fenceJson)),
+        leaseMs: parameter.duration,
+        now: parameter.clock,
+      },
+      sql: ({ fences, leaseMs, now }, columns) => `
+        with fence as materialized (
+          select * from json_to_recordset(${fences}) as listed(id bigint, claimed_by text, claimed_at timestamptz)
+        ),
+        locked as materialized (
+          select held.id
+          from fence
+          cross join lateral (
+            select message.id
+            from ${owed}.inbox message
+            where ${isHeldByClaim("message", fenceIn("fence"))}
+            limit 1
+            for no key update skip locked
+          ) held
+        ),
+        renewed as (
+          update ${owed}.inbox message
+          set leased_until = greatest(message.leased_until, ${now} + ${leaseMs})
+          where message.id = any(array(select locked.id from locked))
+          returning 1
+        )
+        select ${columns}
+        from fence
+        where exists (
+          select
+          from ${owed}.inbox message
+          where ${isHeldByClaim("message", fenceIn("fence"))}
+          offset 0 -- Forces one lookup for each fence, instead of a join.
+        )`,
+      columns: { id: text("fence.id") },
+    }),
 
-    // $1 consumer, $2 now. Only leased rows that precede the first unleased one can be due sooner. Their limit keeps
-    // the plan on `inbox_owed`; the regular poll finds a lapsed lease beyond it.
-    nextMessage: named(
-      "next_message",
-      `
-with parked as not materialized (
-  select d.id, d.available_at, d.leased_until from ${inbox} d
-  where d.consumer = $1::text and d.completed_at is null and d.status = 'parked'),
-unleased as materialized (
-  select available_at as due from parked where leased_until is null order by available_at, id limit 1),
-leased as (
-  select greatest(available_at, leased_until) as due from parked
-  where available_at < coalesce((select due from unleased), 'infinity') order by available_at, id limit 1000)
-select (extract(epoch from min(due) - ${clock(2)}) * 1000)::float8::text
-from (select due from unleased union all select due from leased) candidates`,
-    ),
-  };
+    /**
+     * Finds how long it is until a parked message can be claimed, which takes both its due time and the end of any
+     * lease. Locks nothing. In the order of due times, no message after the first unleased one can be sooner than that
+     * one. So only the leased messages before it are compared with it.
+     */
+    nextMessage: statement({
+      name: "next_message",
+      parameters: { consumer: parameter.text, now: parameter.clock },
+      sql: ({ consumer }, columns) => `
+        with parked as not materialized (
+          select message.id, message.available_at, message.leased_until
+          from ${owed}.inbox message
+          where message.consumer = ${consumer} and message.completed_at is null and message.status = 'parked'
+        ),
+        first_unleased as materialized (
+          select available_at as claimable_at
+          from parked
+          where leased_until is null
+          order by available_at, id
+          limit 1
+        ),
+        leased as (
+          select greatest(available_at, leased_until) as claimable_at
+          from parked
+          where available_at < coalesce((select first_unleased.claimable_at from first_unleased), 'infinity')
+          order by available_at, id
+          limit 1000 -- Keeps the plan on the index inbox_owed. The regular poll finds a lapsed lease beyond it.
+        )
+        select ${columns}
+        from (select claimable_at from first_unleased union all select claimable_at from leased) candidate`,
+      columns: ({ now }) => ({
+        waitMs: nullable(mapped(text(`extract(epoch from min(candidate.claimable_at) - ${now}) * 1000`), Number)),
+      }),
+    }),
+  } satisfies SomeStatements;
+}
+
+function jsonb<T>(): parameter.Type<T> {
+  return { ...parameter.json<T>(), sql: (placeholder) => `${placeholder}::text::jsonb` };
 }

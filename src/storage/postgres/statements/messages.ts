@@ -1,73 +1,135 @@
-import { clock, isAbsent, type Schema } from "./fragments.ts";
+/** The statements with which operators and maintenance look after the inbox. Consumers' own are in `inbox.ts`. */
+import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
+import type { TopicVersions } from "../../sql/queries/inbox.ts";
+import { isNullWithoutIndex } from "./fragments/planner.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds the inbox administration statements of a schema. */
-export function messageStatements({ owed, named }: Schema) {
-  const inbox = `${owed}.inbox`;
-  const dead = `${owed}.dead_messages`;
-  const ids = `array(select v::bigint from json_array_elements_text($1::text::json) v)`;
-
+/** Builds the statements for dead messages, gaps, pruning and announcements. `owed` is the schema's quoted name. */
+export function messageStatements(owed: string) {
   return {
-    // $1 JSON of ids, $2 now. A concurrent replay waits for the locks and finds nothing. Dead inbox rows are never
-    // pruned, so the insert applies only after a manual delete. Keeps `claimed_at` for the next claim to exceed.
-    replayMessages: named(
-      "replay_messages",
-      `
-with m as materialized (
-  select distinct on (d.consumer, d.message_id) d.* from (
-    select * from ${dead} where id = any(${ids}) order by id for update) d),
-i as (
-  insert into ${inbox} as d (consumer, message_id, topic, version, key, body, headers, received_at, available_at,
-    max_attempts, status)
-  select consumer, message_id, topic, version, key, body, headers, ${clock(2)}, ${clock(2)}, 5, 'parked' from m
-  on conflict on constraint inbox_message do update set
-    status = 'parked', received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
-    attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null, body = excluded.body,
-    headers = excluded.headers
-  where d.status = 'dead' returning d.consumer, d.message_id)
-delete from ${dead} d using i where d.consumer = i.consumer and d.message_id = i.message_id returning 1`,
-    ),
+    /**
+     * Moves dead messages' content back to their inbox rows, and parks those for an immediate retry. Locks the dead
+     * messages in id order, so a concurrent replay waits and then finds nothing.
+     *
+     * The insert nearly always conflicts, because dead inbox rows are never pruned. It restores a row that was deleted
+     * by hand. The update keeps `claimed_at`, which the next claim must exceed to get a new fence.
+     */
+    replayMessages: statement({
+      name: "replay_messages",
+      parameters: { ids: parameter.array("bigint"), now: parameter.clock },
+      sql: ({ ids, now }) => `
+        with replayed as materialized (
+          -- A message can die again once its inbox row is deleted, and an upsert must not reach one row twice.
+          select distinct on (locked.consumer, locked.message_id) locked.*
+          from (
+            select *
+            from ${owed}.dead_messages dead
+            where dead.id = any(${ids})
+            order by dead.id
+            for update
+          ) locked
+        ),
+        parked as (
+          insert into ${owed}.inbox as message (
+            consumer, message_id, topic, version, key, body, headers,
+            received_at, available_at, max_attempts, status
+          )
+          select consumer, message_id, topic, version, key, body, headers,
+            ${now}, ${now}, ${RESTORED_MAX_ATTEMPTS}, 'parked'
+          from replayed
+          on conflict on constraint inbox_message do update
+          set status = 'parked', body = excluded.body, headers = excluded.headers,
+            received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
+            attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null
+          where message.status = 'dead'
+          returning message.consumer, message.message_id
+        )
+        delete from ${owed}.dead_messages dead
+        using parked
+        where dead.consumer = parked.consumer and dead.message_id = parked.message_id
+        returning 1`,
+    }),
 
-    // $1 JSON of ids, $2 now. The deduplication window starts now.
-    discardMessages: named(
-      "discard_messages",
-      `
-with m as (delete from ${dead} d where d.id = any(${ids}) returning d.consumer, d.message_id),
-i as (
-  update ${inbox} d set status = 'discarded', completed_at = ${clock(2)} from m
-  where d.consumer = m.consumer and d.message_id = m.message_id and d.status = 'dead')
-select 1 from m`,
-    ),
+    /** Deletes dead messages, waiting for their locks. Their inbox rows stay for a deduplication window from now. */
+    discardMessages: statement({
+      name: "discard_messages",
+      parameters: { ids: parameter.array("bigint"), now: parameter.clock },
+      sql: ({ ids, now }) => `
+        with deleted as (
+          delete from ${owed}.dead_messages dead
+          where dead.id = any(${ids})
+          returning dead.consumer, dead.message_id
+        ),
+        discarded as (
+          update ${owed}.inbox message
+          set status = 'discarded', completed_at = ${now}
+          from deleted
+          where message.consumer = deleted.consumer
+            and message.message_id = deleted.message_id
+            and message.status = 'dead'
+        )
+        select 1 from deleted`,
+    }),
 
-    // $1 JSON of ids, $2 now. Rechecked under the row lock, since a slow worker may just have settled it.
-    reconcileMessages: named(
-      "reconcile_messages",
-      `
-update ${inbox} d set status = 'parked', available_at = ${clock(2)}, claimed_by = null, leased_until = null
-where d.id = any(${ids}) and ${isAbsent("d.completed_at")} and d.status = 'claimed'
-  and coalesce(d.leased_until, '-infinity') <= ${clock(2)} returning 1`,
-    ),
+    /**
+     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again under
+     * the row's lock, because a slow worker may have settled the message since it was listed.
+     */
+    reconcileMessages: statement({
+      name: "reconcile_messages",
+      parameters: { ids: parameter.array("bigint"), now: parameter.clock },
+      sql: ({ ids, now }) => `
+        update ${owed}.inbox message
+        set status = 'parked', available_at = ${now}, claimed_by = null, leased_until = null
+        where message.id = any(${ids})
+          and ${isNullWithoutIndex("message.completed_at")}
+          and message.status = 'claimed'
+          and coalesce(message.leased_until, '-infinity') <= ${now}
+        returning 1`,
+    }),
 
-    // $1 consumer, $2 window in ms, $3 limit, $4 now. Keeps dead rows, or a redelivery would duplicate the dead
-    // message. The planner may scan a small table for the delete, so EXISTS skips the delete when no row has expired.
-    pruneMessages: named(
-      "prune_messages",
-      `
-with expired as materialized (
-  select d.id from ${inbox} d
-  where d.completed_at < ${clock(4)} - $2::text::float8 * interval '1 millisecond' and d.consumer = $1::text
-    and d.status <> 'dead'
-  order by d.completed_at limit $3::int for update skip locked)
-delete from ${inbox} d
-where exists (select from expired) and d.id = any(array(select id from expired)) returning 1`,
-    ),
+    /**
+     * Deletes a consumer's oldest rows whose deduplication window has ended. Skips locked rows. Dead rows stay, or a
+     * redelivery would add a second dead message.
+     */
+    pruneMessages: statement({
+      name: "prune_messages",
+      parameters: {
+        consumer: parameter.text,
+        windowMs: parameter.duration,
+        limit: parameter.integer,
+        now: parameter.clock,
+      },
+      sql: ({ consumer, windowMs, limit, now }) => `
+        with expired as materialized (
+          select message.id
+          from ${owed}.inbox message
+          where message.completed_at < ${now} - ${windowMs}
+            and message.consumer = ${consumer}
+            and message.status <> 'dead'
+          order by message.completed_at
+          limit ${limit}
+          for update skip locked
+        )
+        delete from ${owed}.inbox message
+        -- The planner may scan a small table for this delete. EXISTS skips that scan when no row has expired.
+        where exists (select from expired)
+          and message.id = any(array(select expired.id from expired))
+        returning 1`,
+    }),
 
-    // $1 consumer, $2 JSON [{t: topic, v: version}], $3 now.
-    announceConsumer: named(
-      "announce_consumer",
-      `
-insert into ${owed}.consumers_seen (consumer, topic, version, last_seen)
-select $1::text, r.t, r.v, ${clock(3)} from json_to_recordset($2::text::json) r(t text, v int) order by r.t, r.v
-on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-    ),
-  };
+    /** Records what a consumer reads. Locks the rows in key order, so that two of its processes cannot deadlock. */
+    announceConsumer: statement({
+      name: "announce_consumer",
+      parameters: { consumer: parameter.text, reads: parameter.json<TopicVersions>(), now: parameter.clock },
+      sql: ({ consumer, reads, now }) => `
+        insert into ${owed}.consumers_seen (consumer, topic, version, last_seen)
+        select ${consumer}, listed.topic, listed.version, ${now}
+        from json_to_recordset(${reads}) as listed(topic text, version int)
+        order by listed.topic, listed.version
+        on conflict (consumer, topic, version) do update
+        set last_seen = excluded.last_seen`,
+    }),
+  } satisfies SomeStatements;
 }

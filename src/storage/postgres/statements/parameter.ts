@@ -22,7 +22,7 @@ export const text: Type<string> = cast("text", String);
 export const boolean: Type<boolean> = cast("text::boolean", String);
 export const integer: Type<number> = cast("int", Number);
 /** A row's id, or a number that may not fit in 32 bits. */
-export const bigint: Type<string | number> = cast("text::bigint", String);
+export const bigint: Type<string | number | bigint> = cast("text::bigint", String);
 /** May be `Infinity`. */
 export const float: Type<number> = cast("text::float8", String);
 export const uuid: Type<string> = cast("text::uuid", String);

@@ -69,8 +69,8 @@ export function statementsOf(name: string) {
     ...inspectStatements(schema),
     ...pruneStatements(schema),
     ...successStatements(schema),
-    ...inboxStatements(schema),
-    ...messageStatements(schema),
+    ...inboxStatements(owed),
+    ...messageStatements(owed),
     ...migrationStatements(owed),
 
     /**

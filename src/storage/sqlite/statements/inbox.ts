@@ -1,134 +1,372 @@
+/**
+ * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
+ *
+ * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction. If
+ * the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * `holdMessage` inserts a row that is committed before the handler runs.
+ *
+ * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
+ * `settleMessage`. No statement locks rows, because a writer locks the whole file; see `fragments/leases.ts`.
+ */
+import { Buffer } from "node:buffer";
+import type { NewFailure } from "../../failures.ts";
+import type { InboxMessage, KeptMessage } from "../../inbox.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import type { SomeQuerySql } from "../../sql/runner.ts";
-import { FENCE, part } from "../shapes.ts";
-import { CLOCK, micros, nowOr, type Tables } from "./fragments.ts";
+import { instant, integer, nullable, text } from "../../sql/columns.ts";
+import { claimedMessageColumns } from "../../sql/message_columns.ts";
+import { optional, type ParameterSql } from "../../sql/statement.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
+import { FENCE_PARAMETERS, FENCES, hasNoLiveLease, isHeld, isHeldByClaim, nextClaimTime } from "./fragments/leases.ts";
+import { CLOCK } from "./fragments/time.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** ?1 consumer, ?2 message id, ?3 topic, ?4 version, ?5 key. */
-const MESSAGE = "?1, ?2, ?3, ?4, ?5";
-/** Columns copied from the inbox to a dead message. */
-const DEAD_MESSAGE_COLUMNS = "consumer, message_id, topic, version, key";
+/** Skips the insert if the consumer already has a row for the message id. */
+const UNLESS_DUPLICATE = "on conflict (consumer, message_id) do nothing";
 
-/** The statements of an inbox. */
-export function inboxStatements({ inbox, inboxOwedIndex, ranks, deadMessages }: Tables) {
-  const once = "on conflict (consumer, message_id) do nothing";
-  const isFree = (now: string) => `(leased_until is null or leased_until <= ${now})`;
-  const held = "id = ?1 and claimed_by = ?2 and claimed_at = ?3 and completed_at is null and leased_until is not null";
-  const fence = (name: typeof FENCE[number]) => part("value", FENCE, name);
-  const listed = `(id, claimed_at, claimed_by) in (
-      select ${fence("id")}, ${fence("claimedAt")}, ${fence("claimedBy")} from json_each(?1))
-      and completed_at is null and leased_until is not null`;
-  const due = (now: string, exceptTopics: string) => `
-      select id from ${inbox}
-      where consumer = ?1 and completed_at is null and status = 'parked' and available_at <= ${now} and ${isFree(now)}
-        and coalesce(topic, '') not in (select value from json_each(${exceptTopics}))
-      order by available_at, id limit ?3`;
-  const parked = `${inbox} indexed by ${inboxOwedIndex}
-      where consumer = ?1 and completed_at is null and status = 'parked'`;
+const LARGEST_INTEGER = "0x7fffffffffffffff";
 
-  const begin = (now: string) => `
-    insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-      max_attempts, status, failures)
-    values (${MESSAGE}, ${now}, ${now}, ${now}, 1, 1, 'processed', null) ${once}`;
+const BODY: parameter.Type<Uint8Array> = {
+  sql: (placeholder) => `unhex(${placeholder})`,
+  encode: (body) => Buffer.from(body).toString("hex"),
+};
 
-  const insertDead = `
-    insert into ${deadMessages} (${DEAD_MESSAGE_COLUMNS}, reason, error, attempts, received_at, died_at, body, headers)
-    select ${DEAD_MESSAGE_COLUMNS}`;
-  const copyDead = `
-    ${insertDead}, ?9, ?8, attempts + ?5, received_at, ${nowOr(10)}, body, headers from ${inbox} where ${held}`;
-  const settle = `
-    update ${inbox} set status = ?4, attempts = attempts + ?5, leased_until = null,
-      available_at = coalesce(?7, ${nowOr(10)} + ${micros(6)}, available_at),
-      completed_at = iif(?4 = 'parked', null, ${nowOr(10)}), last_error = coalesce(?8, last_error),
-      failures = ${appendFailure("failures", "?11", nowOr(10))},
-      body = iif(?4 = 'parked', body, null), headers = iif(?4 = 'parked', headers, null)
-    where ${held} returning 1 as row`;
+const MESSAGE_PARAMETERS = {
+  consumer: parameter.text,
+  messageId: parameter.text,
+  topic: parameter.text,
+  version: optional(parameter.integer),
+  key: optional(parameter.text),
+};
+const CONTENT_PARAMETERS = { body: BODY, headers: parameter.json<KeptMessage["headers"]>() };
+const FAILURE_PARAMETERS = { error: optional(parameter.text), failure: optional(parameter.json<NewFailure>()) };
+const RETRY_PARAMETERS = { retryInMs: optional(parameter.duration), retryAt: optional(parameter.timestamp) };
+const DUE_PARAMETERS = {
+  consumer: parameter.text,
+  now: parameter.clock,
+  limit: parameter.integer,
+  exceptTopics: parameter.list,
+};
 
-  // The inserts that precede a handler name `failures` for the same reason as `REQUIRE_FAILURES_COLUMN`.
+/** Builds the statements of consumers. */
+export function inboxStatements(tables: Tables) {
+  return { ...arrivalStatements(tables), ...retryStatements(tables), ...outcomeStatements(tables) };
+}
+
+/**
+ * The statements for a message that has just arrived. The inserts that precede a handler set `failures` although it is
+ * null by default. If the migration that adds this column is missing, they then fail before the handler runs.
+ */
+function arrivalStatements({ inbox, ranks, deadMessages }: Tables) {
+  function insertProcessed(message: ParameterSql<InboxMessage>, now: string): string {
+    return `
+      insert into ${inbox} (
+        consumer, message_id, topic, version, key,
+        received_at, available_at, completed_at, attempts, max_attempts, status, failures
+      )
+      values (
+        ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+        ${now}, ${now}, ${now}, 1, 1, 'processed', null
+      )
+      ${UNLESS_DUPLICATE}`;
+  }
+
   return {
-    // ?6 now. The unique constraint deduplicates, and the write lock excludes concurrent handlers. The row is inserted
-    // as processed, since it is invisible until commit. This is prepared for every message, so it omits `nowOr` and
-    // RETURNING for speed.
-    beginMessage: begin(CLOCK),
-    beginMessageAt: begin("?6"),
+    /**
+     * Inserts a message in its handler's transaction. Nobody sees the row unless the handler's work commits, so it is
+     * written as processed. This statement is prepared for every message, so for speed it has no `now` parameter and no
+     * RETURNING. The number of changed rows tells a duplicate.
+     */
+    beginMessage: statement({ parameters: MESSAGE_PARAMETERS, sql: (message) => insertProcessed(message, CLOCK) }),
 
-    // ?6 body, ?7 headers, ?8 worker, ?9 lease, ?10 max attempts, ?11 now, ?12 status. Committed before the handler
-    // runs, so that a crash leaves a record.
-    holdMessage: `
-    insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, claimed_by,
-      claimed_at, leased_until, max_attempts, status, failures)
-    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(11)}, ${nowOr(11)}, ?8, ${nowOr(11)},
-      ${nowOr(11)} + ${micros(9)}, ?10, ?12, null)
-    ${once} returning json_array(cast(id as text), cast(claimed_at as text)) as row`,
+    /** Like `beginMessage`, at a time that a test supplies. */
+    beginMessageAt: statement({
+      parameters: { ...MESSAGE_PARAMETERS, now: parameter.timestamp },
+      sql: ({ now, ...message }) => insertProcessed(message, now),
+    }),
 
-    // ?1 consumer, ?2 key, ?3 rank, ?4 message id, ?5 now.
-    rankMessage: `
-    insert into ${ranks} as r (consumer, key, rank, message_id, updated_at) values (?1, ?2, ?3, ?4, ${nowOr(5)})
-    on conflict (consumer, key) do update set rank = excluded.rank, message_id = excluded.message_id,
-      updated_at = excluded.updated_at
-    where r.rank <= excluded.rank returning 1 as row`,
+    /** Inserts a message with a lease. It is committed before the handler runs, so that a crash leaves a record. */
+    holdMessage: statement({
+      parameters: {
+        ...MESSAGE_PARAMETERS,
+        ...CONTENT_PARAMETERS,
+        worker: parameter.text,
+        leaseMs: parameter.duration,
+        maxAttempts: parameter.integer,
+        now: parameter.clock,
+        status: parameter.text,
+      },
+      sql: ({ worker, leaseMs, maxAttempts, now, status, ...message }, columns) => `
+        insert into ${inbox} (
+          consumer, message_id, topic, version, key,
+          body, headers, received_at, available_at,
+          claimed_by, claimed_at, leased_until, max_attempts, status, failures
+        )
+        values (
+          ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+          ${message.body}, ${message.headers}, ${now}, ${now},
+          ${worker}, ${now}, ${now} + ${leaseMs}, ${maxAttempts}, ${status}, null
+        )
+        ${UNLESS_DUPLICATE}
+        returning ${columns}`,
+      columns: { id: text("id"), claimedAt: instant("claimed_at") },
+    }),
 
-    // ?1 consumer, ?2 message id, ?3 now.
-    outrankMessage: `
-    update ${inbox} set status = 'stale', completed_at = ${nowOr(3)}, leased_until = null, body = null, headers = null
-    where consumer = ?1 and message_id = ?2`,
+    /** Stores a key's rank and returns a row, unless the key has a higher rank. */
+    rankMessage: statement({
+      parameters: {
+        consumer: parameter.text,
+        key: optional(parameter.text),
+        rank: parameter.integer,
+        messageId: parameter.text,
+        now: parameter.clock,
+      },
+      sql: ({ consumer, key, rank, messageId, now }) => `
+        insert into ${ranks} as highest (consumer, key, rank, message_id, updated_at)
+        values (${consumer}, ${key}, ${rank}, ${messageId}, ${now})
+        on conflict (consumer, key) do update
+        set rank = excluded.rank, message_id = excluded.message_id, updated_at = excluded.updated_at
+        where highest.rank <= excluded.rank
+        returning 1`,
+    }),
 
-    // ?6 body, ?7 headers, ?8 attempts, ?9 max attempts, ?10 delay or ?11 retry time, ?12 error, ?13 now,
-    // ?14 history entry.
-    parkMessage: `
-    insert into ${inbox} (consumer, message_id, topic, version, key, body, headers, received_at, available_at, attempts,
-      max_attempts, last_error, status, failures)
-    values (${MESSAGE}, unhex(?6), ?7, ${nowOr(13)}, coalesce(?11, ${nowOr(13)} + ${micros(10)}), ?8, ?9, ?12,
-      'parked', ${firstFailure("?14", nowOr(13))})
-    ${once} returning 1 as row`,
+    /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
+    outrankMessage: statement({
+      parameters: { consumer: parameter.text, messageId: parameter.text, now: parameter.clock },
+      sql: ({ consumer, messageId, now }) => `
+        update ${inbox}
+        set status = 'stale', completed_at = ${now}, leased_until = null, body = null, headers = null
+        where consumer = ${consumer} and message_id = ${messageId}`,
+    }),
 
-    // ?6 body, ?7 headers, ?8 attempts, ?9 max attempts, ?10 reason, ?11 error, ?12 now, ?13 history entry. The second
-    // statement does nothing if the first found a duplicate.
+    /** Inserts a message with its content, so that it can be retried without the broker. */
+    parkMessage: statement({
+      parameters: {
+        ...MESSAGE_PARAMETERS,
+        ...CONTENT_PARAMETERS,
+        attempts: parameter.integer,
+        maxAttempts: parameter.integer,
+        ...RETRY_PARAMETERS,
+        ...FAILURE_PARAMETERS,
+        now: parameter.clock,
+      },
+      sql: ({ attempts, maxAttempts, retryInMs, retryAt, error, failure, now, ...message }) => `
+        insert into ${inbox} (
+          consumer, message_id, topic, version, key,
+          body, headers, received_at, available_at,
+          attempts, max_attempts, last_error, status, failures
+        )
+        values (
+          ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+          ${message.body}, ${message.headers}, ${now}, coalesce(${retryAt}, ${now} + ${retryInMs}),
+          ${attempts}, ${maxAttempts}, ${error}, 'parked', ${firstFailure(failure, now)}
+        )
+        ${UNLESS_DUPLICATE}
+        returning 1`,
+    }),
+
+    /** Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. */
     buryMessage: [
-      `
-      insert into ${inbox} (consumer, message_id, topic, version, key, received_at, available_at, completed_at, attempts,
-        max_attempts, last_error, status, failures)
-      values (${MESSAGE}, ${nowOr(12)}, ${nowOr(12)}, ${nowOr(12)}, ?8, ?9, ?11, 'dead',
-        ${firstFailure("?13", nowOr(12))}) ${once}
-      returning cast(id as text) as row`,
-      `
-      ${insertDead}, ?10, last_error, attempts, received_at, completed_at, unhex(?6), ?7 from ${inbox}
-      where id = last_insert_rowid() and changes() = 1`,
+      statement({
+        parameters: {
+          ...MESSAGE_PARAMETERS,
+          attempts: parameter.integer,
+          maxAttempts: parameter.integer,
+          ...FAILURE_PARAMETERS,
+          now: parameter.clock,
+        },
+        sql: ({ attempts, maxAttempts, error, failure, now, ...message }) => `
+          insert into ${inbox} (
+            consumer, message_id, topic, version, key,
+            received_at, available_at, completed_at, attempts, max_attempts, last_error, status, failures
+          )
+          values (
+            ${message.consumer}, ${message.messageId}, ${message.topic}, ${message.version}, ${message.key},
+            ${now}, ${now}, ${now}, ${attempts}, ${maxAttempts}, ${error}, 'dead', ${firstFailure(failure, now)}
+          )
+          ${UNLESS_DUPLICATE}
+          returning 1`,
+      }),
+      statement({
+        parameters: { ...CONTENT_PARAMETERS, reason: parameter.text },
+        sql: ({ body, headers, reason }) => `
+          insert into ${deadMessages} (
+            consumer, message_id, topic, version, key,
+            reason, error, attempts, received_at, died_at, body, headers
+          )
+          select consumer, message_id, topic, version, key,
+            ${reason}, last_error, attempts, received_at, completed_at, ${body}, ${headers}
+          from ${inbox}
+          where id = last_insert_rowid()
+            and changes() = 1 -- The previous statement changed nothing if the message is a duplicate.`,
+      }),
     ],
+  } satisfies SomeStatements;
+}
 
-    // ?1 consumer, ?2 now, ?3 limit, ?4 JSON of topics to skip. A read, so that an empty poll never takes the write lock.
-    dueMessages: `select 1 as row from (${due(nowOr(2), "?4")})`,
+/** The statements that find, claim and keep messages that are already in the inbox. */
+function retryStatements({ inbox, inboxOwedIndex }: Tables) {
+  /** Selects the ids of a consumer's oldest parked messages that can be claimed now. */
+  function oldestDue({ consumer, now, limit, exceptTopics }: ParameterSql<typeof DUE_PARAMETERS>): string {
+    return `
+      select due.id
+      from ${inbox} due
+      where ${isParkedBy("due", consumer)}
+        and due.available_at <= ${now}
+        and ${hasNoLiveLease("due", now)}
+        and coalesce(due.topic, '') not in (select skipped.value from json_each(${exceptTopics}) skipped)
+      order by due.available_at, due.id
+      limit ${limit}`;
+  }
 
-    // ?1 to ?3 as above, ?4 worker, ?5 lease, ?6 whether the status becomes 'claimed', ?7 JSON of topics to skip.
-    claimMessages: `
-    update ${inbox} set claimed_by = ?4, claimed_at = max(${nowOr(2)}, coalesce(claimed_at, 0) + 1),
-      ${REQUIRE_FAILURES_COLUMN},
-      lapses = lapses + (leased_until is not null), leased_until = ${nowOr(2)} + ?5,
-      status = iif(?6, 'claimed', status)
-    where id in (${due(nowOr(2), "?7")})
-    returning json_array(cast(id as text), cast(claimed_at as text), consumer, message_id, topic, version, key, attempts,
-      max_attempts, lapses, cast(${nowOr(2)} - received_at as text), cast(available_at as text), headers) as row,
-      hex(body) as body`,
+  return {
+    /** Returns a row for each message that a claim would take. It only reads, so an empty poll takes no write lock. */
+    dueMessages: statement({ parameters: DUE_PARAMETERS, sql: (due) => `select 1 from (${oldestDue(due)})` }),
 
-    // No row lock is needed: the transaction locks the whole file.
-    openMessage: `select 'held' as row from ${inbox} where ${held}`,
+    /**
+     * Leases a consumer's oldest parked messages that are due, and returns them in no particular order.
+     *
+     * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
+     * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.
+     */
+    claimMessages: statement({
+      parameters: {
+        ...DUE_PARAMETERS,
+        worker: parameter.text,
+        leaseMs: parameter.duration,
+        outside: parameter.boolean,
+      },
+      // The table has no alias, because RETURNING cannot use one.
+      sql: ({ consumer, now, limit, exceptTopics, worker, leaseMs, outside }, columns) => `
+        update ${inbox}
+        set claimed_by = ${worker},
+          claimed_at = ${nextClaimTime(inbox, now)},
+          leased_until = ${now} + ${leaseMs},
+          lapses = lapses + (leased_until is not null),
+          status = iif(${outside}, 'claimed', status),
+          ${REQUIRE_FAILURES_COLUMN}
+        where id in (${oldestDue({ consumer, now, limit, exceptTopics })})
+        returning ${columns}`,
+      columns: ({ now }) => ({
+        ...claimedMessageColumns(inbox, { ageInMicroseconds: `${now} - received_at`, bodyInHex: "hex(body)" }),
+        availableAt: instant("available_at"),
+      }),
+    }),
 
-    // ?1 id, ?2 claimed by, ?3 claimed at, ?4 status, ?5 attempts spent, ?6 delay or ?7 retry time, ?8 error, ?9 reason,
-    // ?10 now, ?11 history entry. A dead message is copied first, because the settlement clears its body.
-    settleMessage: (_id, _by, _at, status) => status === "dead" ? [copyDead, settle] : [settle],
+    /** Returns a row if the claim still holds. The handler's transaction has locked the file, so that cannot change. */
+    openMessage: statement({
+      parameters: FENCE_PARAMETERS,
+      sql: (fence) => `select 1 from ${inbox} message where ${isHeldByClaim("message", fence)}`,
+    }),
 
-    // ?1 JSON of fences, ?2 lease, ?3 now.
-    renewMessages: `
-    update ${inbox} not indexed set leased_until = max(leased_until, ${nowOr(3)} + ?2) where ${listed}`,
-    // ?1 JSON of fences. Returns those that are still held.
-    heldMessages: `select cast(id as text) as row from ${inbox} not indexed where ${listed}`,
+    /** Extends the leases of the claims that still hold. `not indexed` makes SQLite find the rows by their ids. */
+    renewMessages: statement({
+      parameters: { fences: FENCES, leaseMs: parameter.duration, now: parameter.clock },
+      sql: ({ fences, leaseMs, now }) => `
+        update ${inbox} as message not indexed
+        set leased_until = max(message.leased_until, ${now} + ${leaseMs})
+        where ${isHeldByAnyClaim("message", fences)}`,
+    }),
 
-    // ?1 consumer, ?2 now. Only leased rows that precede the first unleased one can be due sooner.
-    nextMessage: `
-    with unleased as (select available_at as due from ${parked} and leased_until is null order by available_at limit 1)
-    select cast((min(due) - ${nowOr(2)} + 999) / 1000 as text) as row from (
-      select due from unleased union all
-      select max(available_at, leased_until) from ${parked}
-        and available_at < coalesce((select due from unleased), 0x7fffffffffffffff))`,
-  } satisfies SomeQuerySql<string>;
+    /** Returns the messages whose claims still hold. Follows `renewMessages` in its transaction. */
+    heldMessages: statement({
+      parameters: { fences: FENCES },
+      sql: ({ fences }, columns) => `
+        select ${columns}
+        from ${inbox} message not indexed
+        where ${isHeldByAnyClaim("message", fences)}`,
+      columns: { id: text("message.id") },
+    }),
+
+    /**
+     * Finds how long it is until a parked message can be claimed, which takes both its due time and the end of any
+     * lease. In the order of due times, no message after the first unleased one can be sooner than that one. So only the
+     * leased messages before it are compared with it.
+     */
+    nextMessage: statement({
+      parameters: { consumer: parameter.text, now: parameter.clock },
+      sql: ({ consumer }, columns) => `
+        with first_unleased as (
+          select message.available_at as claimable_at
+          from ${inbox} message indexed by ${inboxOwedIndex}
+          where ${isParkedBy("message", consumer)} and message.leased_until is null
+          order by message.available_at
+          limit 1
+        )
+        select ${columns}
+        from (
+          select claimable_at from first_unleased
+          union all
+          select max(leased.available_at, leased.leased_until)
+          from ${inbox} leased indexed by ${inboxOwedIndex}
+          where ${isParkedBy("leased", consumer)}
+            and leased.available_at < coalesce((select claimable_at from first_unleased), ${LARGEST_INTEGER})
+        )`,
+      // Rounds microseconds up to milliseconds.
+      columns: ({ now }) => ({ waitMs: nullable(integer(`(min(claimable_at) - ${now} + 999) / 1000`)) }),
+    }),
+  } satisfies SomeStatements;
+}
+
+/** The statements that record a claimed message's outcome. */
+function outcomeStatements({ inbox, deadMessages }: Tables) {
+  const parameters = {
+    ...FENCE_PARAMETERS,
+    status: parameter.text,
+    attemptsUsed: parameter.integer,
+    ...RETRY_PARAMETERS,
+    ...FAILURE_PARAMETERS,
+    reason: optional(parameter.text),
+    now: parameter.clock,
+  };
+
+  const copyToDeadMessages = statement({
+    parameters,
+    sql: ({ id, claimedBy, claimedAt, attemptsUsed, error, reason, now }) => `
+      insert into ${deadMessages} (
+        consumer, message_id, topic, version, key,
+        reason, error, attempts, received_at, died_at, body, headers
+      )
+      select consumer, message_id, topic, version, key,
+        ${reason}, ${error}, attempts + ${attemptsUsed}, received_at, ${now}, body, headers
+      from ${inbox} message
+      where ${isHeldByClaim("message", { id, claimedBy, claimedAt })}`,
+  });
+
+  const recordOutcome = statement({
+    parameters,
+    sql: ({ id, claimedBy, claimedAt, status, attemptsUsed, retryInMs, retryAt, error, failure, now }) => `
+      update ${inbox} as message
+      set status = ${status},
+        attempts = attempts + ${attemptsUsed},
+        leased_until = null,
+        available_at = coalesce(${retryAt}, ${now} + ${retryInMs}, available_at),
+        completed_at = iif(${status} = 'parked', null, ${now}),
+        last_error = coalesce(${error}, last_error),
+        failures = ${appendFailure("failures", failure, now)},
+        body = iif(${status} = 'parked', body, null),
+        headers = iif(${status} = 'parked', headers, null)
+      where ${isHeldByClaim("message", { id, claimedBy, claimedAt })}
+      returning 1`,
+  });
+
+  return {
+    /** Records an outcome, if its claim holds. Only a parked message keeps its content, so a dead one is copied first. */
+    settleMessage: ({ status }) => status === "dead" ? [copyToDeadMessages, recordOutcome] : [recordOutcome],
+  } satisfies SomeStatements;
+}
+
+/** Whether a message awaits a retry by this consumer. The index `inbox_owed` needs the test of `completed_at`. */
+function isParkedBy(message: string, consumer: string): string {
+  return `${message}.consumer = ${consumer} and ${message}.completed_at is null and ${message}.status = 'parked'`;
+}
+
+/** Like `isHeldByClaim`, for a parameter of the type `FENCES`. */
+function isHeldByAnyClaim(message: string, fences: string): string {
+  const { id, claimedAt, claimedBy } = FENCES.fieldsOf("fence.value");
+  return `(${message}.id, ${message}.claimed_at, ${message}.claimed_by) in (
+      select ${id}, ${claimedAt}, ${claimedBy} from json_each(${fences}) fence
+    )
+    and ${isHeld(message)}`;
 }

@@ -1,61 +1,128 @@
-import { micros, nowOr, type Tables } from "./fragments.ts";
+/** The statements with which operators and maintenance look after the inbox. Consumers' own are in `inbox.ts`. */
+import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
+import type { TopicVersions } from "../../sql/queries/inbox.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** The statements for dead messages, gaps and pruning. */
-export function messageStatements(tables: Tables) {
-  const { inbox, inboxCompletedIndex, deadMessages: dead, consumersSeen } = tables;
-  const ids = "(select value from json_each(?1))";
-  // A claim whose lease expired without a settlement.
-  const gap = (now: string) => `completed_at is null and status = 'claimed' and coalesce(leased_until, 0) <= ${now}`;
-  const message = "consumer, message_id, topic, version, key";
-
+/** Builds the statements for dead messages, gaps, pruning and announcements. */
+export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, consumersSeen }: Tables) {
   return {
+    /**
+     * Moves dead messages' content back to their inbox rows, and parks those for an immediate retry.
+     *
+     * The insert nearly always conflicts, because dead inbox rows are never pruned. It restores a row that was deleted
+     * by hand. The update keeps `claimed_at`, which the next claim must exceed to get a new fence.
+     */
     replayMessages: [
-      // ?1 JSON of ids, ?2 now. Dead inbox rows are never pruned, so the insert applies only after a manual delete.
-      // Keeps `claimed_at`, which the next claim must exceed.
-      `
-      insert into ${inbox} as i (${message}, body, headers, received_at, available_at, max_attempts, status)
-      select ${message}, body, headers, ${nowOr(2)}, ${nowOr(2)}, 5, 'parked' from ${dead} where id in ${ids}
-      on conflict (consumer, message_id) do update set
-        status = 'parked', received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
-        attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null, body = excluded.body,
-        headers = excluded.headers
-      where i.status = 'dead'`,
-      `
-      delete from ${dead} where id in ${ids} and exists (
-        select 1 from ${inbox} i where i.consumer = ${dead}.consumer and i.message_id = ${dead}.message_id
-          and i.status = 'parked')
-      returning 1 as row`,
+      statement({
+        parameters: { ids: parameter.list, now: parameter.clock },
+        sql: ({ ids, now }) => `
+          insert into ${inbox} as message (
+            consumer, message_id, topic, version, key, body, headers,
+            received_at, available_at, max_attempts, status
+          )
+          select consumer, message_id, topic, version, key, body, headers,
+            ${now}, ${now}, ${RESTORED_MAX_ATTEMPTS}, 'parked'
+          from ${deadMessages} dead
+          where dead.id in (select value from json_each(${ids}))
+          on conflict (consumer, message_id) do update
+          set status = 'parked', body = excluded.body, headers = excluded.headers,
+            received_at = excluded.received_at, available_at = excluded.available_at, completed_at = null,
+            attempts = 0, lapses = 0, claimed_by = null, leased_until = null, last_error = null
+          where message.status = 'dead'`,
+      }),
+      statement({
+        parameters: { ids: parameter.list },
+        sql: ({ ids }) => `
+          delete from ${deadMessages} as dead
+          where dead.id in (select value from json_each(${ids}))
+            and exists (
+              select 1
+              from ${inbox} message
+              where message.consumer = dead.consumer
+                and message.message_id = dead.message_id
+                and message.status = 'parked'
+            )
+          returning 1`,
+      }),
     ],
 
+    /** Deletes dead messages. Their inbox rows stay for a deduplication window from now. */
     discardMessages: [
-      // ?1 JSON of ids, ?2 now. Restarts the deduplication window.
-      `
-      update ${inbox} set status = 'discarded', completed_at = ${nowOr(2)}
-      where status = 'dead' and (consumer, message_id) in (select consumer, message_id from ${dead} where id in ${ids})`,
-      `delete from ${dead} where id in ${ids} returning 1 as row`,
+      statement({
+        parameters: { ids: parameter.list, now: parameter.clock },
+        sql: ({ ids, now }) => `
+          update ${inbox} as message
+          set status = 'discarded', completed_at = ${now}
+          where message.status = 'dead'
+            and (message.consumer, message.message_id) in (
+              select dead.consumer, dead.message_id
+              from ${deadMessages} dead
+              where dead.id in (select value from json_each(${ids}))
+            )`,
+      }),
+      statement({
+        parameters: { ids: parameter.list },
+        sql: ({ ids }) => `
+          delete from ${deadMessages}
+          where id in (select value from json_each(${ids}))
+          returning 1`,
+      }),
     ],
 
-    // ?1 JSON of ids, ?2 now. Rechecks the gap, because a slow handler may have just recorded its outcome.
-    reconcileMessages: `
-    update ${inbox} not indexed set status = 'parked', available_at = ${
-      nowOr(2)
-    }, claimed_by = null, leased_until = null
-    where id in ${ids} and ${gap(nowOr(2))} returning 1 as row`,
+    /**
+     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again,
+     * because a slow worker may have settled the message since it was listed. `not indexed` finds the rows by their ids.
+     */
+    reconcileMessages: statement({
+      parameters: { ids: parameter.list, now: parameter.clock },
+      sql: ({ ids, now }) => `
+        update ${inbox} not indexed
+        set status = 'parked', available_at = ${now}, claimed_by = null, leased_until = null
+        where id in (select value from json_each(${ids}))
+          and completed_at is null
+          and status = 'claimed'
+          and coalesce(leased_until, 0) <= ${now}
+        returning 1`,
+    }),
 
-    // ?1 consumer, ?2 window, ?3 limit, ?4 now. Forces the completion index: without statistics the planner reads all
-    // of the consumer's rows. Dead rows stay as long as their dead message, so that a redelivery is deduplicated.
-    pruneMessages: `
-    delete from ${inbox} where id in (
-      select id from ${inbox} indexed by ${inboxCompletedIndex}
-      where completed_at is not null and completed_at < ${nowOr(4)} - ${micros(2)} and consumer = ?1
-        and status <> 'dead'
-      order by completed_at limit ?3)
-    returning 1 as row`,
+    /**
+     * Deletes a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery would add a
+     * second dead message. The index is named because, without statistics, SQLite would read all of the consumer's rows.
+     */
+    pruneMessages: statement({
+      parameters: {
+        consumer: parameter.text,
+        windowMs: parameter.duration,
+        limit: parameter.integer,
+        now: parameter.clock,
+      },
+      sql: ({ consumer, windowMs, limit, now }) => `
+        delete from ${inbox}
+        where id in (
+          select expired.id
+          from ${inbox} expired indexed by ${inboxCompletedIndex}
+          where expired.completed_at is not null
+            and expired.completed_at < ${now} - ${windowMs}
+            and expired.consumer = ${consumer}
+            and expired.status <> 'dead'
+          order by expired.completed_at
+          limit ${limit}
+        )
+        returning 1`,
+    }),
 
-    // ?1 consumer, ?2 JSON [{t, v}], ?3 now. `where true` keeps ON CONFLICT from being parsed as a join.
-    announceConsumer: `
-    insert into ${consumersSeen} (consumer, topic, version, last_seen)
-    select ?1, value ->> 't', value ->> 'v', ${nowOr(3)} from json_each(?2) where true
-    on conflict (consumer, topic, version) do update set last_seen = excluded.last_seen`,
-  };
+    /** Records what a consumer reads. */
+    announceConsumer: statement({
+      parameters: { consumer: parameter.text, reads: parameter.json<TopicVersions>(), now: parameter.clock },
+      sql: ({ consumer, reads, now }) => `
+        insert into ${consumersSeen} (consumer, topic, version, last_seen)
+        select ${consumer}, listed.value ->> 'topic', listed.value ->> 'version', ${now}
+        from json_each(${reads}) listed
+        where true -- Keeps ON CONFLICT from being parsed as the condition of a join.
+        on conflict (consumer, topic, version) do update
+        set last_seen = excluded.last_seen`,
+    }),
+  } satisfies SomeStatements;
 }
