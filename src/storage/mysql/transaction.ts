@@ -14,8 +14,8 @@ const ENDED = "Cannot use this transaction: it has ended; await what is done in 
 /** The scope of each guarded connection, so that our own transactions can be joined. */
 const scopes = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
 
-/** The latest work of `inTurn` in each transaction. */
-const lastTurns = new WeakMap<object, Promise<unknown>>();
+/** The latest work of `oneAtATime` in each transaction. */
+const lastQueued = new WeakMap<object, Promise<unknown>>();
 
 let savepointCount = 0;
 
@@ -194,12 +194,12 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   }
 
   /** Runs work after the work of earlier calls in this transaction, also through its other joins. */
-  async inTurn<R>(work: () => Promise<R>): Promise<R> {
+  async oneAtATime<R>(work: () => Promise<R>): Promise<R> {
     const open = this.#open;
     const key = open instanceof JoinedTransaction ? await open.ready.then(() => open.identity, () => open) : open;
-    const turn = (lastTurns.get(key) ?? Promise.resolve()).then(work, work);
-    lastTurns.set(key, turn);
-    return await turn;
+    const queued = (lastQueued.get(key) ?? Promise.resolve()).then(work, work);
+    lastQueued.set(key, queued);
+    return await queued;
   }
 
   /** Makes every later use of this scope throw with this message. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createPool } from "mysql2/promise";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
-import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
+import { LockSweeper } from "../../../src/storage/mysql/lock_sweeper.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { sessionOver } from "../../../src/storage/mysql/session.ts";
 import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";

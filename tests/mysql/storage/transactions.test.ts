@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { createPool, type PoolConnection } from "mysql2/promise";
 import { checkOutbox, createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
-import { LockSweeper } from "../../../src/storage/mysql/key_locks.ts";
+import { LockSweeper } from "../../../src/storage/mysql/lock_sweeper.ts";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { raw } from "../../../src/storage/mysql/sql.ts";

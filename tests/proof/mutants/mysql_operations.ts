@@ -74,21 +74,31 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("src/storage/mysql/event_locks.ts", RACES, [
-    ["MySQL: a prune locks its events", " for update of e skip locked", "", "a prune and a replay"],
-    ["MySQL: a prune skips locked events", "for update of e skip locked", "for update of e", "a prune and a replay"],
+    ["MySQL: a prune locks its events", "for update of event skip locked", "", "a prune and a replay"],
+    [
+      "MySQL: a prune skips locked events",
+      "for update of event skip locked",
+      "for update of event",
+      "a prune and a replay",
+    ],
     [
       "MySQL: a prune locks the dedupe keys of its events",
-      "for update of k skip locked",
+      "for update of key_row skip locked",
       "",
       "a prune and a duplicate fire",
     ],
     [
       "MySQL: a prune skips locked dedupe keys",
-      "for update of k skip locked",
-      "for update of k",
+      "for update of key_row skip locked",
+      "for update of key_row",
       "a prune and a duplicate fire",
     ],
-    ["MySQL: a prune keeps an event whose key it missed", "!missed.has(id)", "true", "a prune and a duplicate fire"],
+    [
+      "MySQL: a prune keeps an event whose key it missed",
+      "!withBusyKey.has(id)",
+      "true",
+      "a prune and a duplicate fire",
+    ],
   ]),
   ...mutantsOf("src/storage/mysql/statements/prune.ts", RACES, [
     [
