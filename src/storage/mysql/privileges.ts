@@ -1,15 +1,17 @@
 /** Finds the privileges that a relay lacks. The catalogue omits those that come from roles, so each one is tried. */
 import type { MissingRight, RelayNeeds } from "../operations.ts";
+import { flag, text } from "../sql/columns.ts";
 import { errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
 import { OWN_DATABASE, ownTable } from "./own_database.ts";
 import type { MysqlGrants, MysqlRight } from "./roles.ts";
+import { selectValues } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { columns, quoted, raw, sql } from "./sql.ts";
+import { quoted, raw, sql } from "./sql.ts";
 
 /** Access denied to a table or a column. */
 const DENIED: readonly unknown[] = [1142, 1143];
 
-/** What every relay needs. `RELAY` grants more, for consumers, operators and receivers that fire. */
+/** What every relay needs. The role in `roles.ts` has more, for consumers, operators and receivers that fire. */
 const NEEDED: MysqlGrants = [
   ["migrations", ["select"]],
   ["migrations_additive", ["select"]],
@@ -37,13 +39,14 @@ const NEEDED_FOR_LIMITS: MysqlGrants = [
 /** Lists what a relay with these needs may not do. Ignores tables that do not exist. */
 export async function missingRights(session: MysqlSession, prefix: string, needs: RelayNeeds): Promise<MissingRight[]> {
   const { database, user, readOnly } = await accountOf(session);
-  const missing: MissingRight[] = readOnly ? [readOnly] : [];
+  const missing: MissingRight[] = readOnly ? [{ ...readOnly, hides: false }] : [];
   for (const [name, rights] of neededBy(needs)) {
     const table = prefix + name;
     const lacking: MysqlRight[] = [];
     for (const right of rights) {
       // A read-only server refuses even to explain a write.
-      if ((right === "select" || !readOnly) && await isDenied(session, table, right, keyOf(name))) lacking.push(right);
+      if (readOnly && right !== "select") continue;
+      if (await isDenied(session, table, right, anyColumnOf(name))) lacking.push(right);
     }
     if (lacking.length === 0) continue;
     missing.push({
@@ -73,7 +76,8 @@ export async function isDenied(session: MysqlSession, table: string, right: Mysq
   }
 }
 
-function keyOf(table: string): string {
+/** A column to assign when testing the update privilege. */
+function anyColumnOf(table: string): string {
   return table === "events" ? "id" : "receiver_key";
 }
 
@@ -86,26 +90,36 @@ function neededBy({ prunes, ordered, limited }: RelayNeeds): Map<string, Set<Mys
   return needed;
 }
 
-/** The quoted database and user, and why they cannot write at all. */
-async function accountOf(session: MysqlSession): Promise<{ database: string; user: string; readOnly?: MissingRight }> {
-  const isFrozen = sql`(select options like '%READ ONLY=1%' from information_schema.schemata_extensions
-    where schema_name = ${OWN_DATABASE})`;
-  const fields = [
-    OWN_DATABASE,
-    "current_user()",
-    "@@read_only or @@innodb_read_only",
-    "@@transaction_read_only",
-    isFrozen,
-  ];
-  const [[name, account, ...flags]] = await session.query(sql`select ${columns(...fields)}`) as [[string, string]];
-  const at = account.lastIndexOf("@");
-  const database = quoted(name);
-  const user = `${quoted(account.slice(0, at))}@${quoted(account.slice(at + 1))}`;
-  const causes = [
-    { what: "write: the server is read-only", remedy: "Connect to the primary" },
-    { what: "write: its transactions are read-only", remedy: "Turn transaction_read_only off" },
-    { what: "write: the database is read-only", remedy: `Run: alter database ${database} read only = 0` },
-  ];
-  const cause = causes.find((_, index) => (flags as string[])[index] === "1");
-  return { database, user, ...cause && { readOnly: { ...cause, hides: false } } };
+/** The session's database and user, quoted for use in a `grant`. */
+interface Account {
+  readonly database: string;
+  readonly user: string;
+  /** Why the session cannot write at all, whatever its privileges. */
+  readonly readOnly: Pick<MissingRight, "what" | "remedy"> | undefined;
+}
+
+async function accountOf(session: MysqlSession): Promise<Account> {
+  const current = await selectValues(session, {
+    database: text(OWN_DATABASE),
+    userAtHost: text("current_user()"),
+    isServerReadOnly: flag("@@read_only or @@innodb_read_only"),
+    isSessionReadOnly: flag("@@transaction_read_only"),
+    isDatabaseReadOnly: flag(sql`(
+      select options like '%READ ONLY=1%'
+      from information_schema.schemata_extensions
+      where schema_name = ${OWN_DATABASE}
+    )`),
+  });
+  const database = quoted(current.database);
+  const atSign = current.userAtHost.lastIndexOf("@");
+  const user = `${quoted(current.userAtHost.slice(0, atSign))}@${quoted(current.userAtHost.slice(atSign + 1))}`;
+  let readOnly: Account["readOnly"];
+  if (current.isServerReadOnly) {
+    readOnly = { what: "write: the server is read-only", remedy: "Connect to the primary" };
+  } else if (current.isSessionReadOnly) {
+    readOnly = { what: "write: its transactions are read-only", remedy: "Turn transaction_read_only off" };
+  } else if (current.isDatabaseReadOnly) {
+    readOnly = { what: "write: the database is read-only", remedy: `Run: alter database ${database} read only = 0` };
+  }
+  return { database, user, readOnly };
 }

@@ -1,3 +1,4 @@
+/** The script that creates least-privilege roles: one for processes that only fire, and one for relays. */
 import { createHash } from "node:crypto";
 import type { MysqlTables } from "./identifiers.ts";
 
@@ -56,10 +57,10 @@ export function roleOf(prefix: string, role: "producer" | "relay"): string {
 export function rolesScript({ prefix }: MysqlTables): string {
   const producer = `\`${roleOf(prefix, "producer")}\``;
   const relay = `\`${roleOf(prefix, "relay")}\``;
-  const granted = (grants: MysqlGrants, role: string, start = ""): string =>
-    grants.map(([table, rights]) => `${start}grant ${rights.join(", ")} on \`${prefix}${table}\` to ${role};`).join(
-      "\n",
-    );
+  const granted = (grants: MysqlGrants, role: string, lineStart = ""): string =>
+    grants
+      .map(([table, rights]) => `${lineStart}grant ${rights.join(", ")} on \`${prefix}${table}\` to ${role};`)
+      .join("\n");
   return `-- Run this in the application's database, after migrating. Roles belong to the server, so outboxes in its
 -- other databases share these two unless their prefix differs.
 -- Neither may create, alter or drop anything. Give the user of each process one of them:

@@ -1,7 +1,7 @@
 /** Runs MySQL selects whose result columns have names. */
 import { type ColumnsOf, rowDecoder } from "../sql/columns.ts";
 import type { MysqlSession } from "./session.ts";
-import { columns as selectList, type SqlText, unionAll } from "./sql.ts";
+import { columns as selectList, sql, type SqlText, unionAll } from "./sql.ts";
 
 /** A select as it is written. */
 export interface Select<Row> {
@@ -13,6 +13,12 @@ export interface Select<Row> {
 /** Runs a select, and returns each row in the shape of its `columns`. */
 export function select<Row>(session: MysqlSession, statement: Select<Row>): Promise<Row[]> {
   return selectUnion(session, [statement]);
+}
+
+/** Selects expressions that need no table, such as `database()`. */
+export async function selectValues<Row>(session: MysqlSession, columns: ColumnsOf<Row>): Promise<Row> {
+  const [row] = await select<Row>(session, { sql: (columns) => sql`select ${columns}`, columns });
+  return row!;
 }
 
 /**

@@ -13,7 +13,7 @@ import type { PoolTrimmer } from "../../shared/pool_trimmer.ts";
 import type { Migration, StorageTransaction } from "../../storage.ts";
 import { inDatabase } from "../own_database.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
-import { columns, quoted, raw, sql, withAllRows } from "../sql.ts";
+import { quoted, raw, withAllRows } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import {
   cutConnection,
@@ -43,8 +43,8 @@ import {
   whileReconnecting,
 } from "../drivers/errors.ts";
 import { trimmerOf } from "../drivers/idle_connections.ts";
-import { requireSafeSetup, setupQuery } from "./requirements.ts";
-import { StartingDatabase } from "./starting_database.ts";
+import { readSetup, requireSafeSetup } from "./requirements.ts";
+import { selectedDatabase, StartingDatabase } from "./starting_database.ts";
 import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } from "./managed_transaction.ts";
 
 /** `relay` serves claims, renewals and settlements, which must not wait for receivers. `work` serves everything else. */
@@ -181,7 +181,7 @@ export class Connections {
     try {
       return await this.#using("work", MIGRATION_DEADLINE_MS, async (send) => {
         const session = sessionOver(send);
-        const [[selected]] = await session.query(sql`select ${columns("database()")}`) as [[string | null]];
+        const selected = await selectedDatabase(session);
         const use = (name: string): Promise<number> => session.execute(raw(`use ${quoted(name)}`));
         if (selected === this.#database) return await work(session);
         await use(this.#database!);
@@ -236,16 +236,17 @@ export class Connections {
     const kind = isOwnPool ? "own" : "joined";
     if (this.#verified[kind]) return;
     const wasUnknown = this.#isDatabaseUnknown;
-    const query = this.finalText(setupQuery(this.tables).text, isOwnPool ? undefined : connection);
-    const [row] = await sendStatement(connection, query) as TextRow[];
-    if (isOwnPool && wasUnknown && row![1] !== StartingDatabase.of(this.#pools.work).configured) {
+    const joined = isOwnPool ? undefined : connection;
+    const session = sessionOver((text) => sendStatement(connection, this.finalText(text, joined)));
+    const setup = await readSetup(session, this.tables);
+    if (isOwnPool && wasUnknown && setup.database !== StartingDatabase.of(this.#pools.work).configured) {
       throw new LeftoverState(
         `Cannot use the database at ${this.address}: a connection has selected another, and it is unclear whether the ` +
           `pool's listener or a later USE did; call mysqlStorage before the pool's first query`,
       );
     }
-    requireSafeSetup(row!, this.address);
-    if (isOwnPool) this.#database ??= row![1]!;
+    requireSafeSetup(setup, this.address);
+    if (isOwnPool) this.#database ??= setup.database!;
     this.#verified[kind] = true;
   }
 

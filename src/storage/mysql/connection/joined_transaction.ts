@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { KEY_SLOT } from "../statements/fragments.ts";
+import { KEY_SLOT } from "../statements/fragments/events.ts";
 import type { SendStatement } from "../session.ts";
 import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
 import type { Connections } from "./connections.ts";

@@ -1,5 +1,7 @@
-import type { TextRow } from "../session.ts";
-import { columns, sql, withAllRows } from "../sql.ts";
+import { nullable, text } from "../../sql/columns.ts";
+import { selectValues } from "../select.ts";
+import { type MysqlSession, sessionOver } from "../session.ts";
+import { withAllRows } from "../sql.ts";
 import {
   type DriverConnection,
   type DriverPool,
@@ -21,6 +23,7 @@ export class StartingDatabase {
   /** Read once, because `changeUser` rewrites the pool's options in some versions of mysql2. */
   readonly configured: string | undefined;
   readonly #pool: DriverPool;
+  /** What a new connection had selected: null if nothing, and undefined until one has been asked. */
   #observed: string | null | undefined;
 
   private constructor(pool: DriverPool) {
@@ -60,7 +63,13 @@ export class StartingDatabase {
   }
 
   #observe(connection: DriverConnection): void {
-    sendStatement(connection, withAllRows(sql`select ${columns("database()")}`.text))
-      .then((rows) => this.#observed ??= (rows as TextRow[])[0]![0]).catch(() => {});
+    const session = sessionOver((statement) => sendStatement(connection, withAllRows(statement)));
+    selectedDatabase(session).then((name) => this.#observed ??= name, () => {});
   }
+}
+
+/** The database that a session has selected, if any. */
+export async function selectedDatabase(session: MysqlSession): Promise<string | null> {
+  const { name } = await selectValues(session, { name: nullable(text("database()")) });
+  return name;
 }

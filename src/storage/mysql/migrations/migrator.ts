@@ -18,12 +18,14 @@ import {
   retryWhileLocked,
   tableOfMigration,
 } from "../../shared/migrations.ts";
+import { flag, integer, text } from "../../sql/columns.ts";
 import type { Migration } from "../../storage.ts";
 import type { Connections } from "../connection/connections.ts";
 import { DEADLOCK, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
 import { ownTable } from "../own_database.ts";
+import { select, selectValues } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { columns, DATABASE_CLOCK, raw, sql, type SqlText } from "../sql.ts";
+import { DATABASE_CLOCK, raw, sql, type SqlText } from "../sql.ts";
 import { createTables } from "./001_tables.ts";
 import { existingObjects, objectsCreatedBy } from "./schema_objects.ts";
 
@@ -81,14 +83,16 @@ export class MysqlMigrator {
   async apply(): Promise<Migration[]> {
     return await this.#connections.exclusive("migrate", async (session) => {
       const lock = migrationLock(this.#prefix);
-      const [[timeout]] = await session.query(sql`select ${columns("@@session.lock_wait_timeout")}`) as [[string]];
+      const { previousTimeout } = await selectValues(session, {
+        previousTimeout: integer("@@session.lock_wait_timeout"),
+      });
       await this.#lock(session, lock);
       try {
         await session.execute(sql`set session lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}`);
         return await this.#applyPending(session);
       } finally {
         // These fail only on a lost connection, which holds nothing. Its first error is the one to report.
-        await session.execute(sql`set session lock_wait_timeout = ${BigInt(timeout)}`).catch(() => {});
+        await session.execute(sql`set session lock_wait_timeout = ${previousTimeout}`).catch(() => {});
         await session.execute(sql`do release_lock(${lock})`).catch(() => {});
       }
     });
@@ -96,28 +100,30 @@ export class MysqlMigrator {
 
   /** Logs before waiting, so that a hung holder does not block it silently. */
   async #lock(session: MysqlSession, lock: SqlText): Promise<void> {
-    const isTaken = async (seconds: number): Promise<boolean> =>
-      (await session.query(sql`select ${columns(sql`get_lock(${lock}, ${seconds})`)}`))[0]![0] === "1";
-    if (await isTaken(0)) return;
+    const tryLock = async (waitSeconds: number): Promise<boolean> => {
+      const { isGranted } = await selectValues(session, { isGranted: flag(sql`get_lock(${lock}, ${waitSeconds})`) });
+      return isGranted;
+    };
+    if (await tryLock(0)) return;
     log.warn("another session is migrating {address}; waiting up to {timeoutSeconds} s for its lock", {
       address: this.#connections.address,
       timeoutSeconds: this.#lockTimeoutMs / 1000,
     });
     const until = performance.now() + this.#lockTimeoutMs;
-    while (!await isTaken(LOCK_ATTEMPT_SECONDS)) {
+    while (!await tryLock(LOCK_ATTEMPT_SECONDS)) {
       if (performance.now() >= until) throw lockTimedOut(this.#connections.address, this.#lockTimeoutMs);
     }
   }
 
   async #applyPending(session: MysqlSession): Promise<Migration[]> {
-    const pending = await this.#patiently("read the applied migrations", () => this.#pending(session));
-    const existing = await this.#existing(session);
+    const pending = await this.#retryWhileLocked("read the applied migrations", () => this.#pending(session));
+    const existing = await this.#existingSchema(session);
     for (const migration of pending) requireOwnTables(migration, existing);
-    const run = async (text: string): Promise<void> => {
-      for (const statement of text.split(";\n").filter((part) => part !== "")) {
+    const run = async (script: string): Promise<void> => {
+      for (const statement of script.split(";\n").filter((part) => part !== "")) {
         // Creating a table needs the privilege even if it exists.
         if ([...objectsCreatedBy(statement).keys()].some((table) => existing.objects.has(`table ${table}`))) continue;
-        await this.#patiently(`run ${statement.split(" (")[0]}`, () => session.execute(raw(statement)));
+        await this.#retryWhileLocked(`run ${statement.split(" (")[0]}`, () => session.execute(raw(statement)));
       }
     };
     await run(this.#createRecordTables());
@@ -126,7 +132,7 @@ export class MysqlMigrator {
   }
 
   /** Repeats a step while another session's lock blocks it. `what` completes "this user may not ...". */
-  async #patiently<R>(what: string, step: () => Promise<R>): Promise<R> {
+  async #retryWhileLocked<R>(what: string, step: () => Promise<R>): Promise<R> {
     const { address } = this.#connections;
     try {
       return await retryWhileLocked(this.#lockTimeoutMs, isLocked, step);
@@ -143,16 +149,18 @@ export class MysqlMigrator {
   async #applied(session: MysqlSession, table: string): Promise<AppliedMigration[]> {
     const name = this.#prefix + table;
     try {
-      const rows = await session.query(sql`select ${columns("version", "name", "checksum")} from ${ownTable(name)}`);
-      return rows.map(([version, name, checksum]) => ({ version: Number(version), name: name!, checksum: checksum! }));
+      return await select(session, {
+        sql: (columns) => sql`select ${columns} from ${ownTable(name)}`,
+        columns: { version: integer("version"), name: text("name"), checksum: text("checksum") },
+      });
     } catch (error) {
       if (errnoOf(error) === NO_SUCH_TABLE) return [];
-      if (errnoOf(error) === NO_SUCH_COLUMN) requireOwnRecords(name, await this.#existing(session));
+      if (errnoOf(error) === NO_SUCH_COLUMN) requireOwnRecords(name, await this.#existingSchema(session));
       throw error;
     }
   }
 
-  async #existing(session: MysqlSession): Promise<ExistingSchema> {
+  async #existingSchema(session: MysqlSession): Promise<ExistingSchema> {
     const { address, tables } = this.#connections;
     return { label: address, option: "prefix", objects: await existingObjects(session, tables) };
   }
@@ -169,7 +177,7 @@ export class MysqlMigrator {
     ).join("");
   }
 
-  /** Our names and checksums need no escaping. */
+  /** The statement that records a migration as applied. Names and checksums are our own, and need no escaping. */
   #record(migration: Migration): string {
     const { version, name } = migration;
     const table = this.#prefix + tableOfMigration(version, BASELINE);
@@ -178,7 +186,10 @@ export class MysqlMigrator {
   }
 }
 
-/** A table is created whole or not at all, so one that lacks a part was not left by an interrupted migration. */
+/**
+ * Throws if a table that the migration creates exists, but lacks a column or index. MySQL creates a table atomically, so
+ * an interrupted migration cannot have left it, and it may belong to the application.
+ */
 function requireOwnTables(migration: Migration, existing: ExistingSchema): void {
   for (const [table, parts] of objectsCreatedBy(migration.sql)) {
     if (existing.objects.has(`table ${table}`)) requireComplete(migration, existing, `table ${table}`, parts);
