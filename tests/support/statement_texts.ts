@@ -16,8 +16,13 @@ const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   recentTargets: { "": { window: 1 } },
   claimOfMany: { "": { depth: 1 } },
   claimTargets: { "": { depth: 1, backoff: "ignored" } },
-  prunable: { ".succeeded": "succeeded", ".settled": "settled", ".own": "own", ".ordinary": "ordinary" },
   settleMessage: { "": { status: "dead" } },
+  prunable: {
+    ".succeeded": { rule: "succeeded" },
+    ".settled": { rule: "settled" },
+    ".own": { rule: "own" },
+    ".ordinary": { rule: "ordinary" },
+  },
 };
 
 type NamedText = [name: string, text: string];

@@ -12,9 +12,9 @@ export async function missingObjects(
 ): Promise<string[]> {
   const existing = await existingObjects(session, tables);
   const missing: string[] = [];
-  for (const [table, parts] of objectsCreatedBy(migrations.map(({ sql }) => sql).join(""))) {
-    const absent = parts.filter((part) => !existing.has(part));
-    // The catalogue hides what this user has no privilege on.
+  for (const [table, expected] of objectsCreatedBy(migrations.map(({ sql }) => sql).join(""))) {
+    const absent = expected.filter((label) => !existing.has(label));
+    // The catalogue hides a table on which this user has no privilege, so such a table may well exist.
     if (absent.length > 0 && !await isDenied(session, table, "select")) missing.push(...absent);
   }
   return missing;

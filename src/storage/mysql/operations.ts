@@ -11,7 +11,7 @@ import type {
 } from "../operations.ts";
 import type { NewDelivery } from "../records.ts";
 import { ownClaims } from "../shared/claimed.ts";
-import { isDeliveryId } from "../shared/keys.ts";
+import { flag, instant, json, nullable, text } from "../sql/columns.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import type { Choice } from "../sql/prune.ts";
 import type { Runner } from "../sql/runner.ts";
@@ -21,13 +21,13 @@ import { missingObjects } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
 import { missingRights } from "./privileges.ts";
 import { deleteChosen } from "./statements/prune.ts";
-import { isFree, lockRows, updateRows } from "./statements/fragments.ts";
-import { batchesOf, deliveriesOfEvents, listedDeliveries } from "./statements/lists.ts";
-import { isWaiting } from "./statements/operations.ts";
+import { deliveriesOfEvents, listedDeliveries } from "./statements/fragments/lists.ts";
+import { cancel, retry } from "./statements/operations.ts";
 import { addMissing, requeue } from "./reopen.ts";
+import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew } from "./settle.ts";
-import { clock, columns, integers, raw, sql } from "./sql.ts";
+import { clock, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { OWN_DATABASE } from "./own_database.ts";
@@ -43,11 +43,14 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     this.#tables = connections.tables;
   }
 
+  /** The server's id and the database's name. Undefined on a read-only server, which may be a replica. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
     const session = this.#connections.sessionOf("identify the database", within, "brief");
-    const id = columns("@@server_uuid", OWN_DATABASE);
-    const [row] = await session.query(sql`select ${id} from dual where not (@@read_only or @@innodb_read_only)`);
-    return row?.join(" ");
+    const [database] = await select(session, {
+      sql: (columns) => sql`select ${columns} from dual where not (@@read_only or @@innodb_read_only)`,
+      columns: { serverId: text("@@server_uuid"), name: nullable(text(OWN_DATABASE)) },
+    });
+    return database && `${database.serverId} ${database.name ?? ""}`;
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
@@ -55,22 +58,9 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   }
 
   async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
-    const { deliveries } = this.#tables;
-    const seenAt = new Map(rows.filter(({ id }) => isDeliveryId(id)).map((row) => [BigInt(row.id), row.availableAt]));
-    const at = clock(now);
-    return await this.#session("retry deliveries").atomically(async (tx) => {
-      let changed = 0;
-      for (const batch of batchesOf([...seenAt.keys()].map(String))) {
-        const locked = await lockRows(tx, deliveries, batch, columns("d.id", "d.available_at"), isWaiting(at));
-        const ids = locked.filter(([id, due]) => seenAt.get(BigInt(id!)) === BigInt(due!)).map(([id]) => id!);
-        await updateRows(tx, deliveries, ids, sql`d.available_at = ${at}, d.due_at = least(d.due_at, ${at})`);
-        changed += ids.length;
-      }
-      return changed;
-    });
+    return await retry(this.#session("retry deliveries"), this.#tables, rows, now);
   }
 
-  // Clears `claimed_by`, so that a late settlement is lost. Keeps `claimed_at`, which a later claim must exceed.
   async cancel(
     deliveryIds: readonly string[],
     reason: string,
@@ -78,53 +68,45 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     within?: StorageTransaction,
   ): Promise<string[]> {
     const what = "cancel deliveries";
-    const { deliveries } = this.#tables;
     const caller = within && MysqlTransaction.of(within);
-    const isIdle = sql`d.completed_at is null and ${isFree(clock(now))}`;
     if (within !== undefined) await this.renewOwnClaims(within, now);
-    const cancelled = await this.#connections.sessionOf(what, within, "work").atomically(async (tx) => {
-      // At REPEATABLE READ, the caller would keep a lock on each row that does not match, or on the gap in its place.
-      const found = await tx.query(
-        sql`select ${columns("d.id")} from ${listedDeliveries(this.#tables, deliveryIds)} where ${isIdle}`,
-      );
-      const done: string[] = [];
-      for (const batch of batchesOf(found.map(([id]) => id!))) {
-        const ids = (await lockRows(tx, deliveries, batch, columns("d.id"), isIdle)).map(([id]) => id!);
-        if (ids.length === 0) continue;
-        await tx.execute(sql`update ${deliveries} d force index (primary)
-          set d.status = 'cancelled', d.completed_at = ${clock(now)}, d.last_error = ${reason}, d.claimed_by = null,
-            d.leased_until = null
-          where d.id in (${integers(ids)}) and ${caller?.isCurrent ?? raw("true")}`);
-        done.push(...ids);
-      }
-      return done;
-    });
+    const session = this.#connections.sessionOf(what, within, "work");
+    const cancelledIds = await cancel(session, this.#tables, { deliveryIds, reason, now, caller });
     await caller?.requireCurrent(what);
-    return cancelled;
+    return cancelledIds;
   }
 
   /** Nothing to do: the last success is read from an index. */
   async rememberSuccesses(_now?: Instant): Promise<void> {}
 
   async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
-    const source = deliveryId === undefined
-      ? deliveriesOfEvents(this.#tables, [eventId])
-      : listedDeliveries(this.#tables, [deliveryId]);
-    const rows = await this.#session("read failed attempts").query(sql`select ${columns("d.id", "d.failures")}
-      from ${source} where d.event_id = ${eventId} and d.failures is not null`);
-    return new Map(rows.map(([id, failures]) => [id!, JSON.parse(failures!)]));
+    const deliveries = deliveryId === undefined
+      ? deliveriesOfEvents(this.#tables, "delivery", [eventId])
+      : listedDeliveries(this.#tables, "delivery", [deliveryId]);
+    const rows = await select(this.#session("read failed attempts"), {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${deliveries}
+        where delivery.event_id = ${eventId} and delivery.failures is not null`,
+      columns: { id: text("delivery.id"), failures: json<FailureRecord[]>("delivery.failures") },
+    });
+    return new Map(rows.map(({ id, failures }) => [id, failures]));
   }
 
   /** The fields about vacuum and notifications apply only to Postgres. */
   async inspect(now?: Instant): Promise<Inspection> {
     const session = this.#session("inspect the database");
-    const [row] = await session.query(sql`select ${columns(clock(now), "@@log_bin")}`);
+    const [server] = await select(session, {
+      sql: (columns) => sql`select ${columns}`,
+      columns: { now: instant(clock(now)), hasBinaryLog: flag("@@log_bin") },
+    });
     const missing = await missingObjects(session, this.#tables, mysqlMigrations(this.#tables.prefix));
     return {
-      now: BigInt(row![0]!),
+      now: server!.now,
       missing,
       invalidIndexes: [],
-      logsXa: row![1] === "1",
+      logsXa: server!.hasBinaryLog,
       heldSnapshots: null,
       deadRows: null,
       notifyQueueUsage: null,

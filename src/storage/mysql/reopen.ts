@@ -5,12 +5,15 @@
 import type { Instant } from "../../util/instant.ts";
 import type { NewDelivery, Reopened } from "../records.ts";
 import { targetDigest } from "../shared/keys.ts";
-import { IS_INTACT, writeRows } from "./statements/fragments.ts";
-import { batchesOf, deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/lists.ts";
-import type { MysqlSession } from "./session.ts";
-import { columns, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue } from "./sql.ts";
-import { rememberSuccesses } from "./statements/successes.ts";
+import { instant, nullable, text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
+import { select } from "./select.ts";
+import type { MysqlSession } from "./session.ts";
+import { DATABASE_CLOCK, micros, raw, sql, type SqlValue } from "./sql.ts";
+import { isIntact } from "./statements/fragments/events.ts";
+import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
+import { batchesOf, idsOf, writeRows } from "./statements/fragments/rows.ts";
+import { rememberSuccesses } from "./statements/successes.ts";
 
 /** A wanted delivery whose row is settled. */
 interface Settled extends NewDelivery {
@@ -26,18 +29,12 @@ export function reopen(
   now: Instant | undefined,
 ): Promise<Reopened> {
   return session.atomically(async (tx) => {
-    const { settled, missing } = await classify(tx, tables, wanted, await lockEvents(tx, tables, eventsOf(wanted)));
+    const lockedEventIds = await lockEvents(tx, tables, eventIdsOf(wanted));
+    const { settled, missing } = await classify(tx, tables, wanted, lockedEventIds);
     const at = now ?? await readClock(tx);
-    await rememberSuccesses(
-      tx,
-      tables,
-      settled.flatMap(({ receiverKey, succeededAt }) =>
-        succeededAt === null ? [] : [[receiverKey, succeededAt] as const]
-      ),
-    );
-    for (const batch of batchesOf(settled)) {
-      await writeRows(tx, tables.deliveries, batch.map((one) => ({ id: one.id, ...RESET, ...owedFields(one, at) })));
-    }
+    await rememberSuccesses(tx, tables, settled);
+    const reopened = settled.map((delivery) => ({ id: delivery.id, ...RESET_TO_PENDING, ...owedFields(delivery, at) }));
+    for (const rows of batchesOf(reopened)) await writeRows(tx, { table: tables.deliveries, rows });
     await insert(tx, tables, missing, at);
     return { reopened: settled.length, added: missing.length };
   });
@@ -51,7 +48,8 @@ export function addMissing(
   now: Instant | undefined,
 ): Promise<number> {
   return session.atomically(async (tx) => {
-    const { missing } = await classify(tx, tables, wanted, await lockEvents(tx, tables, eventsOf(wanted)));
+    const lockedEventIds = await lockEvents(tx, tables, eventIdsOf(wanted));
+    const { missing } = await classify(tx, tables, wanted, lockedEventIds);
     await insert(tx, tables, missing, now ?? await readClock(tx));
     return missing.length;
   });
@@ -63,8 +61,15 @@ export async function countReopen(
   tables: MysqlTables,
   wanted: readonly NewDelivery[],
 ): Promise<Reopened> {
-  const events = await session.query(intactEvents(tables, eventsOf(wanted)));
-  const { settled, missing } = await classify(session, tables, wanted, new Set(events.map(([id]) => id!)));
+  const events = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${listedEvents(tables, "event", eventIdsOf(wanted))}
+      where ${isIntact("event")}`,
+    columns: { id: text("event.id") },
+  });
+  const { settled, missing } = await classify(session, tables, wanted, new Set(idsOf(events)));
   return { reopened: settled.length, added: missing.length };
 }
 
@@ -75,23 +80,34 @@ export function requeue(
   ids: readonly string[],
   now: Instant | undefined,
 ): Promise<number> {
-  const dead = sql`select ${columns("d.id", "d.event_id")}
-    from ${listedDeliveries(tables, ids)} where d.status = 'dead'`;
+  const findDead = (tx: MysqlSession): Promise<{ id: string; eventId: string }[]> =>
+    select(tx, {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${listedDeliveries(tables, "delivery", ids)}
+        where delivery.status = 'dead'`,
+      columns: { id: text("delivery.id"), eventId: text("delivery.event_id") },
+    });
+
   return session.atomically(async (tx) => {
-    const locked = await lockEvents(tx, tables, (await tx.query(dead)).map(([, eventId]) => eventId!));
-    if (locked.size === 0) return 0;
-    const rows = (await tx.query(dead)).filter(([, eventId]) => locked.has(eventId!));
+    const lockedEventIds = await lockEvents(tx, tables, eventIdsOf(await findDead(tx)));
+    if (lockedEventIds.size === 0) return 0;
+    // While this waited for the locks, some deliveries may have been reopened, and those of other events may have died.
+    const stillDead = (await findDead(tx)).filter(({ eventId }) => lockedEventIds.has(eventId));
     const at = now ?? await readClock(tx);
-    const fields = { ...RESET, due_at: null, available_at: at, owed_since: at };
-    for (const batch of batchesOf(rows)) {
-      await writeRows(tx, tables.deliveries, batch.map(([id]) => ({ id: BigInt(id!), ...fields })));
-    }
-    return rows.length;
+    const fields = { ...RESET_TO_PENDING, due_at: null, available_at: at, owed_since: at };
+    const requeued = stillDead.map(({ id }) => ({ id: BigInt(id), ...fields }));
+    for (const rows of batchesOf(requeued)) await writeRows(tx, { table: tables.deliveries, rows });
+    return requeued.length;
   });
 }
 
-/** Keeps `claimed_at`: the next claim must exceed it, or a late settlement of the previous one could pass the fence. */
-const RESET = {
+/**
+ * The values that make a settled row owed again. Keeps `claimed_at`: the next claim must exceed it, or a late settlement
+ * of the previous claim could pass the fence.
+ */
+const RESET_TO_PENDING = {
   status: "pending",
   attempts: 0,
   lapses: 0,
@@ -102,32 +118,43 @@ const RESET = {
   completed_at: null,
 } as const;
 
-/** `available_at` is never in the past, where a claim's cursor could skip the row. */
+/** A new or reopened row's settings and times. `available_at` is never in the past, where a cursor could skip it. */
 function owedFields({ maxAttempts, orderKey, dueAt, dueInMs }: NewDelivery, now: Instant): Record<string, SqlValue> {
   const due = dueAt ?? (dueInMs === null ? null : now + micros(dueInMs));
   const availableAt = due !== null && due > now ? due : now;
   return { max_attempts: maxAttempts, order_key: orderKey, due_at: due, available_at: availableAt, owed_since: now };
 }
 
-function eventsOf(deliveries: readonly NewDelivery[]): string[] {
+function eventIdsOf(deliveries: readonly { readonly eventId: string }[]): string[] {
   return deliveries.map(({ eventId }) => eventId);
 }
 
-/** In id order, so that concurrent locking cannot deadlock. */
-function intactEvents(tables: MysqlTables, ids: readonly string[]): SqlText {
-  return sql`select ${columns("e.id")} from ${listedEvents(tables, ids.toSorted())} where ${IS_INTACT}`;
-}
-
+/** Locks the events that may still get deliveries, and returns their ids. Waits in id order, to avoid deadlocks. */
 async function lockEvents(tx: MysqlSession, tables: MysqlTables, ids: readonly string[]): Promise<Set<string>> {
-  const rows = await tx.query(sql`${intactEvents(tables, ids)} for update of e`);
-  return new Set(rows.map(([id]) => id!));
+  const locked = await select(tx, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${listedEvents(tables, "event", ids.toSorted())}
+      where ${isIntact("event")}
+      for update of event`,
+    columns: { id: text("event.id") },
+  });
+  return new Set(idsOf(locked));
 }
 
 async function readClock(tx: MysqlSession): Promise<Instant> {
-  return BigInt((await tx.query(sql`select ${columns(DATABASE_CLOCK)}`))[0]![0]!);
+  const [clock] = await select(tx, {
+    sql: (columns) => sql`select ${columns}`,
+    columns: { now: instant(DATABASE_CLOCK) },
+  });
+  return clock!.now;
 }
 
-/** Reads each event's deliveries once; a lookup per target would be quadratic in the fan-out. */
+/**
+ * Finds which wanted deliveries of these events are settled, and which have no row. Owed ones are in neither list. Reads
+ * each event's deliveries once, because a lookup per target would be quadratic in the fan-out.
+ */
 async function classify(
   session: MysqlSession,
   tables: MysqlTables,
@@ -135,20 +162,28 @@ async function classify(
   eventIds: ReadonlySet<string>,
 ): Promise<{ settled: Settled[]; missing: NewDelivery[] }> {
   const unmatched = new Map<string, NewDelivery>();
-  for (const one of wanted) {
-    const identity = JSON.stringify([one.eventId, one.receiverKey, targetDigest(one.target)]);
-    if (eventIds.has(one.eventId) && !unmatched.has(identity)) unmatched.set(identity, one);
+  for (const delivery of wanted) {
+    const identity = JSON.stringify([delivery.eventId, delivery.receiverKey, targetDigest(delivery.target)]);
+    if (eventIds.has(delivery.eventId) && !unmatched.has(identity)) unmatched.set(identity, delivery);
   }
-  const rows = await session.query(sql`
-    select ${columns("d.id", "d.status", "d.completed_at", "d.event_id", "d.receiver_key", "d.target_digest")}
-    from ${deliveriesOfEvents(tables, [...eventIds])}`);
+  const existing = await select(session, {
+    sql: (columns) => sql`select ${columns} from ${deliveriesOfEvents(tables, "delivery", [...eventIds])}`,
+    columns: {
+      id: text("delivery.id"),
+      status: text("delivery.status"),
+      completedAt: nullable(instant("delivery.completed_at")),
+      eventId: text("delivery.event_id"),
+      receiverKey: text("delivery.receiver_key"),
+      digest: text("delivery.target_digest"),
+    },
+  });
   const settled: Settled[] = [];
-  for (const [id, status, completedAt, ...names] of rows) {
-    const identity = JSON.stringify(names);
-    const one = unmatched.get(identity);
+  for (const { id, status, completedAt, eventId, receiverKey, digest } of existing) {
+    const identity = JSON.stringify([eventId, receiverKey, digest]);
+    const delivery = unmatched.get(identity);
     unmatched.delete(identity);
-    if (one === undefined || completedAt === null) continue;
-    settled.push({ ...one, id: BigInt(id!), succeededAt: status === "succeeded" ? BigInt(completedAt!) : null });
+    if (delivery === undefined || completedAt === null) continue;
+    settled.push({ ...delivery, id: BigInt(id), succeededAt: status === "succeeded" ? completedAt : null });
   }
   return { settled, missing: [...unmatched.values()] };
 }
@@ -159,15 +194,16 @@ async function insert(
   missing: readonly NewDelivery[],
   now: Instant,
 ): Promise<void> {
-  const rows = missing.map((one) => ({
-    event_id: one.eventId,
-    receiver_key: one.receiverKey,
-    target: one.target,
-    target_digest: targetDigest(one.target),
-    ...owedFields(one, now),
+  const rows = missing.map((delivery) => ({
+    event_id: delivery.eventId,
+    receiver_key: delivery.receiverKey,
+    target: delivery.target,
+    target_digest: targetDigest(delivery.target),
+    ...owedFields(delivery, now),
   }));
   for (const batch of batchesOf(rows)) {
-    await tx.execute(sql`insert into ${deliveries} (${raw(Object.keys(batch[0]!).join())})
+    await tx.execute(sql`
+      insert into ${deliveries} (${raw(Object.keys(batch[0]!).join())})
       values ${batch.map((row) => sql`(${Object.values(row)})`)}`);
   }
 }

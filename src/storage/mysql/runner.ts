@@ -2,6 +2,7 @@ import type { Queries } from "../sql/queries/all.ts";
 import type { Columns, Runner } from "../sql/runner.ts";
 import type { Connections } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
+import { countReopen } from "./reopen.ts";
 import { pruneQueries } from "./statements/prune.ts";
 import { select } from "./select.ts";
 import type { MysqlQueries, MysqlSession } from "./session.ts";
@@ -13,7 +14,9 @@ import { eventOf } from "./statements/fragments.ts";
 import { inboxQueries } from "./statements/inbox.ts";
 import { limitQueries } from "./statements/limits.ts";
 import { messageQueries } from "./statements/messages.ts";
-import { operationQueries } from "./statements/operations.ts";
+import { blockedKeyQueries } from "./statements/blocked_keys.ts";
+import { lookupQueries } from "./statements/lookups.ts";
+import { successQueries } from "./statements/successes.ts";
 import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
 import { runningAmong } from "./statements/fragments/running.ts";
@@ -72,7 +75,10 @@ export function mysqlRunner(connections: Connections): Runner {
 function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
   return {
     ...outboxQueries(tables),
-    ...operationQueries(tables),
+    ...successQueries(tables),
+    ...blockedKeyQueries(tables),
+    ...lookupQueries(tables),
+    countReopen: async (session, { deliveries }) => [await countReopen(session, tables, deliveries)],
     ...sampleQueries(tables),
     ...erasureQueries(tables),
     ...backlogQueries(tables),

@@ -14,10 +14,9 @@ import type { NewDelivery } from "../records.ts";
 import { validIds } from "../shared/keys.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import type { Choice } from "../sql/prune.ts";
-import { jsonOrNull } from "../sql/rows.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
-import type { Run, Session } from "./drivers/client.ts";
+import type { Run } from "./drivers/client.ts";
 import { channelOf } from "./identifiers.ts";
 import { inspect, receivesNotifications } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
@@ -26,7 +25,6 @@ import { addMissing } from "./reopen.ts";
 import { rowSecurity } from "./row_security.ts";
 import type { PostgresRunner } from "./runner.ts";
 import { laggingSequences } from "./sequences.ts";
-import { stamp, stampOrNull } from "./rows.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
 import { runWrite, withSettings } from "./run_transaction.ts";
@@ -46,8 +44,10 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     this.#connections = connections;
     this.#statements = statements;
     this.#schema = schema;
-    this.erasure.mayHideEvents = async () =>
-      (await connections.onWorkPool("erase or clean up rows", statements.mayHideEvents, []))[0]?.[0] === "true";
+    this.erasure.mayHideEvents = async () => {
+      const [events] = await query(this.#onWorkPool("erase or clean up rows"), statements.mayHideEvents, {});
+      return events!.mayHide;
+    };
   }
 
   async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
@@ -69,18 +69,18 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
     const { lockDead, requeue } = this.#statements;
-    const ids = JSON.stringify(validIds(deliveryIds));
-    return await runWrite(this.#connections, "requeue deliveries", async (on) => {
-      const locked = (await on.run(lockDead, [ids], false)).map(([id]) => String(id));
-      if (locked.length === 0) return 0;
-      return (await on.run(requeue, [ids, stampOrNull(now), JSON.stringify(locked)], false)).length;
+    const ids = validIds(deliveryIds);
+    return await this.#write("requeue deliveries", async (run) => {
+      const lockedEventIds = (await query(run, lockDead, { deliveryIds: ids })).map(({ eventId }) => eventId);
+      if (lockedEventIds.length === 0) return 0;
+      return (await query(run, requeue, { deliveryIds: ids, now, lockedEventIds })).length;
     });
   }
 
   async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
-    const json = JSON.stringify(rows.map(({ id, availableAt }) => ({ i: id, at: stamp(availableAt) })));
-    const [what, parameters] = ["retry deliveries", [json, stampOrNull(now)]];
-    return (await runWrite(this.#connections, what, (on) => on.run(this.#statements.retry, parameters, false))).length;
+    const { retry } = this.#statements;
+    const retried = await this.#write("retry deliveries", (run) => query(run, retry, { deliveries: rows, now }));
+    return retried.length;
   }
 
   async cancel(
@@ -89,32 +89,31 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
-    const parameters = [JSON.stringify(validIds(deliveryIds)), stampOrNull(now), reason];
-    const cancel = (on: Session, mark: string | null) =>
-      on.run(this.#statements.cancelOwed, [...parameters, mark], false);
+    const request = { deliveryIds: validIds(deliveryIds), now, reason };
+    const cancel = (run: Run, mark: string | null) => query(run, this.#statements.cancelOwed, { ...request, mark });
     if (within !== undefined) await this.renewOwnClaims(within, now);
-    const rows = within === undefined
-      ? await runWrite(this.#connections, "cancel deliveries", (on) => cancel(on, null))
-      : await cancel(asPostgres(within).joined, asPostgres(within).mark(this.#connections.prepare));
-    if (rows.some(([id]) => id === null)) {
+    const cancelled = within === undefined
+      ? await this.#write("cancel deliveries", (run) => cancel(run, null))
+      : await cancel(runOn(asPostgres(within).joined, false), asPostgres(within).mark(this.#connections.prepare));
+    if (cancelled.some(({ id }) => id === null)) {
       throw new TypeError("Cannot cancel deliveries: the transaction has ended; await the call before it commits");
     }
-    return rows.map(([id]) => String(id));
+    return cancelled.map(({ id }) => id!);
   }
 
   /** Checkpoints the latest successes, unless that was done recently. */
   async rememberSuccesses(now?: Instant): Promise<void> {
     const { byRanges, rememberSuccesses } = this.#statements;
     const what = "record the last successes";
-    await withSettings(this.#connections, byRanges, what, (run) => run(rememberSuccesses, [stampOrNull(now)]));
+    await withSettings(this.#connections, byRanges, what, (run) => query(run, rememberSuccesses, { now }));
   }
 
   async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
-    const { failuresOfEvent, failuresOfDelivery } = this.#statements;
+    const run = this.#onWorkPool("read failed attempts");
     const rows = deliveryId === undefined
-      ? await this.#connections.onWorkPool("read failed attempts", failuresOfEvent, [eventId])
-      : await this.#connections.onWorkPool("read failed attempts", failuresOfDelivery, [eventId, deliveryId]);
-    return new Map(rows.map(([id, failures]) => [String(id), JSON.parse(String(failures))]));
+      ? await query(run, this.#statements.failuresOfEvent, { eventId })
+      : await query(run, this.#statements.failuresOfDelivery, { eventId, deliveryId });
+    return new Map(rows.map((row) => [row.deliveryId, row.failures]));
   }
 
   async inspect(now?: Instant): Promise<Inspection> {
@@ -147,24 +146,37 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     );
   }
 
-  protected async deleteChosen({ arm, maxRows, stopping }: PruneRequest, { ids, part }: Choice): Promise<Prunable> {
-    const statements = this.#statements;
-    return await withSettings(this.#connections, statements.byIndexes, "prune events", async (run) => {
-      const locked = (await run(statements.lockPrunable, [JSON.stringify(ids)])).map(([id]) => String(id));
-      if (locked.length === 0) return { events: 0, deliveries: 0 };
-      const [row] = part === null
-        ? await run(statements.prune[arm], [JSON.stringify(locked), maxRows, jsonOrNull(stopping)])
-        : await run(statements.prunePart[arm], [locked[0]!, part, jsonOrNull(stopping)]);
-      return { events: Number(row![0]), deliveries: Number(row![1]) };
+  protected async deleteChosen(request: PruneRequest, { ids, part }: Choice): Promise<Prunable> {
+    const { arm: rule, maxRows, stopping: blockingReceivers } = request;
+    const { byIndexes, lockPrunable, prune, prunePart } = this.#statements;
+    return await withSettings(this.#connections, byIndexes, "prune events", async (run) => {
+      const lockedEventIds = (await query(run, lockPrunable, { eventIds: ids })).map(({ id }) => id);
+      if (lockedEventIds.length === 0) return { events: 0, deliveries: 0 };
+      const [deleted] = part === null
+        ? await query(run, prune[rule], { lockedEventIds, maxRows, blockingReceivers })
+        : await query(run, prunePart[rule], { lockedEventId: lockedEventIds[0]!, maxRows: part, blockingReceivers });
+      return deleted!;
     });
   }
 
   protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
     await renewOwnClaims(asPostgres(within), this.#statements, now);
   }
+
+  #onWorkPool(what: string): Run {
+    return (statement, parameters) => this.#connections.onWorkPool(what, statement, parameters);
+  }
+
+  /** Runs unprepared statements in a transaction of their own. */
+  #write<R>(what: string, work: (run: Run) => Promise<R>): Promise<R> {
+    return runWrite(this.#connections, what, (session) => work(runOn(session, false)));
+  }
 }
 
-/** Renews the claims that a transaction acknowledges. Row locks do not hide them from its own statements. */
+/**
+ * Renews the leases of the deliveries that a transaction is running. Its row locks keep others away, but its own
+ * statements would take a delivery with an expired lease for idle, and could cancel it.
+ */
 export async function renewOwnClaims(
   tx: PostgresTransaction<unknown>,
   { renew }: Statements,

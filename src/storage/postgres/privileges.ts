@@ -1,6 +1,9 @@
 import type { MissingRight, RelayNeeds, Workload } from "../operations.ts";
 import type { Connections } from "./connection/connections.ts";
+import type { Run } from "./drivers/client.ts";
 import type { Grants } from "./roles.ts";
+import type { Obstacle } from "./statements/access.ts";
+import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
 /**
@@ -20,7 +23,7 @@ const NEEDED: Grants = [
 
 const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]]];
 
-const NEEDED_IN_ORDER: Grants = [["ordered_turns", ["select", "insert", "update"]]];
+const NEEDED_FOR_ORDERING: Grants = [["ordered_turns", ["select", "insert", "update"]]];
 
 const NEEDED_FOR_LIMITS: Grants = [["receiver_limits", ["select", "insert", "update"]]];
 
@@ -38,7 +41,7 @@ export function neededBy(workload: Workload): Grants {
   return [
     ...NEEDED,
     ...workload.prunes ? NEEDED_TO_PRUNE : [],
-    ...workload.ordered ? NEEDED_IN_ORDER : [],
+    ...workload.ordered ? NEEDED_FOR_ORDERING : [],
     ...workload.limited ? NEEDED_FOR_LIMITS : [],
   ];
 }
@@ -50,40 +53,45 @@ export async function missingRights(
   schema: string,
   needs: RelayNeeds,
 ): Promise<MissingRight[]> {
-  const all = neededBy(needs).flatMap(([t, rights]) => rights.map((p) => ({ t, p })));
-  const rows = await connections.onWorkPool("check privileges", statements.missingRights, [
-    schema,
-    JSON.stringify(all),
-  ]);
-  const [[role, quotedSchema], ...lacking] = rows.map((row) => row.map(String)) as [string[], ...string[][]];
-  // Restore the requested order, which the join does not preserve.
-  const order = ([table, right]: string[]) => all.findIndex(({ t, p }) => t === table && p === right);
-  const byKind = Map.groupBy(lacking.toSorted((a, b) => order(a) - order(b)), ([table]) => table);
-  return [...byKind].map(([table, found]) => {
-    if (table === "standby") {
-      return { what: "write: the server is a standby", remedy: "Connect to the primary", hides: false };
-    }
-    if (table === "read only") {
-      const remedy =
-        `Turn default_transaction_read_only off: alter role ${role} set default_transaction_read_only = off`;
-      return { what: "write: its transactions are read-only", remedy, hides: false };
-    }
-    if (table === "schema") {
-      return {
-        what: `use the schema ${quotedSchema}`,
-        remedy: `Grant it: grant usage on schema ${quotedSchema} to ${role}`,
-        hides: true,
-      };
-    }
-    const rights = found.map(([, right]) => right!);
-    return {
-      what: `${listed(rights)} ${table}`,
-      remedy: `Grant it: grant ${rights.join(", ")} on ${quotedSchema}.${table} to ${role}`,
-      hides: rights.includes("select"),
-    };
-  });
+  const needed = neededBy(needs);
+  const run: Run = (statement, parameters) => connections.onWorkPool("check privileges", statement, parameters);
+  const obstacles = await query(run, statements.missingRights, { schema, needed });
+
+  // Restores the order of `needed`, which the join does not preserve. Obstacles that concern no table sort first.
+  const order = needed.flatMap(([table, privileges]) => privileges.map((privilege) => `${privilege} ${table}`));
+  const positionOf = ({ privilege, table }: Obstacle): number => order.indexOf(`${privilege} ${table}`);
+  obstacles.sort((first, second) => positionOf(first) - positionOf(second));
+  return [...Map.groupBy(obstacles, ({ kind, table }) => `${kind} ${table}`).values()].map(describe);
 }
 
-function listed(words: readonly string[]): string {
+/** Describes obstacles of one kind on one table, and says how to remove them. */
+function describe(obstacles: readonly Obstacle[]): MissingRight {
+  const { kind, table, quotedRole: role, quotedSchema: schema } = obstacles[0]!;
+  const privileges = obstacles.map(({ privilege }) => privilege);
+  switch (kind) {
+    case "standby":
+      return { what: "write: the server is a standby", remedy: "Connect to the primary", hides: false };
+    case "read only":
+      return {
+        what: "write: its transactions are read-only",
+        remedy: `Turn default_transaction_read_only off: alter role ${role} set default_transaction_read_only = off`,
+        hides: false,
+      };
+    case "schema":
+      return {
+        what: `use the schema ${schema}`,
+        remedy: `Grant it: grant usage on schema ${schema} to ${role}`,
+        hides: true,
+      };
+    case "table":
+      return {
+        what: `${joinWithAnd(privileges)} ${table}`,
+        remedy: `Grant it: grant ${privileges.join(", ")} on ${schema}.${table} to ${role}`,
+        hides: privileges.includes("select"),
+      };
+  }
+}
+
+function joinWithAnd(words: readonly string[]): string {
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
 }

@@ -1,52 +1,58 @@
+/** Gives stored events deliveries, in the caller's transaction. `statements/reopen.ts` explains the locking. */
 import type { Instant } from "../../util/instant.ts";
 import type { AcceptedEvent } from "../intake.ts";
 import type { NewDelivery } from "../records.ts";
 import type { Reopened } from "../storage.ts";
-import { deliveriesJson } from "./positional.ts";
-import type { Session, Statement } from "./drivers/client.ts";
-import { stampOrNull } from "./rows.ts";
+import type { Run, Session } from "./drivers/client.ts";
+import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
-/** Locks the events that still exist and makes their deliveries owed, in the caller's transaction. */
+/** Locks the events that still exist and makes their deliveries owed. */
 export async function reopen(
-  on: Session,
-  { lockEvents, reopen }: Statements,
+  session: Session,
+  statements: Statements,
   wanted: readonly NewDelivery[],
   now: Instant | undefined,
 ): Promise<Reopened> {
-  const deliveries = await lockEventsOf(on, lockEvents, wanted);
-  const [row] = await on.run(reopen, [deliveries, stampOrNull(now)], false);
-  return { reopened: Number(row![0]), added: Number(row![1]) };
+  const run = runOn(session, false);
+  const deliveries = await lockEventsOf(run, statements, wanted);
+  const [counts] = await query(run, statements.reopen, { deliveries, now });
+  return counts!;
 }
 
 /** Like `reopen`, but only adds missing deliveries. Returns their number. */
 export async function addMissing(
-  on: Session,
-  { lockEvents, addMissing }: Statements,
+  session: Session,
+  statements: Statements,
   wanted: readonly NewDelivery[],
   now: Instant | undefined,
 ): Promise<number> {
-  const [row] = await on.run(addMissing, [await lockEventsOf(on, lockEvents, wanted), stampOrNull(now)], false);
-  return Number(row![0]);
+  const run = runOn(session, false);
+  const deliveries = await lockEventsOf(run, statements, wanted);
+  const [counts] = await query(run, statements.addMissing, { deliveries, now });
+  return counts!.added;
 }
 
-/** Like `addMissing`, but first completes the events, which were fired from SQL. */
+/** Like `addMissing`, for events fired from SQL. First fills in the columns that come from their definitions. */
 export async function acceptEvents(
-  on: Session,
-  { acceptEvents, addMissing }: Statements,
+  session: Session,
+  statements: Statements,
   events: readonly AcceptedEvent[],
   wanted: readonly NewDelivery[],
   now: Instant | undefined,
 ): Promise<void> {
-  const columns = JSON.stringify(events, ["id", "key", "topic", "retentionSeconds", "deleteWhen", "markedPayload"]);
-  const accepted = new Set((await on.run(acceptEvents, [columns], false)).map(([id]) => String(id)));
-  const deliveries = wanted.filter(({ eventId }) => accepted.has(eventId));
-  if (deliveries.length > 0) await on.run(addMissing, [deliveriesJson(deliveries), stampOrNull(now)], false);
+  const run = runOn(session, false);
+  const deliveries = ofEvents(wanted, await query(run, statements.acceptEvents, { events }));
+  if (deliveries.length > 0) await query(run, statements.addMissing, { deliveries, now });
 }
 
-/** Returns, as JSON, the deliveries whose events exist and are now locked. */
-async function lockEventsOf(on: Session, lockEvents: Statement, wanted: readonly NewDelivery[]): Promise<string> {
-  const ids = [...new Set(wanted.map(({ eventId }) => eventId))];
-  const existing = new Set((await on.run(lockEvents, [JSON.stringify(ids)], false)).map(([id]) => String(id)));
-  return deliveriesJson(wanted.filter(({ eventId }) => existing.has(eventId)));
+/** Locks the deliveries' events. Returns the deliveries, without those whose event was pruned or erased. */
+async function lockEventsOf(run: Run, statements: Statements, wanted: readonly NewDelivery[]): Promise<NewDelivery[]> {
+  const eventIds = [...new Set(wanted.map(({ eventId }) => eventId))];
+  return ofEvents(wanted, await query(run, statements.lockEvents, { eventIds }));
+}
+
+function ofEvents(deliveries: readonly NewDelivery[], events: readonly { readonly id: string }[]): NewDelivery[] {
+  const eventIds = new Set(events.map(({ id }) => id));
+  return deliveries.filter(({ eventId }) => eventIds.has(eventId));
 }

@@ -1,3 +1,4 @@
+/** The SQL script that creates two database roles, each with only the privileges that its processes need. */
 import { commented, digest, literal, quoted } from "./identifiers.ts";
 
 /** A role's privileges by table. */
@@ -14,6 +15,7 @@ export const PRODUCER: Grants = [
   ["receivers", ["select", "insert", "update", "delete"]],
 ];
 
+/** What `fireAll` needs to remove the events that it wrote before it found a duplicate. */
 const TO_RETRACT: Grants = [["events", ["delete"]], ["deliveries", ["select (event_id)", "delete"]]];
 
 /** For relays, consumers and operator commands: everything except migrating. */
@@ -54,30 +56,30 @@ export function rolesScript(schema: string): string {
   const fire = `${quoted(schema)}.fire(text, anycompatible, text, int, text, text, text)`;
   return `-- Neither may create, alter or drop anything. Make the login of each process a member of one of them:
 -- ${commented(`grant ${relay} to shop_worker;`)}
-${created(producer)}
-${created(relay)}
+${createRole(producer)}
+${createRole(relay)}
 grant usage on schema ${quoted(schema)} to ${producer}, ${relay};
-${granted(schema, READ_BY_ALL, `${producer}, ${relay}`)}
+${grantStatements(schema, READ_BY_ALL, `${producer}, ${relay}`)}
 -- A restore without privileges lets every role execute the function.
 revoke execute on function ${fire} from public;
 grant execute on function ${fire} to ${producer}, ${relay};
 
 -- For processes that only fire. If fireAll finds a duplicate dedupeKey, it removes the other events that it has
 -- written, unless onDuplicate is "ignore". A process that relies on this also needs:
--- ${commented(granted(schema, TO_RETRACT, producer))}
-${granted(schema, PRODUCER, producer)}
+-- ${commented(grantStatements(schema, TO_RETRACT, producer))}
+${grantStatements(schema, PRODUCER, producer)}
 
 -- For relays, consumers and operators.
-${granted(schema, RELAY, relay)}
+${grantStatements(schema, RELAY, relay)}
 `;
 }
 
 // Roles are server-wide, and CREATE ROLE has no IF NOT EXISTS.
-function created(role: string): string {
+function createRole(role: string): string {
   return `do ${literal(`begin create role ${role}; exception when duplicate_object then null; end`)};`;
 }
 
-function granted(schema: string, grants: Grants, role: string): string {
+function grantStatements(schema: string, grants: Grants, role: string): string {
   return grants.map(([table, rights]) => `grant ${rights.join(", ")} on ${quoted(schema)}.${table} to ${role};`)
     .join("\n");
 }

@@ -1,41 +1,42 @@
+/**
+ * Checks whether row-level security keeps the current role from using our tables. A policy hides rows without an error,
+ * so a relay could look healthy while it delivers nothing.
+ *
+ * The check reads none of our rows. It lists the policies' conditions from the catalogue, evaluates each on a made-up row,
+ * and combines the results as Postgres does.
+ */
 import type { DatabaseFault, Workload } from "../operations.ts";
 import type { Connections } from "./connection/connections.ts";
+import type { Run } from "./drivers/client.ts";
 import { isStatementError } from "./drivers/errors.ts";
 import { digest, literal, quoted } from "./identifiers.ts";
 import { neededBy } from "./privileges.ts";
 import { READ_BY_ALL, RELAY } from "./roles.ts";
+import type { PolicyCondition } from "./statements/access.ts";
+import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
-/** A USING or WITH CHECK expression that applies to the current role. */
-interface Condition {
-  /** The policy's quoted name. */
-  readonly policy: string;
-  readonly isPermissive: boolean;
-  readonly clause: "using" | "with check";
-  readonly sql: string;
-  readonly dependsOnRow: boolean;
-}
-
 /** One clause of a command that the role is granted, on a table whose policies apply to the role. */
-interface Guard {
+interface PolicyCheck {
   /** The current role. */
   readonly role: string;
   readonly table: string;
   readonly command: string;
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly PolicyCondition[];
 }
 
-/** Which rows pass. `likely` and `unlikely` are guesses about conditions that depend on the row. */
+/** Which rows pass, from fewest to most. `likely` and `unlikely` are guesses about conditions that depend on the row. */
 type Access = typeof ACCESS[number];
 const ACCESS = ["none", "unlikely", "likely", "all"] as const;
 
-/** A guard that may hold rows back, and the restrictive policies that contribute. */
-interface Restriction extends Guard {
+/** A check that may hold rows back, and the restrictive policies that contribute. */
+interface Restriction extends PolicyCheck {
   readonly level: DatabaseFault["level"];
   readonly access: Access;
-  readonly restrictive: readonly Condition[];
+  readonly restrictive: readonly PolicyCondition[];
 }
 
+/** The most severe comes first. */
 const LEVELS: readonly DatabaseFault["level"][] = ["fatal", "error", "warning", "info"];
 
 /** Commands for starting, announcing, pausing and pruning. Deliveries succeed without them, so a denial is not fatal. */
@@ -56,23 +57,18 @@ export async function rowSecurity(
   schema: string,
   workload: Workload,
 ): Promise<DatabaseFault[]> {
-  const commands = JSON.stringify([...READ_BY_ALL, ...RELAY].flatMap(([t, rights]) => rights.map((p) => ({ t, p }))));
-  const rows = await connections.onWorkPool(
-    "check row-level security",
-    statements.rowSecurity,
-    [schema, commands],
-    connections.deadlineMs,
-  );
-  const guards = rows.map(([json]): Guard => JSON.parse(String(json)));
+  const run: Run = (statement, parameters) =>
+    connections.onWorkPool("check row-level security", statement, parameters, connections.deadlineMs);
+  const checks = await query(run, statements.rowSecurity, { schema, commands: [...READ_BY_ALL, ...RELAY] });
   const faults: DatabaseFault[] = [];
-  for (const [table, ofTable] of Map.groupBy(guards, ({ table }) => table)) {
+  for (const [table, ofTable] of Map.groupBy(checks, ({ table }) => table)) {
     const results = new Map<string, Access>();
     for (const condition of ofTable.flatMap(({ conditions }) => conditions)) {
       if (!results.has(condition.sql)) {
-        results.set(condition.sql, await evaluate(connections, schema, table, condition));
+        results.set(condition.sql, await evaluate(run, schema, table, condition));
       }
     }
-    const restrictions = ofTable.flatMap((guard) => restrictionOf(guard, results, workload) ?? []);
+    const restrictions = ofTable.flatMap((check) => restrictionOf(check, results, workload) ?? []);
     if (restrictions.length > 0) faults.push(faultOf(`${quoted(schema)}.${table}`, restrictions));
   }
   return faults;
@@ -80,23 +76,18 @@ export async function rowSecurity(
 
 /** Evaluates a condition on a sample row. The result is exact if the condition only tests the role or the session. */
 async function evaluate(
-  connections: Connections<unknown>,
+  run: Run,
   schema: string,
   table: string,
-  { sql, dependsOnRow }: Condition,
+  { sql, dependsOnRow }: PolicyCondition,
 ): Promise<Access> {
   if (sql === "true") return "all";
-  const text = `select (${sql})::text from json_populate_record(null::${
-    quoted(schema)
-  }.${table}, $1::text::json) as ${table}`;
+  // Not built with `statement`, so that the application's SQL is sent exactly as Postgres printed it.
+  const sampleRow = `json_populate_record(null::${quoted(schema)}.${table}, $1::text::json)`;
+  const text = `select 1 from ${sampleRow} as ${table} where (${sql})::text = 'true'`;
   try {
-    const [row] = await connections.onWorkPool(
-      "check row-level security",
-      { name: "owed_evaluate_policy", text },
-      [SAMPLE_ROW],
-      connections.deadlineMs,
-    );
-    if (row?.[0] === "true") return dependsOnRow ? "likely" : "all";
+    const passingRows = await run({ name: "owed_evaluate_policy", text }, [SAMPLE_ROW]);
+    if (passingRows.length > 0) return dependsOnRow ? "likely" : "all";
     return dependsOnRow ? "unlikely" : "none";
   } catch (error) {
     if (isStatementError(error)) return "unlikely";
@@ -105,16 +96,21 @@ async function evaluate(
 }
 
 /** A row must pass one permissive policy and all restrictive ones. */
-function restrictionOf(guard: Guard, results: ReadonlyMap<string, Access>, workload: Workload): Restriction | null {
-  const rank = ({ sql }: Condition): number => ACCESS.indexOf(results.get(sql)!);
-  const permissive = guard.conditions.filter(({ isPermissive }) => isPermissive);
-  const restrictive = guard.conditions.filter(({ isPermissive, sql }) => !isPermissive && results.get(sql) !== "all");
-  const access = ACCESS[Math.min(Math.max(0, ...permissive.map(rank)), ...restrictive.map(rank))]!;
+function restrictionOf(
+  check: PolicyCheck,
+  results: ReadonlyMap<string, Access>,
+  workload: Workload,
+): Restriction | null {
+  const rank = ({ sql }: PolicyCondition): number => ACCESS.indexOf(results.get(sql)!);
+  const permissive = check.conditions.filter(({ isPermissive }) => isPermissive);
+  const restrictive = check.conditions.filter(({ isPermissive, sql }) => !isPermissive && results.get(sql) !== "all");
+  const mostPermitted = Math.max(0, ...permissive.map(rank));
+  const access = ACCESS[Math.min(mostPermitted, ...restrictive.map(rank))]!;
   if (access === "all") return null;
-  return { ...guard, access, level: levelOf(guard, access, workload), restrictive };
+  return { ...check, access, level: levelOf(check, access, workload), restrictive };
 }
 
-function levelOf({ table, command }: Guard, access: Access, workload: Workload): DatabaseFault["level"] {
+function levelOf({ table, command }: PolicyCheck, access: Access, workload: Workload): DatabaseFault["level"] {
   const isNeeded = neededBy(workload).some(([needed, rights]) => needed === table && rights.includes(command));
   if (!isNeeded || access === "likely") return "info";
   if (access === "unlikely") return "warning";
@@ -134,14 +130,14 @@ function faultOf(table: string, restrictions: readonly Restriction[]): DatabaseF
 }
 
 /** Opens one table to one role. BYPASSRLS would be shorter, but would open the application's tables too. */
-function repairOf(table: string, role: string, restrictive: readonly Condition[]): string {
-  const own = `owed_${digest(role).slice(0, 8)} on ${table}`;
+function repairOf(table: string, role: string, restrictive: readonly PolicyCondition[]): string {
+  const ownPolicy = `owed_${digest(role).slice(0, 8)} on ${table}`;
   const exemptions = restrictive.map(({ policy, clause, sql }) =>
     `alter policy ${policy} on ${table} ${clause} (current_user = ${literal(role)} or ${sql})`
   );
   return [
-    `drop policy if exists ${own}`,
-    `create policy ${own} to ${quoted(role)} using (true)`,
+    `drop policy if exists ${ownPolicy}`,
+    `create policy ${ownPolicy} to ${quoted(role)} using (true)`,
     ...new Set(exemptions),
   ].join("; ");
 }

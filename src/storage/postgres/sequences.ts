@@ -1,10 +1,14 @@
 import type { DatabaseFault, Workload } from "../operations.ts";
+import type { NoArguments } from "../sql/statement.ts";
 import type { Connections } from "./connection/connections.ts";
-import type { Row, Statement } from "./drivers/client.ts";
+import type { Run } from "./drivers/client.ts";
 import { isStatementError } from "./drivers/errors.ts";
 import { literal, quoted } from "./identifiers.ts";
-import { highestId, type IdentityTable } from "./statements/inspect.ts";
+import { highestId, type IdentityTable, type SequenceLag } from "./statements/sequences.ts";
+import { type PostgresStatement, query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
+
+type LagTest = PostgresStatement<NoArguments, SequenceLag>;
 
 /** Finds sequences that would hand out ids that are already in use. Logical replication copies rows, but no sequences. */
 export async function laggingSequences(
@@ -14,14 +18,14 @@ export async function laggingSequences(
   workload: Workload,
 ): Promise<DatabaseFault[]> {
   const faults: DatabaseFault[] = [];
-  for (const row of await connections.onWorkPool("check sequences", statements.sequences, [schema])) {
-    const [table, sequence, method] = row.map(String) as [IdentityTable, string, string];
-    const [isBehind, overtakes] = method === "read"
-      ? await read(connections, statements.readSequence[table])
+  const run: Run = (statement, parameters) => connections.onWorkPool("check sequences", statement, parameters);
+  for (const { table, sequence, method } of await query(run, statements.sequences, { schema })) {
+    const lag = method === "read"
+      ? await read(run, statements.readSequence[table])
       : await probe(connections, statements.probeSequence[table]);
-    if (isBehind !== "true") continue;
-    // Only a wrong order is silent. Otherwise the application works, apart from inserts that fail with an error.
-    const isFatal = overtakes === "true" && workload !== "consumer" && workload.ordered;
+    if (!lag?.isBehind) continue;
+    // A wrong order would go unnoticed, so it is fatal. An insert that reuses an id at least fails with an error.
+    const isFatal = lag.overtakesOrdered && workload !== "consumer" && workload.ordered;
     faults.push({
       level: isFatal ? "fatal" : "error",
       what: `the sequence ${sequence} is behind the ids in use, as after a move by logical replication: inserts ` +
@@ -32,23 +36,24 @@ export async function laggingSequences(
   return faults;
 }
 
-async function read(connections: Connections<unknown>, statement: Statement): Promise<Row> {
+async function read(run: Run, test: LagTest): Promise<SequenceLag | undefined> {
   try {
-    return (await connections.onWorkPool("check sequences", statement, []))[0] ?? [];
+    const [lag] = await query(run, test, {});
+    return lag;
   } catch (error) {
     // Other checks report a table that is missing or cannot be read.
-    if (isStatementError(error)) return [];
+    if (isStatementError(error)) return undefined;
     throw error;
   }
 }
 
 /** A role that may not read a sequence can still draw an id from it, by inserting a row and rolling back. */
-async function probe(connections: Connections<unknown>, statement: Statement): Promise<Row> {
+async function probe(connections: Connections<unknown>, test: LagTest): Promise<SequenceLag | undefined> {
   const rollback = new Error("Roll back the probe");
-  let lag: Row = [];
+  let lag: SequenceLag | undefined;
   try {
     await connections.transaction(async (tx) => {
-      lag = (await tx.run(statement, [], false))[0] ?? [];
+      [lag] = await query(runOn(tx, false), test, {});
       throw rollback;
     });
   } catch (error) {
@@ -58,7 +63,10 @@ async function probe(connections: Connections<unknown>, statement: Statement): P
   return lag;
 }
 
-/** One statement that is safe to repeat and to run under load: the lock keeps inserts from passing the new value. */
+/**
+ * The statement that an operator runs to advance a sequence past the ids in use. It is safe to repeat, and to run under
+ * load, because its lock keeps inserts from passing the new value. `used` is the last id that the sequence handed out.
+ */
 function repairOf(owed: string, table: IdentityTable, sequence: string): string {
   const steps = [
     `lock table ${owed}.${table} in exclusive mode`,
@@ -70,8 +78,9 @@ function repairOf(owed: string, table: IdentityTable, sequence: string): string 
 }
 
 /**
- * Moves the deliveries that were fired since the move behind the copied ones. They have low ids but the newest events,
- * whose ids are time-ordered. A running delivery keeps its id, which its worker needs to record the outcome.
+ * Gives new ids to the deliveries that were fired since the database moved, so that they sort after the copied ones. They
+ * are recognised by a low id (at most `used`) and an event that is newer than that of any higher id; event ids are
+ * time-ordered. A running delivery keeps its id, which its worker needs to record the outcome.
  */
 function renumberDeliveries(owed: string): string {
   return `for low in select id from ${owed}.deliveries where id <= used and (leased_until > now()) is not true ` +

@@ -158,8 +158,9 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   }
 
   async countReopen(events: readonly Reopening[]): Promise<Reopened> {
-    const [row] = await this.#runner.on("find settled deliveries").rows("countReopen", deliveriesToReopen(events));
-    return { reopened: Number(row![0]), added: Number(row![1]) };
+    const deliveries = deliveriesToReopen(events);
+    const [counts] = await this.#runner.on("find settled deliveries").run("countReopen", { deliveries });
+    return counts!;
   }
 
   async prune(request: PruneRequest, now?: Instant): Promise<PruneBatch> {
@@ -171,13 +172,15 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
 
   async pruneCandidates(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]> {
     const { arm, after, maxEvents, maxRows, retentionMs, stopping } = request;
-    const on = this.#runner.on("find events to prune");
-    const rows = await on.rows("prunable", after ?? "", maxEvents, maxRows, stopping, now, retentionMs, arm);
-    return rows.map(([id, cursor, deliveries]) => ({
-      id: String(id),
-      cursor: String(cursor),
-      deliveries: deliveries === null ? null : Number(deliveries),
-    }));
+    return await this.#runner.on("find events to prune").run("prunable", {
+      rule: arm,
+      after: after ?? "",
+      maxEvents,
+      maxRows,
+      blockingReceivers: stopping,
+      now,
+      retentionMs,
+    });
   }
 
   async countPrunable(
@@ -186,35 +189,31 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     now?: Instant,
     stopping: PruneRequest["stopping"] = [],
   ): Promise<Prunable> {
-    const [row] = await this.#runner.on("count events to prune").rows(
-      "countPrunable",
+    const [counts] = await this.#runner.on("count events to prune").run("countPrunable", {
       now,
       retentionMs,
-      limit,
-      stopping,
-    );
-    return { events: Number(row![0]), deliveries: Number(row![1]) };
+      maxEvents: limit,
+      blockingReceivers: stopping,
+    });
+    return counts!;
   }
 
   async lastSuccesses(receiverKeys: readonly string[], now?: Instant): Promise<LastSuccesses> {
-    const [first, ...rows] = await this.#runner.on("find the last successes").rows("lastSuccesses", receiverKeys, now);
-    return {
-      now: this.#runner.instant(first![1]),
-      successes: rows.filter(([, at]) => at !== null)
-        .map(([key, at]) => ({ receiverKey: String(key), succeededAt: this.#runner.instant(at) })),
-    };
+    const rows = await this.#runner.on("find the last successes").run("lastSuccesses", { receiverKeys, now });
+    const currentTime = rows.find(({ receiverKey }) => receiverKey === null)!.at!;
+    const successes = rows.flatMap(({ receiverKey, at }) =>
+      receiverKey === null || at === null ? [] : [{ receiverKey, succeededAt: at }]
+    );
+    return { now: currentTime, successes };
   }
 
   async rememberSuccess(receiverKey: string, now?: Instant): Promise<void> {
-    await this.#runner.on("record the last success").values("rememberSuccess", receiverKey, now);
+    await this.#runner.on("record the last success").run("rememberSuccess", { receiverKey, now });
   }
 
   async blocked(receiverKeys: readonly string[], named: number): Promise<BlockedKeys[]> {
     if (receiverKeys.length === 0) return [];
-    const rows = await this.#runner.on("find blocked keys").rows("blocked", receiverKeys, named);
-    return rows.map(([key, keys, first]) => (
-      { receiverKey: String(key), keys: Number(keys), first: JSON.parse(String(first)) }
-    ));
+    return await this.#runner.on("find blocked keys").run("blocked", { receiverKeys, maxNamed: named });
   }
 
   async countBlocking(receiverKey: string, key: string): Promise<number> {
@@ -222,13 +221,17 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   }
 
   async blocking(receiverKey: string, key: string): Promise<Pick<EndedRecord, "id" | "completedAt">[]> {
-    const rows = await this.#runner.on("find dead deliveries").rows("blocking", receiverKey, key);
-    return rows.map(([id, at]) => ({ id: String(id), completedAt: this.#runner.instant(at) }));
+    return await this.#runner.on("find dead deliveries").run("blocking", { receiverKey, eventKey: key });
   }
 
   async unblock(receiverKey: string, key: string, now?: Instant, deliveryIds?: readonly string[]): Promise<number> {
-    const ids = deliveryIds && validIds(deliveryIds);
-    return (await this.#runner.on("unblock a key").values("unblock", receiverKey, key, now, ids)).length;
+    const passed = await this.#runner.on("unblock a key").run("unblock", {
+      receiverKey,
+      eventKey: key,
+      now,
+      deliveryIds: deliveryIds && validIds(deliveryIds),
+    });
+    return passed.length;
   }
 
   /** Reads each consumer's inbox row for one message. */
@@ -252,24 +255,22 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   }
 
   async causedBy(eventId: string, limit: number): Promise<EventRecord[]> {
-    const rows = await this.#runner.on("find events").rows("causedBy", eventId, limit);
-    return rows.map((row) => this.#runner.event(row));
+    return await this.#runner.on("find events").run("causedBy", { eventId, limit });
   }
 
   async latestEvents(limit: number, name?: string): Promise<EventRecord[]> {
-    const rows = await this.#runner.on("find events").rows("latestEvents", name, limit);
-    return rows.map((row) => this.#runner.event(row));
+    return await this.#runner.on("find events").run("latestEvents", { name, limit });
   }
 
   async unknownEvents(eventIds: readonly string[]): Promise<string[]> {
     if (eventIds.length === 0) return [];
-    return (await this.#runner.on("look up ids").values("unknownEvents", eventIds)).map(String);
+    return (await this.#runner.on("look up ids").run("unknownEvents", { ids: eventIds })).map(({ id }) => id);
   }
 
   async unknownDeliveries(deliveryIds: readonly string[]): Promise<string[]> {
     const ids = deliveryIds.filter(isDeliveryId);
-    const unknown = ids.length === 0 ? [] : await this.#runner.on("look up ids").values("unknownDeliveries", ids);
-    return [...unknown.map(String), ...deliveryIds.filter((id) => !isDeliveryId(id))];
+    const unknown = ids.length === 0 ? [] : await this.#runner.on("look up ids").run("unknownDeliveries", { ids });
+    return [...unknown.map(({ id }) => id), ...deliveryIds.filter((id) => !isDeliveryId(id))];
   }
 
   /** The receivers' part of `inspect`. Fails if a table, column or index that it reads is missing. */

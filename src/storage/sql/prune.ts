@@ -1,4 +1,11 @@
-import type { PruneCandidate, PruneRequest } from "../operations.ts";
+/**
+ * Chooses what one batch of a prune deletes.
+ *
+ * A prune makes a pass for each retention rule (`PruneArm`). Each batch scans the next `maxEvents` events of its rule, and
+ * deletes at most `maxRows` rows, so that its transaction stays short. An event with 3 deliveries counts as 4 rows. An
+ * event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
+ */
+import type { PruneArm, PruneCandidate, PruneRequest } from "../operations.ts";
 
 /**
  * A sentinel retention that marks a partly pruned event. An event larger than a batch loses its deliveries first,
@@ -9,8 +16,9 @@ export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
 
 /** What a batch will delete, subject to a recheck once the events are locked. */
 export interface Choice {
+  /** The events' ids. */
   readonly ids: readonly string[];
-  /** For an event larger than a batch: how many deliveries to delete. The event is marked and kept. */
+  /** Null to delete whole events. Otherwise, how many deliveries to delete of one oversized event, which is kept. */
   readonly part: number | null;
   /** Cursor for the next batch, or null after the last candidate. */
   readonly next: string | null;
@@ -23,6 +31,7 @@ export function choose(
   candidates: readonly PruneCandidate[],
   { arm, maxRows, maxEvents, only, after }: Omit<PruneRequest, "retentionMs">,
 ): Choice {
+  // A scan that found fewer than `maxEvents` has reached the end.
   const cursorAfter = (index: number): string | null =>
     index === candidates.length - 1 && candidates.length < maxEvents ? null : candidates[index]!.cursor;
   const ids: string[] = [];
@@ -35,13 +44,24 @@ export function choose(
       remaining -= rows;
       continue;
     }
-    const before = index === 0 ? after ?? "" : candidates[index - 1]!.cursor;
-    // An oversized event gets its own batch. The `own` rule then revisits it until it fits.
+    const cursorBefore = index === 0 ? after ?? "" : candidates[index - 1]!.cursor;
+    // An oversized event gets its own batch. Its mark then sorts it first under the `own` rule, so that rule's scan
+    // starts over, and revisits it until it fits.
     if (ids.length === 0) {
-      return { ids: [id], part: maxRows, next: arm === "own" ? "" : before, nextIfNoneDeleted: cursorAfter(index) };
+      return {
+        ids: [id],
+        part: maxRows,
+        next: arm === "own" ? "" : cursorBefore,
+        nextIfNoneDeleted: cursorAfter(index),
+      };
     }
-    return { ids, part: null, next: before, nextIfNoneDeleted: before };
+    return { ids, part: null, next: cursorBefore, nextIfNoneDeleted: cursorBefore };
   }
   const next = candidates.length === 0 ? null : cursorAfter(candidates.length - 1);
   return { ids, part: null, next, nextIfNoneDeleted: next };
+}
+
+/** Builds one variant of a statement for each retention rule. */
+export function perRule<T>(build: (rule: PruneArm) => T): Record<PruneArm, T> {
+  return { succeeded: build("succeeded"), settled: build("settled"), own: build("own"), ordinary: build("ordinary") };
 }

@@ -13,12 +13,11 @@ import { idCursor } from "../shared/keys.ts";
 import { expectedSchemaObjects } from "../shared/migrations.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import type { Choice } from "../sql/prune.ts";
-import { jsonOrNull } from "../sql/rows.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Database } from "./connection/database.ts";
-import { arrayOf, instant } from "./rows.ts";
+import type { Row } from "./drivers/client.ts";
 import type { SqliteRunner } from "./runner.ts";
-import { idsText } from "./values.ts";
+import type { SqliteStatement } from "./statements/statement.ts";
 import type { FailureRecord } from "../failures.ts";
 
 /** Keeps the histories of a large fan-out within a server's response limit. */
@@ -55,18 +54,13 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {
-    const args = [idsText(deliveryIds), now ?? null];
-    const [rows] = await this.#database.write([{ sql: this.#database.sql.requeue, args }]);
-    return rows!.length;
+    const [requeued] = await this.#database.write([this.#database.sql.requeue.bind({ deliveryIds, now })]);
+    return requeued!.length;
   }
 
   async retry(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number> {
-    const args = [
-      `[${rows.map(({ id, availableAt }) => `[${BigInt(idCursor(id))},${availableAt}]`).join()}]`,
-      now ?? null,
-    ];
-    const [changed] = await this.#database.write([{ sql: this.#database.sql.retry, args }]);
-    return changed!.length;
+    const [retried] = await this.#database.write([this.#database.sql.retry.bind({ deliveries: rows, now })]);
+    return retried!.length;
   }
 
   async cancel(
@@ -75,43 +69,47 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
-    const statement = { sql: this.#database.sql.cancelOwed, args: [idsText(deliveryIds), now ?? null, reason] };
+    const { cancelOwed } = this.#database.sql;
+    const statement = cancelOwed.bind({ deliveryIds, now, reason });
     if (within !== undefined) await this.renewOwnClaims(within, now);
     const [rows] = within === undefined
       ? await this.#database.write([statement])
       : await this.#runner.inside(within, (tx) => tx.run([statement]));
-    return rows!.map(({ row }) => String(row));
+    return cancelOwed.decode(rows!).map(({ id }) => id);
   }
 
   /** Nothing to do: the last success is read from an index. */
   async rememberSuccesses(_now?: Instant): Promise<void> {}
 
   async failuresOfEvent(eventId: string, deliveryId?: string): Promise<Map<string, FailureRecord[]>> {
+    const { failuresOfDelivery, failuresOfEvent } = this.#database.sql;
     if (deliveryId !== undefined) {
-      const args = [idCursor(deliveryId)];
-      const rows = await this.#database.read({ sql: this.#database.sql.failuresOfDelivery, args });
-      return new Map(rows.map((row) => [deliveryId, arrayOf(row) as unknown as FailureRecord[]]));
+      const rows = await this.#read(failuresOfDelivery, { deliveryId: idCursor(deliveryId) });
+      return new Map(rows.map(({ failures }) => [deliveryId, failures]));
     }
     const histories = new Map<string, FailureRecord[]>();
-    for (let cursor = ["", ""];;) {
-      const args = [eventId, ...cursor, BigInt(HISTORIES_PER_PAGE)];
-      const rows = await this.#database.read({ sql: this.#database.sql.failuresOfEvent, args });
-      for (const [id, failures, ...position] of rows.map(arrayOf)) {
-        histories.set(String(id), failures as FailureRecord[]);
-        cursor = position.map(String);
-      }
-      if (rows.length < HISTORIES_PER_PAGE) return histories;
+    let last = { receiverKey: "", targetDigest: "" };
+    while (true) {
+      const page = await this.#read(failuresOfEvent, {
+        eventId,
+        afterReceiverKey: last.receiverKey,
+        afterTargetDigest: last.targetDigest,
+        limit: HISTORIES_PER_PAGE,
+      });
+      for (const row of page) histories.set(row.deliveryId, row.failures);
+      if (page.length < HISTORIES_PER_PAGE) return histories;
+      last = page.at(-1)!;
     }
   }
 
   // The vacuum and notification fields apply only to Postgres.
   async inspect(now?: Instant): Promise<Inspection> {
     const { sql, migrations } = this.#database;
-    const [clock] = await this.#database.read({ sql: sql.currentTime, args: [now ?? null] });
-    const existing = new Set((await this.#database.read({ sql: sql.drawn, args: [] })).map(({ row }) => String(row)));
+    const [clock] = await this.#read(sql.currentTime, { now });
+    const existing = new Set((await this.#read(sql.drawn, {})).map(({ label }) => label));
     const missing = expectedSchemaObjects(migrations).filter((part) => !existing.has(part));
     return {
-      now: instant(clock!.row),
+      now: clock!.now,
       missing,
       invalidIndexes: [],
       heldSnapshots: null,
@@ -138,22 +136,31 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return added!.length;
   }
 
-  protected async deleteChosen({ arm, stopping }: PruneRequest, { ids, part }: Choice): Promise<Prunable> {
+  protected async deleteChosen(request: PruneRequest, { ids: eventIds, part }: Choice): Promise<Prunable> {
+    const { arm: rule, stopping: blockingReceivers } = request;
     const { sql } = this.#database;
-    const named = JSON.stringify(ids);
-    const stops = jsonOrNull(stopping);
-    const counted = { sql: sql.changes, args: [] };
-    const [, , deleted, , gone] = await this.#database.write([
-      { sql: sql.rememberPruned[arm], args: [named, stops] },
-      part === null
-        ? { sql: sql.pruneDeliveries[arm], args: [named, stops] }
-        : { sql: sql.prunePart[arm], args: [ids[0]!, stops, BigInt(part)] },
-      counted,
-      ...part === null
-        ? [{ sql: sql.prune, args: [named] }, counted]
-        : [{ sql: sql.beginPrune[arm], args: [ids[0]!, stops] }],
+    const rememberSuccesses = sql.rememberPruned[rule].bind({ eventIds, blockingReceivers });
+    const countDeleted = sql.changes.bind({});
+    const countIn = (rows: readonly Row[]): number => sql.changes.decode(rows)[0]!.count;
+
+    if (part !== null) {
+      const eventId = eventIds[0]!;
+      const [_remembered, _deleted, deliveryCount] = await this.#database.write([
+        rememberSuccesses,
+        sql.prunePart[rule].bind({ eventId, blockingReceivers, maxRows: part }),
+        countDeleted,
+        sql.beginPrune[rule].bind({ eventId, blockingReceivers }),
+      ]);
+      return { events: 0, deliveries: countIn(deliveryCount!) };
+    }
+    const [_remembered, _deliveries, deliveryCount, _events, eventCount] = await this.#database.write([
+      rememberSuccesses,
+      sql.pruneDeliveries[rule].bind({ eventIds, blockingReceivers }),
+      countDeleted,
+      sql.prune.bind({ eventIds }),
+      countDeleted,
     ]);
-    return { events: part === null ? Number(gone![0]!.row) : 0, deliveries: Number(deleted![0]!.row) };
+    return { events: countIn(eventCount!), deliveries: countIn(deliveryCount!) };
   }
 
   protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
@@ -163,5 +170,12 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
   // A server caps its replies at 10 MB by default, and an error has up to 2000 characters.
   protected override async maxErrors(): Promise<number> {
     return (await this.#database.ready()).location.kind === "remote" ? 1000 : await super.maxErrors();
+  }
+
+  async #read<Arguments, Result>(
+    statement: SqliteStatement<Arguments, Result>,
+    args: NoInfer<Arguments>,
+  ): Promise<Result[]> {
+    return statement.decode(await this.#database.read(statement.bind(args)));
   }
 }

@@ -35,7 +35,6 @@ import { SqliteOperations } from "./operations.ts";
 import { SqliteRunner } from "./runner.ts";
 import { settleAll, settleAllIn, settleIn } from "./settle.ts";
 import { doomed, SqliteTransaction } from "./transaction.ts";
-import { deliveriesText } from "./values.ts";
 
 /** Implements `Storage` on SQLite. Methods that need more than a statement or two delegate to sibling modules. */
 export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
@@ -274,10 +273,9 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   protected async reopenDeliveries(wanted: readonly NewDelivery[], now: Instant | null = null): Promise<Reopened> {
     const { rememberReopened, reopen, appendMissing } = this.#database.sql;
-    const text = deliveriesText(wanted);
     const [, reopened, added] = await this.#database.write([
-      { sql: rememberReopened, args: [text] },
-      { sql: reopen, args: [text, now] },
+      rememberReopened.bind({ deliveries: wanted }),
+      reopen.bind({ deliveries: wanted, now }),
       appendMissing.bind({ deliveries: wanted, now }),
     ]);
     return { reopened: reopened!.length, added: added!.length };

@@ -10,29 +10,37 @@ const MIGRATING = "tests/mysql/storage/migrating.test.ts";
 
 /** The locks and rechecks of MySQL's operations, pruning, erasure and inbox. */
 export const mysqlOperationMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/mysql/operations.ts", RACES, [
-    ["MySQL: a retry rechecks that its rows wait", ", isWaiting(at));", ");", "a retry and an early claim"],
+  ...mutantsOf("src/storage/mysql/statements/operations.ts", RACES, [
+    ["MySQL: a retry rechecks that its rows wait", "where: isWaiting,", "", "a retry and an early claim"],
     [
       "MySQL: a retry skips rescheduled rows",
-      "seenAt.get(BigInt(id!)) === BigInt(due!)",
+      "seenTimes.get(BigInt(id)) === availableAt",
       "true",
       "rescheduled after it was read",
       OUTBOX,
     ],
     [
       "MySQL: a cancel rechecks its rows under the lock",
-      'columns("d.id"), isIdle)',
-      'columns("d.id"))',
+      "where: isCancellable,",
+      "",
       "a claim and a cancel",
     ],
-    ["MySQL: a cancel invalidates the last claim", " d.claimed_by = null,", "", "invalidates a lapsed claim", SUITE],
+    [
+      "MySQL: a cancel invalidates the last claim",
+      " delivery.claimed_by = null,",
+      "",
+      "invalidates a lapsed claim",
+      SUITE,
+    ],
     [
       "MySQL: a cancel depends on the joined transaction",
-      'caller?.isCurrent ?? raw("true")',
-      'raw("true")',
+      "caller?.isCurrent ?? ",
+      "",
       "a lost transaction cancels nothing",
       FENCES,
     ],
+  ]),
+  ...mutantsOf("src/storage/mysql/operations.ts", RACES, [
     [
       "MySQL: a cancel leaves out the rows that its transaction acknowledges",
       "ownClaims(acknowledges)",
@@ -41,26 +49,26 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       SUITE,
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/statements/operations.ts", RACES, [
-    ["MySQL: an unblocking locks its rows", "'blocking' for update of d", "'blocking'", "two unblockings"],
+  ...mutantsOf("src/storage/mysql/statements/blocked_keys.ts", RACES, [
+    ["MySQL: an unblocking locks its rows", "for update of delivery", "", "two unblockings"],
     [
       "MySQL: an unblocking rechecks its rows",
-      "where d.order_phase = 'blocking' for update",
-      "for update",
+      "where delivery.order_phase = 'blocking'",
+      "",
       "two unblockings",
     ],
   ]),
   ...mutantsOf("src/storage/mysql/reopen.ts", RACES, [
-    ["MySQL: a replay locks its events", " for update of e", "", "two replays that add"],
+    ["MySQL: a replay locks its events", "for update of event", "", "two replays that add"],
     [
       "MySQL: a requeue rechecks its rows under the lock",
-      "(await tx.query(dead)).filter(",
-      "ids.map((id) => [id, [...locked][0]]).filter(",
+      "(await findDead(tx)).filter(",
+      "ids.map((id) => ({ id, eventId: [...lockedEventIds][0]! })).filter(",
       "two requeues",
     ],
     [
       "MySQL: a partly pruned event counts as deleted",
-      " where ${IS_INTACT}",
+      'where ${isIntact("event")}\n',
       "",
       "a partly deleted event cannot be replayed",
       SUITE,
@@ -103,27 +111,27 @@ export const mysqlOperationMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/statements/prune.ts", RACES, [
     [
       "MySQL: a prune rechecks its events under the lock",
-      " where ${isPrunable(tables, arm, stopping)}",
+      'where ${isPrunable(tables, rule, "event", blockingReceivers)}',
       "",
       "a prune and a requeue",
     ],
     [
       "MySQL: a prune keeps owed deliveries",
-      "(d.completed_at is null",
+      "(delivery.completed_at is null",
       "(false",
       "keeps an event with owed deliveries",
       SUITE,
     ],
     [
       "MySQL: a prune keeps unsuccessful deliveries",
-      "d.status <> 'succeeded'",
-      "d.completed_at is null",
+      "delivery.status <> 'succeeded'",
+      "delivery.completed_at is null",
       "a dead delivery keeps the event",
       SUITE,
     ],
     [
       "MySQL: a prune keeps a dead row that blocks its key",
-      "d.order_phase = 'blocking'",
+      "delivery.order_phase = 'blocking'",
       "false",
       "dead delivery that blocks its key",
       OUTBOX,

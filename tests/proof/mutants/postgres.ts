@@ -12,11 +12,11 @@ const cases = (methods: string) => `with pg ${methods} `;
 
 /** The fences and locks of Postgres's statements. */
 export const postgresMutants: readonly Mutant[] = [
-  ...mutantsOf(`${STATEMENTS}/prune.ts`, OUTBOX, [
+  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, OUTBOX, [
     [
       "Postgres: pruning keeps a dead row that blocks its key",
-      "${isOver[arm](id)} and not ${blocksKey(id, stopping)}",
-      "${isOver[arm](id)} and $${stopping}::text is distinct from ''",
+      " and not ${blocksKey(owed, eventId, blockingReceivers)}",
+      "",
       "dead delivery that blocks its key",
     ],
   ]),
@@ -319,14 +319,14 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/reopen.ts`, SUITE, [
     [
       "Postgres: a replay locks its events",
-      "order by e.id for no key update`",
-      "order by e.id`",
+      "for no key update`",
+      "`",
       cases("(reopen|prune) races"),
     ],
     [
       "Postgres: the SQL intake locks its events",
-      "order by e.id for no key update)",
-      "order by e.id)",
+      "order by event.id\n          for no key update\n",
+      "order by event.id\n",
       "waits for an erasure",
       "tests/postgres/firing/from_sql/intake.test.ts",
     ],
@@ -346,8 +346,8 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "Postgres: a requeue locks its events",
-      "order by e.id for no key update`",
-      "order by e.id`",
+      "for no key update`",
+      "`",
       "is being requeued",
       EVENT_LOCKS,
     ],
@@ -355,14 +355,14 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "Postgres: cancel skips running deliveries",
-      "in ('pending', 'failed') and ${isFree(clock(2))} and",
-      "in ('pending', 'failed') and ${clock(2)} is not null and",
+      'and ${hasNoLiveLease("delivery", now)}',
+      "",
       cases("cancel"),
     ],
     [
       "Postgres: cancel skips locked rows",
-      "order by d.id for no key update skip locked)",
-      "order by d.id for no key update)",
+      "order by delivery.id\n          for no key update skip locked",
+      "order by delivery.id for no key update",
       cases("cancel races"),
     ],
     [
@@ -375,40 +375,44 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "Postgres: a prune locks its events",
-      "order by e.id for update skip locked`",
-      "order by e.id`",
+      "for update skip locked",
+      "",
       cases("prune races"),
     ],
     [
       "Postgres: pruning skips locked events",
-      "order by e.id for update skip locked`",
-      "order by e.id for update`",
+      "for update skip locked",
+      "for update",
       "does not wait",
       EVENT_LOCKS,
     ],
+  ]),
+  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, SUITE, [
     [
       "Postgres: pruning keeps owed deliveries",
-      'd.event_id = ${id} and ${isAbsent("d.completed_at")} offset 0)`',
-      "d.event_id = ${id} and false offset 0)`",
+      '${isNullWithoutIndex("delivery.completed_at")}',
+      "false",
       cases("prune"),
     ],
     [
       "Postgres: pruning keeps unsuccessful deliveries",
-      "`not exists (select from ${owed}.deliveries d where d.event_id = ${id} offset 0)`",
-      "`(${id} is not null)`",
+      "? hasOnlySuccesses(owed, eventId)",
+      '? "true"',
       cases("prune"),
     ],
+  ]),
+  ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "Postgres: pruning rechecks for blocked keys before deleting",
-      'as n from l where ${isPrunable(arm, "l.id", 3)})',
-      "as n from l where ${isOver[arm](\"l.id\")} and $3::text is distinct from '')",
+      'from locked\n            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}',
+      'from locked where ${isPrunable(owed, rule, "locked.id", "\'[]\'::json")}',
       "rechecks for a blocked key",
       "tests/postgres/storage/pruning.slow.test.ts",
     ],
     [
       "Postgres: pruning rechecks its candidates before deleting",
-      'as n from l where ${isPrunable(arm, "l.id", 3)})',
-      "as n from l)",
+      'from locked\n            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}',
+      "from locked",
       cases("prune races"),
     ],
   ]),

@@ -161,24 +161,24 @@ export const sqliteMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/reopen.ts`, SUITE, [
     [
       "SQLite: replay skips owed rows",
-      "where ${isWanted} and d.completed_at is not null\n",
-      "where ${isWanted}\n",
+      "and delivery.completed_at is not null",
+      "",
       cases("reopen"),
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "SQLite: requeue selects only dead rows",
-      "where id in (select value from json_each(?1)) and status = 'dead'\n",
-      "where id in (select value from json_each(?1))\n",
+      "and delivery.status = 'dead'",
+      "",
       cases("requeue"),
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
     [
       "SQLite: cancel skips running deliveries",
-      "(leased_until is null or leased_until <= ${nowOr(2)})",
-      "true",
+      'and ${hasNoLiveLease("delivery", now)}',
+      "",
       cases("cancel"),
     ],
     [
@@ -196,20 +196,22 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("append"),
     ],
   ]),
+  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, SUITE, [
+    ["SQLite: pruning keeps owed deliveries", "owed.completed_at is null", "false", cases("prune")],
+    ["SQLite: pruning keeps unsuccessful deliveries", "unsuccessful.status <> 'succeeded'", "false", cases("prune")],
+  ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
-    ["SQLite: pruning keeps owed deliveries", '"d.completed_at is null"', '"false"', cases("prune")],
-    ["SQLite: pruning keeps unsuccessful deliveries", "\"d.status <> 'succeeded'\"", '"false"', cases("prune")],
     [
       "SQLite: pruning rechecks for blocked keys before deleting",
-      'json_each(?1) w where ${isPrunable(arm, "w.value", 2)})`',
-      'json_each(?1) w where ${isOver[arm]("w.value")} and ?2 is not 0)`',
+      'where ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}',
+      'where ${isPrunable(tables, rule, "chosen.value", "\'[]\'")}',
       "rechecks for a blocked key",
       "tests/core/storage/sqlite/prune.test.ts",
     ],
     [
       "SQLite: pruning rechecks its candidates before deleting",
-      'json_each(?1) w where ${isPrunable(arm, "w.value", 2)})`',
-      "json_each(?1) w)`",
+      'where ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}',
+      "",
       cases("prune races"),
     ],
   ]),

@@ -261,7 +261,11 @@ function strandedQueries(
         const selected = columns("d.id", "d.status", "d.receiver_key", "d.completed_at");
         const rows = await lockFirst(tx, expired, ERASURE_ROWS, selected);
         const successes = rows.filter(([, status]) => status === "succeeded");
-        await rememberSuccesses(tx, tables, successes.map(([, , receiver, at]) => [receiver!, BigInt(at!)]));
+        await rememberSuccesses(
+          tx,
+          tables,
+          successes.map(([, , receiver, at]) => ({ receiverKey: receiver!, succeededAt: BigInt(at!) })),
+        );
         await deleteIds(tx, deliveries, idsOf(rows));
         return rows;
       }),

@@ -1,117 +1,98 @@
-import type { OperationQueries } from "../../sql/queries/operations.ts";
-import { countPrunable } from "./prune.ts";
-import { countReopen } from "../reopen.ts";
-import type { MysqlQueries } from "../session.ts";
-import { clock, columns, sql, type SqlText, when } from "../sql.ts";
-import { rememberSuccess } from "./successes.ts";
+/** Retries and cancels deliveries for an operator. Both skip locked rows, which are running or being changed. */
+import type { RetryableRecord } from "../../operations.ts";
+import { isDeliveryId } from "../../shared/keys.ts";
+import { instant, text } from "../../sql/columns.ts";
+import type { Now } from "../../sql/queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { EVENT_COLUMNS, isFree, updateRows } from "./fragments.ts";
-import { batchesOf, listedDeliveries, listedEvents, textList } from "./lists.ts";
-import { inFiringOrder } from "./queries.ts";
+import { select } from "../select.ts";
+import type { MysqlSession } from "../session.ts";
+import { clock, sql, type SqlText } from "../sql.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { listedDeliveries } from "./fragments/lists.ts";
+import { batchesOf, idsOf, lockRows, updateRows } from "./fragments/rows.ts";
 
-/** Whether row `d` waits for its time. The lease excludes rows claimed early or parked with a task backend. */
-export function isWaiting(now: SqlText): SqlText {
-  return sql`d.phase = 'owed' and d.queue_at > ${now} and ${isFree(now)}`;
+/** Makes waiting deliveries due now, unless they were rescheduled since the caller read them. Returns their number. */
+export function retry(
+  session: MysqlSession,
+  tables: MysqlTables,
+  seen: readonly Pick<RetryableRecord, "id" | "availableAt">[],
+  now: Now,
+): Promise<number> {
+  const deliveries = { table: tables.deliveries, alias: "delivery" };
+  const seenTimes = new Map(seen.filter(({ id }) => isDeliveryId(id)).map((row) => [BigInt(row.id), row.availableAt]));
+  // A row that is not due has a live lease if it was claimed early or waits in a task queue.
+  const isWaiting = sql`delivery.phase = 'owed'
+    and delivery.queue_at > ${clock(now)}
+    and ${hasNoLiveLease("delivery", clock(now))}`;
+
+  return session.atomically(async (tx) => {
+    let retried = 0;
+    for (const ids of batchesOf([...seenTimes.keys()].map(String))) {
+      const locked = await lockRows(tx, {
+        ...deliveries,
+        ids,
+        where: isWaiting,
+        columns: { id: text("delivery.id"), availableAt: instant("delivery.available_at") },
+      });
+      const unchanged = locked.filter(({ id, availableAt }) => seenTimes.get(BigInt(id)) === availableAt);
+      await updateRows(tx, {
+        ...deliveries,
+        ids: idsOf(unchanged),
+        set: sql`delivery.available_at = ${clock(now)}, delivery.due_at = least(delivery.due_at, ${clock(now)})`,
+      });
+      retried += unchanged.length;
+    }
+    return retried;
+  });
 }
 
-/** The queries of `StorageOperations`. */
-export function operationQueries(tables: MysqlTables): MysqlQueries<OperationQueries> {
-  const { events, deliveries, successes } = tables;
-  const queue = sql`${deliveries} d force index (queue)`;
-  // A fan-out's order keys are the key, `#` and a digest. `$` is the character after `#`. Plain literals would have the
-  // connection's collation, which conflicts with the key's.
-  const blocking = (receiver: string, key: string): SqlText =>
-    sql`${deliveries} d force index (ordered) where d.order_phase = 'blocking' and d.receiver_key = ${receiver}
-      and (d.queue_key = ${key} or d.queue_key > ${`${key}#`} and d.queue_key < ${`${key}$`})
-      and d.order_key = concat(${key}, if(d.target_digest = '', ${""}, ${"#"}), d.target_digest)`;
+/** The arguments of `cancel`. */
+interface Cancellation {
+  readonly deliveryIds: readonly string[];
+  readonly reason: string;
+  readonly now: Now;
+  /** The caller's transaction, if any. Its condition keeps a write that arrives after its end from taking effect. */
+  readonly caller: { readonly isCurrent: SqlText } | undefined;
+}
 
-  return {
-    async countReopen(session, wanted) {
-      const { reopened, added } = await countReopen(session, tables, wanted);
-      return [[reopened, added]];
-    },
+/**
+ * Cancels owed deliveries that have no live lease, and returns their ids.
+ *
+ * Clears `claimed_by`, so that a late outcome of an expired claim is classified as lost. Keeps `claimed_at`, which the
+ * next claim must exceed if the row is reopened.
+ */
+export function cancel(
+  session: MysqlSession,
+  tables: MysqlTables,
+  { deliveryIds, reason, now, caller }: Cancellation,
+): Promise<string[]> {
+  const deliveries = { table: tables.deliveries, alias: "delivery" };
+  const columns = { id: text("delivery.id") };
+  const isCancellable = sql`delivery.completed_at is null and ${hasNoLiveLease("delivery", clock(now))}`;
 
-    countPrunable: (session, ...args) => session.query(countPrunable(tables, ...args)),
-
-    // Sorts by the whole index; see `candidateOf`.
-    async lastSuccesses(session, receivers, now) {
-      const ofRows = sql`(select d.queue_at from ${queue} where d.phase = 'succeeded' and d.receiver_key = v.item
-        order by d.phase desc, d.receiver_key desc, d.queue_at desc limit 1)`;
-      const ofRecord = sql`(select s.last_succeeded_at from ${successes} s where s.receiver_key = v.item)`;
-      const rows = await session.query(sql`select ${columns("null", clock(now), "null")}
-        union all select ${columns("v.item", ofRows, ofRecord)} from ${textList(receivers)}`);
-      return rows.map(([key, stored, remembered]) => {
-        const isStoredLater = !remembered || !!stored && BigInt(stored) > BigInt(remembered);
-        return [key, isStoredLater ? stored : remembered];
+  return session.atomically(async (tx) => {
+    // Reads without locks first. At REPEATABLE READ, the caller's transaction would otherwise keep a lock on each row
+    // that does not match, or on the gap in its place.
+    const found = await select(tx, {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${listedDeliveries(tables, "delivery", deliveryIds)}
+        where ${isCancellable}`,
+      columns,
+    });
+    const cancelledIds: string[] = [];
+    for (const ids of batchesOf(idsOf(found))) {
+      const lockedIds = idsOf(await lockRows(tx, { ...deliveries, ids, where: isCancellable, columns }));
+      await updateRows(tx, {
+        ...deliveries,
+        ids: lockedIds,
+        set: sql`delivery.status = 'cancelled', delivery.completed_at = ${clock(now)}, delivery.last_error = ${reason},
+          delivery.claimed_by = null, delivery.leased_until = null`,
+        where: caller?.isCurrent ?? sql`true`,
       });
-    },
-
-    async rememberSuccess(session, receiver, now) {
-      await rememberSuccess(session, tables, receiver, clock(now));
-      return [];
-    },
-
-    // Names the event's key: the order key without the digest that stands for a target.
-    async blocked(session, receivers, named) {
-      const key = "if(d.target_digest = '', d.order_key, left(d.order_key, char_length(d.order_key) - 65))";
-      const rows = await session.query(sql`select ${columns("w.receiver_key", "w.total", key)} from (
-        select b.receiver_key, b.id, count(*) over (partition by b.receiver_key) as total,
-          row_number() over (partition by b.receiver_key order by b.queue_key) as position
-        from (
-          select z.receiver_key, z.queue_key, min(z.id) as id from ${deliveries} z force index (ordered)
-          where z.order_phase = 'blocking' and z.receiver_key in (${receivers}) group by z.receiver_key, z.queue_key) b
-        where (select 1 from ${deliveries} o force index (ordered) where o.order_phase = 'owed'
-          and o.receiver_key = b.receiver_key and o.queue_key = b.queue_key and o.id > b.id limit 1) is not null) w
-      straight_join ${deliveries} d force index (primary) on d.id = w.id
-      where w.position <= ${Math.max(named, 1)} order by w.receiver_key, w.position`);
-      return [...Map.groupBy(rows, ([receiver]) => receiver)].map(([receiver, keys]) => {
-        const first = new Set(keys.slice(0, named).map(([, , key]) => key));
-        return [receiver, keys[0]![1], JSON.stringify([...first])];
-      });
-    },
-
-    blocking: (session, receiver, key) =>
-      session.query(sql`select ${columns("d.id", "d.completed_at")} from ${blocking(receiver, key)}`),
-
-    // Waits for locks, which only brief transactions hold on dead rows.
-    unblock: (session, receiver, key, now, ids) =>
-      session.atomically(async (tx) => {
-        const only = ids && new Set(ids.map(BigInt));
-        const found = await tx.query(sql`select ${columns("d.id")} from ${blocking(receiver, key)} order by d.id`);
-        const wanted = found.map(([id]) => id!).filter((id) => only?.has(BigInt(id)) ?? true);
-        const rows = await tx.query(sql`select ${columns("d.id")} from ${listedDeliveries(tables, wanted)}
-          where d.order_phase = 'blocking' for update of d`);
-        for (const batch of batchesOf(rows)) {
-          await updateRows(tx, deliveries, batch.map(([id]) => id!), sql`d.passed_at = ${clock(now)}`);
-        }
-        return rows;
-      }),
-
-    async causedBy(session, eventId, limit) {
-      return inFiringOrder(
-        await session.query(sql`select ${EVENT_COLUMNS} from (
-          select c.id from ${events} c force index (causation) where c.causation_id = ${eventId}
-          order by c.recorded_at, c.id limit ${limit}) p
-          straight_join ${events} e force index (primary) on e.id = p.id`),
-      );
-    },
-
-    // `name` is not indexed, so a rare name can scan the whole table.
-    latestEvents: (session, name, limit) =>
-      session.query(sql`select ${EVENT_COLUMNS} from ${events} e force index (primary)
-        where ${when(name, (name) => sql`e.name = ${name}`)} order by e.id desc limit ${limit}`),
-
-    async unknownEvents(session, ids) {
-      const known = new Set(
-        (await session.query(sql`select ${columns("e.id")} from ${listedEvents(tables, ids)}`)).flat(),
-      );
-      return ids.filter((id) => !known.has(id)).map((id) => [id]);
-    },
-
-    async unknownDeliveries(session, ids) {
-      const rows = await session.query(sql`select ${columns("d.id")} from ${listedDeliveries(tables, ids)}`);
-      const known = new Set(rows.map(([id]) => BigInt(id!)));
-      return ids.filter((id) => !known.has(BigInt(id))).map((id) => [id]);
-    },
-  };
+      cancelledIds.push(...lockedIds);
+    }
+    return cancelledIds;
+  });
 }

@@ -1,109 +1,195 @@
+/** Deletes events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches. */
 import type { Prunable, PruneArm, PruneRequest } from "../../operations.ts";
 import { ERASURE_MARKS } from "../../shared/erased.ts";
+import { instant, integer, nullable, text } from "../../sql/columns.ts";
 import { type Choice, PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import type { OperationQueries, PruneQueries } from "../../sql/queries/operations.ts";
+import type { PruneQueries } from "../../sql/queries/operations.ts";
 import type { List, Now, Optional } from "../../sql/queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
-import { deleteRows, deliveriesOfEvents, listedEvents } from "./lists.ts";
-import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, columns, joinSql, micros, raw, sql, type SqlText, when } from "../sql.ts";
-import { rememberSuccesses } from "./successes.ts";
 import type { MysqlTables } from "../identifiers.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, joinSql, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { deliveriesOfEvents, listedEvents } from "./fragments/lists.ts";
+import { deleteIds, deleteRows, idsOf } from "./fragments/rows.ts";
+import { rememberSuccesses } from "./successes.ts";
 
-const ARMS: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+const RULES: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
 
-/** The scan for events to prune. Its cursor is a time and an id. */
+/** Builds the queries that find events to prune. They lock nothing. */
 export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
   return {
-    // The limit counts scanned events, prunable or not.
-    async prunable(session, after, maxEvents, _maxRows, stopping, now, retentionMs, arm) {
-      const { source, time } = windowOf(tables, arm, now, retentionMs);
-      const isAfter = when(after || null, (cursor) => {
-        const [at, id] = cursor.split(" ");
-        return sql`(${time} = ${BigInt(at!)} and e.id > ${id} or ${time} > ${BigInt(at!)})`;
+    /**
+     * Lists the next events that a retention rule applies to, in the order of that rule's index. The cursor is
+     * "<time> <id>". Events that must be kept count toward `maxEvents` too, which bounds the work.
+     */
+    async prunable(session, { rule, after, maxEvents, blockingReceivers, now, retentionMs }) {
+      const { index, ruleApplies, sortTime } = scanOf(tables, rule, "event", { now, retentionMs });
+      const isAfterCursor = when(after || null, (cursor) => {
+        const [time, id] = cursor.split(" ");
+        return sql`(${sortTime} = ${BigInt(time!)} and event.id > ${id} or ${sortTime} > ${BigInt(time!)})`;
       });
-      const deliveries = sql`if(${isPrunable(tables, arm, stopping)}, ${deliveryCount(tables)}, null)`;
-      const rows = await session.query(sql`select ${columns("e.id", time, deliveries)}
-        from ${source} and ${isAfter} order by ${time}, e.id limit ${maxEvents}`);
-      return rows.map(([id, at, deliveries]) => [id, `${at} ${id}`, deliveries]);
+      const scanned = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${tables.events} event force index (${index})
+          where ${ruleApplies} and ${isAfterCursor}
+          order by ${sortTime}, event.id
+          limit ${maxEvents}`,
+        columns: {
+          id: text("event.id"),
+          time: instant(sortTime),
+          deliveries: nullable(integer(
+            sql`if(${isPrunable(tables, rule, "event", blockingReceivers)}, ${deliveryCount(tables, "event")}, null)`,
+          )),
+        },
+      });
+      return scanned.map(({ id, time, deliveries }) => ({ id, cursor: `${time} ${id}`, deliveries }));
+    },
+
+    /** Counts what the four rules would delete. An event that matches several counts once. */
+    countPrunable(session, { maxEvents, blockingReceivers, now, retentionMs }) {
+      const eventsOfEachRule = RULES.map((rule) => {
+        const { index, ruleApplies } = scanOf(tables, rule, "event", { now, retentionMs });
+        return sql`(
+          select event.id
+          from ${tables.events} event force index (${index})
+          where ${ruleApplies} and ${isPrunable(tables, rule, "event", blockingReceivers)}
+          ${limitClause(maxEvents)}
+        )`;
+      });
+      return select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from (${joinSql(eventsOfEachRule, "union")} ${limitClause(maxEvents)}) prunable`,
+        columns: {
+          events: integer("count(*)"),
+          deliveries: integer(sql`coalesce(sum(${deliveryCount(tables, "prunable")}), 0)`),
+        },
+      });
     },
   };
 }
 
-/** The statement of `countPrunable`. An event that matches several rules counts once. */
-export function countPrunable(
-  tables: MysqlTables,
-  ...[now, retentionMs, limit, stopping]: OperationQueries["countPrunable"]
-): SqlText {
-  const limited = raw(typeof limit === "number" ? `limit ${limit}` : "");
-  const arms = ARMS.map((arm) =>
-    sql`(select e.id from ${windowOf(tables, arm, now, retentionMs).source}
-      and ${isPrunable(tables, arm, stopping)} ${limited})`
-  );
-  return sql`select ${columns("count(*)", sql`coalesce(sum(${deliveryCount(tables)}), 0)`)}
-    from (${joinSql(arms, "union")} ${limited}) e`;
-}
-
-/** Deletes the chosen events that are still prunable, in one transaction. Skips those that are locked. */
+/** Deletes the chosen events that are still prunable, in one transaction. Skips those that it cannot lock at once. */
 export function deleteChosen(
   session: MysqlSession,
   tables: MysqlTables,
-  { arm, stopping }: Pick<PruneRequest, "arm" | "stopping">,
+  { arm: rule, stopping: blockingReceivers }: Pick<PruneRequest, "arm" | "stopping">,
   { ids, part }: Choice,
 ): Promise<Prunable> {
   return session.atomically(async (tx) => {
-    const locked = await lockEventsAndKeys(tx, tables, ids);
-    // A reopening holds its event until it commits, so this read sees every row that it made owed.
-    const found = await tx.query(
-      sql`select ${columns("e.id")} from ${listedEvents(tables, locked)} where ${isPrunable(tables, arm, stopping)}`,
-    );
-    const eventIds = found.map(([id]) => id!);
-    if (eventIds.length === 0) return { events: 0, deliveries: 0 };
-    const rows = await tx.query(sql`
-      select ${columns("d.id", "d.receiver_key", "if(d.status = 'succeeded', d.completed_at, null)")}
-      from ${deliveriesOfEvents(tables, eventIds)} ${raw(part === null ? "" : `limit ${part}`)}`);
-    await deleteRows(tx, tables.deliveries, "id", rows.map(([id]) => [BigInt(id!)]));
+    const lockedIds = await lockEventsAndKeys(tx, tables, ids);
+    // A replay or requeue locks its event until it commits, so this read sees every delivery that it made owed.
+    const events = await select(tx, {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${listedEvents(tables, "event", lockedIds)}
+        where ${isPrunable(tables, rule, "event", blockingReceivers)}`,
+      columns: { id: text("event.id") },
+    });
+    if (events.length === 0) return { events: 0, deliveries: 0 };
+
+    const deliveries = await select(tx, {
+      sql: (columns) =>
+        sql`
+        select ${columns}
+        from ${deliveriesOfEvents(tables, "delivery", idsOf(events))}
+        ${limitClause(part)}`,
+      columns: {
+        id: text("delivery.id"),
+        receiverKey: text("delivery.receiver_key"),
+        succeededAt: nullable(instant("if(delivery.status = 'succeeded', delivery.completed_at, null)")),
+      },
+    });
+    await deleteIds(tx, tables.deliveries, idsOf(deliveries));
     if (part === null) {
-      await deleteDedupeKeys(tx, tables, eventIds);
-      await deleteRows(tx, tables.events, "id", eventIds.map((id) => [id]));
+      await deleteDedupeKeys(tx, tables, idsOf(events));
+      await deleteRows(tx, tables.events, events);
     } else {
-      await tx.execute(sql`update ${tables.events} set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
-        where id = ${eventIds[0]}`);
+      await tx.execute(sql`
+        update ${tables.events}
+        set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
+        where id = ${events[0]!.id}`);
     }
-    // Last, because relays write these rows too.
-    await rememberSuccesses(tx, tables, rows.flatMap(([, key, at]) => at ? [[key!, BigInt(at)] as const] : []));
-    return { events: part === null ? eventIds.length : 0, deliveries: rows.length };
+    // This comes last, because relays write the same rows and would wait for their locks.
+    await rememberSuccesses(tx, tables, deliveries);
+    return { events: part === null ? events.length : 0, deliveries: deliveries.length };
   });
 }
 
-/** The `from` and `where` of the events `e` that a rule applies to, and the time that orders their index. */
-function windowOf(
-  { events }: MysqlTables,
-  arm: PruneArm,
-  now: Now,
-  retentionMs: number,
-): { source: SqlText; time: SqlText } {
-  if (arm === "succeeded" || arm === "settled") {
-    return { source: sql`${events} e force index (policy) where e.delete_when = ${arm}`, time: raw("e.recorded_at") };
+/** How to find the events that a retention rule applies to now, whatever the state of their deliveries. */
+interface RuleScan {
+  readonly index: SqlText;
+  readonly ruleApplies: SqlText;
+  /** The column by which the index sorts those events. */
+  readonly sortTime: SqlText;
+}
+
+/** The generated column `expires_at` is `recorded_at` plus the event's own retention, if it has one. */
+function scanOf(
+  tables: MysqlTables,
+  rule: PruneArm,
+  alias: string,
+  { now, retentionMs }: { now: Now; retentionMs: number },
+): RuleScan {
+  const event = raw(alias);
+  if (rule === "succeeded" || rule === "settled") {
+    return {
+      index: raw("policy"),
+      ruleApplies: sql`${event}.delete_when = ${rule}`,
+      sortTime: sql`${event}.recorded_at`,
+    };
   }
   const cutoff = sql`${clock(now)} - ${micros(retentionMs)}`;
-  // An erased event's retention is only a mark, so the default applies. Until its erasure is finished, the events that
-  // it caused are found only through it.
-  const hasExpired = arm === "ordinary" ? sql`e.has_retention = 0 and e.expires_at < ${cutoff}` : sql`
-    e.has_retention = 1 and e.expires_at < ${clock(now)}
-    and (e.retention_seconds not in (${Object.values(ERASURE_MARKS)}) or e.recorded_at < ${cutoff}
-      and (e.retention_seconds = ${ERASURE_MARKS.finished}
-        or (select 1 from ${events} c force index (causation) where c.causation_id = e.id limit 1) is null))`;
-  return { source: sql`${events} e force index (retention) where ${hasExpired}`, time: raw("e.expires_at") };
+  const isPastDefaultRetention = sql`${event}.has_retention = 0 and ${event}.expires_at < ${cutoff}`;
+  // An erased event's retention is only a mark of the erasure's progress, so the default retention applies. While the
+  // erasure is unfinished, an event that caused others is kept, because the erasure can find those only through it.
+  const isPastOwnRetention = sql`${event}.has_retention = 1
+    and ${event}.expires_at < ${clock(now)}
+    and (
+      ${event}.retention_seconds not in (${Object.values(ERASURE_MARKS)})
+      or ${event}.recorded_at < ${cutoff} and (
+        ${event}.retention_seconds = ${ERASURE_MARKS.finished}
+        or (
+          select 1 from ${tables.events} caused force index (causation) where caused.causation_id = ${event}.id limit 1
+        ) is null
+      )
+    )`;
+  return {
+    index: raw("retention"),
+    ruleApplies: rule === "own" ? isPastOwnRetention : isPastDefaultRetention,
+    sortTime: sql`${event}.expires_at`,
+  };
 }
 
-/** Whether no delivery keeps event `e`. Deleting a blocking dead row would unblock its key. */
-function isPrunable({ deliveries }: MysqlTables, arm: PruneArm, stopping: Optional<List>): SqlText {
-  const keeps = arm === "succeeded" ? raw("d.status <> 'succeeded'") : sql`(d.completed_at is null
-    or d.order_phase = 'blocking' and ${when(stopping, (receivers) => sql`d.receiver_key in (${receivers})`)})`;
-  return sql`(select 1 from ${deliveries} d force index (event) where d.event_id = e.id and ${keeps} limit 1) is null`;
+/**
+ * Whether an event's deliveries allow a retention rule to delete it. A dead delivery that blocks its ordering key is
+ * kept, because deleting it would let the key's later ones run.
+ */
+function isPrunable(tables: MysqlTables, rule: PruneArm, event: string, blockingReceivers: Optional<List>): SqlText {
+  const blocksKey = sql`delivery.order_phase = 'blocking'
+    and ${when(blockingReceivers, (receiverKeys) => sql`delivery.receiver_key in (${receiverKeys})`)}`;
+  const mustBeKept = rule === "succeeded"
+    ? sql`delivery.status <> 'succeeded'`
+    : sql`(delivery.completed_at is null or ${blocksKey})`;
+  return sql`(
+    select 1
+    from ${tables.deliveries} delivery force index (event)
+    where delivery.event_id = ${raw(event)}.id and ${mustBeKept}
+    limit 1
+  ) is null`;
 }
 
-function deliveryCount({ deliveries }: MysqlTables): SqlText {
-  return sql`(select count(*) from ${deliveries} d force index (event) where d.event_id = e.id)`;
+function deliveryCount(tables: MysqlTables, event: string): SqlText {
+  return sql`(
+    select count(*) from ${tables.deliveries} delivery force index (event) where delivery.event_id = ${raw(event)}.id
+  )`;
+}
+
+function limitClause(limit: Optional<number>): SqlText {
+  return typeof limit === "number" ? sql`limit ${limit}` : raw("");
 }

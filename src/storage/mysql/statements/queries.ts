@@ -4,17 +4,12 @@ import { eventColumns, instant, nullable, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/queries/outbox.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
-import type { MysqlQueries, MysqlSession, TextRow } from "../session.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
-
-/** Sorts rows of `EVENT_COLUMNS` in firing order. */
-export function inFiringOrder(rows: TextRow[]): TextRow[] {
-  return rows.sort((a, b) => Number(BigInt(a.at(-1)!) - BigInt(b.at(-1)!)) || (a[0]! < b[0]! ? -1 : 1));
-}
 
 /** Selects events in firing order. They are sorted here, because the server would copy their payloads to sort them. */
 export async function selectInFiringOrder(

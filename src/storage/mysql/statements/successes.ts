@@ -1,32 +1,89 @@
-/** Keeps each receiver's last success once its row is gone or reopened. */
+/**
+ * Tracks when each receiver last succeeded. An index finds that among the stored deliveries. The time of a success whose
+ * row is deleted or reopened is saved in `receiver_successes`.
+ */
 import type { Instant } from "../../../util/instant.ts";
-import type { MysqlSession } from "../session.ts";
-import { sql, type SqlText } from "../sql.ts";
+import { instant, nullable, text } from "../../sql/columns.ts";
+import type { OperationQueries } from "../../sql/queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
+import { selectUnion } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, sql, type SqlText } from "../sql.ts";
+import { textList } from "./fragments/lists.ts";
 
-/** Records one success. Never moves the recorded time backwards. */
-export async function rememberSuccess(
-  session: MysqlSession,
+/** Builds the queries for last successes. */
+export function successQueries(
   tables: MysqlTables,
-  receiver: string,
-  at: SqlText,
-): Promise<void> {
-  await session.execute(upsert(tables, [sql`(${receiver}, ${at})`]));
+): MysqlQueries<Pick<OperationQueries, "lastSuccesses" | "rememberSuccess">> {
+  return {
+    /**
+     * Finds each receiver's last success. One more row, without a receiver, has the current time. Locks nothing.
+     *
+     * A success's `queue_at` is its `completed_at`. The subquery sorts by the whole index, because MySQL does not treat a
+     * correlated column as a constant, and would otherwise sort all of the receiver's successes.
+     */
+    async lastSuccesses(session, { receiverKeys, now }) {
+      const rows = await selectUnion(session, [{
+        sql: (columns) => sql`select ${columns}`,
+        columns: {
+          receiverKey: nullable(text("null")),
+          at: nullable(instant(clock(now))),
+          savedAt: nullable(instant("null")),
+        },
+      }, {
+        sql: (columns) => sql`select ${columns} from ${textList("receiver", receiverKeys)}`,
+        columns: {
+          receiverKey: nullable(text("receiver.item")),
+          at: nullable(instant(sql`(
+            select delivery.queue_at
+            from ${tables.deliveries} delivery force index (queue)
+            where delivery.phase = 'succeeded' and delivery.receiver_key = receiver.item
+            order by delivery.phase desc, delivery.receiver_key desc, delivery.queue_at desc
+            limit 1
+          )`)),
+          savedAt: nullable(instant(sql`(
+            select saved.last_succeeded_at from ${tables.successes} saved where saved.receiver_key = receiver.item
+          )`)),
+        },
+      }]);
+      return rows.map(({ receiverKey, at, savedAt }) => ({ receiverKey, at: laterOf(at, savedAt) }));
+    },
+
+    /** Saves the time of a success whose row is not kept. Locks the receiver's row. */
+    async rememberSuccess(session, { receiverKey, now }) {
+      await session.execute(upsert(tables, [sql`(${receiverKey}, ${clock(now)})`]));
+      return [];
+    },
+  };
 }
 
-/** Records the latest of each receiver's successes. Locks the receivers in order, to avoid deadlocks. */
+/**
+ * Saves each receiver's last success among deliveries that are being deleted or reopened. Locks the receivers' rows in
+ * key order, to avoid deadlocks.
+ */
 export async function rememberSuccesses(
   tx: MysqlSession,
   tables: MysqlTables,
-  successes: readonly (readonly [receiver: string, at: Instant])[],
+  deliveries: readonly { readonly receiverKey: string; readonly succeededAt: Instant | null }[],
 ): Promise<void> {
   const latest = new Map<string, Instant>();
-  for (const [receiver, at] of successes) if (at >= (latest.get(receiver) ?? at)) latest.set(receiver, at);
+  for (const { receiverKey, succeededAt } of deliveries) {
+    const at = laterOf(succeededAt, latest.get(receiverKey) ?? null);
+    if (at !== null) latest.set(receiverKey, at);
+  }
   if (latest.size === 0) return;
   await tx.execute(upsert(tables, [...latest.keys()].sort().map((key) => sql`(${key}, ${latest.get(key)})`)));
 }
 
+/** Never moves a receiver's time backwards. */
 function upsert({ successes }: MysqlTables, rows: readonly SqlText[]): SqlText {
-  return sql`insert into ${successes} (receiver_key, last_succeeded_at) values ${rows} as n
-    on duplicate key update last_succeeded_at = greatest(${successes}.last_succeeded_at, n.last_succeeded_at)`;
+  return sql`
+    insert into ${successes} (receiver_key, last_succeeded_at)
+    values ${rows} as incoming
+    on duplicate key update last_succeeded_at = greatest(${successes}.last_succeeded_at, incoming.last_succeeded_at)`;
+}
+
+function laterOf(first: Instant | null, second: Instant | null): Instant | null {
+  if (first === null || second === null) return first ?? second;
+  return first > second ? first : second;
 }

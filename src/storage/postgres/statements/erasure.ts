@@ -7,7 +7,7 @@ import {
   ERASURE_MARKS,
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import { EXPIRY } from "./prune.ts";
+import { expiryOf } from "./fragments/retention.ts";
 import { clock, type Schema } from "./fragments.ts";
 import { rememberFrom } from "./successes.ts";
 
@@ -74,12 +74,12 @@ export function erasureStatements({ owed, named }: Schema) {
       "erased_events",
       `
 select to_json(e.id)::text from ${owed}.events e where e.retention_seconds = $1::text::bigint
-  and (${EXPIRY}, e.id) > (coalesce((
-    select ${EXPIRY} from (
+  and (${expiryOf("e")}, e.id) > (coalesce((
+    select ${expiryOf("e")} from (
       select recorded_at, $1::text::bigint as retention_seconds from ${owed}.events where id = $2::text::uuid) e),
     $1::text::bigint * 1000000), $2::text::uuid)
-  and ${EXPIRY} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000
-order by ${EXPIRY}, e.id limit $3::int`,
+  and ${expiryOf("e")} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000
+order by ${expiryOf("e")}, e.id limit $3::int`,
     ),
 
     effectsOfErased: named(

@@ -1,70 +1,138 @@
-import { clock, isAbsent, isMarked, isWhole, LOW_ROW_ESTIMATE, resetToPending, type Schema } from "./fragments.ts";
+/** The statements with which an operator requeues, retries or cancels deliveries. */
+import type { RetryableRecord } from "../../operations.ts";
+import { nullable, text } from "../../sql/columns.ts";
+import { stamp } from "../rows.ts";
+import { isIntact, resetToPending } from "./fragments/deliveries.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { isNullWithoutIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
+import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
-/** Builds a schema's statements for `requeue`, `retry` and `cancel`. */
-export function operationStatements({ owed, named }: Schema) {
-  const ids = "any(array(select v::bigint from json_array_elements_text($1::text::json) v))";
-  const isFree = (now: string) => `(d.leased_until is null or d.leased_until <= ${now})`;
-  // The lease excludes rows that were claimed early, and rows parked with a task backend.
-  const isWaiting = (now: string) => `d.available_at > ${now} and coalesce(d.leased_until <= ${now}, true)`;
+/** Deliveries as JSON records, each with the `available_at` that it had when the caller read it. */
+const SEEN_DELIVERIES: parameter.Type<readonly Pick<RetryableRecord, "id" | "availableAt">[]> = parameter.json(
+  (deliveries) => deliveries.map(({ id, availableAt }) => ({ id, available_at: stamp(availableAt) })),
+);
 
+/** Builds the statements for `requeue`, `retry` and `cancel`. `owed` is the schema's quoted name. */
+export function operationStatements(owed: string) {
   return {
-    // $1 JSON of delivery ids. Same lock order as `lockEvents`, so replay, requeue and prune cannot deadlock.
-    lockDead: named(
-      "lock_dead",
-      `
-select e.id::text from ${owed}.events e
-where e.id = any(array(select d.event_id from ${owed}.deliveries d where d.id = ${ids} and d.status = 'dead'))
-  and ${isWhole("e")}
-order by e.id for no key update`,
-    ),
+    /**
+     * Locks the events of dead deliveries, so that they cannot be pruned during a requeue. Waits for the locks. Replays
+     * and prunes also lock events in id order, so they cannot deadlock with this.
+     */
+    lockDead: statement({
+      name: "lock_dead",
+      parameters: { deliveryIds: parameter.array("bigint") },
+      sql: ({ deliveryIds }, columns) => `
+        select ${columns}
+        from ${owed}.events event
+        where event.id = any(array(
+            select delivery.event_id
+            from ${owed}.deliveries delivery
+            where delivery.id = any(${deliveryIds}) and delivery.status = 'dead'
+          ))
+          and ${isIntact("event")}
+        order by event.id
+        for no key update`,
+      columns: { eventId: text("event.id") },
+    }),
 
-    // $1 JSON of delivery ids, $2 now, $3 JSON of locked events. Runs after `lockDead` and rechecks each row under
-    // lock. Skips rows that were reopened since, and newly dead rows whose event is not locked.
-    requeue: named(
-      "requeue",
-      `
-with d as materialized (
-  select d.id from ${owed}.deliveries d
-  where d.id = ${ids} and d.status = 'dead'
-    and d.event_id = any(array(select v::uuid from json_array_elements_text($3::text::json) v))
-  order by d.id for no key update)
-update ${owed}.deliveries d set ${resetToPending(clock(2))}
-where d.id = any(array(select id from d)) and d.status = 'dead' returning 1`,
-    ),
+    /**
+     * Makes dead deliveries owed and due now, and returns a row for each. Runs after `lockDead`, and locks the deliveries
+     * too. Skips those that have been reopened since, and those that have only just died, whose event is not locked.
+     */
+    requeue: statement({
+      name: "requeue",
+      parameters: {
+        deliveryIds: parameter.array("bigint"),
+        now: parameter.clock,
+        lockedEventIds: parameter.array("uuid"),
+      },
+      sql: ({ deliveryIds, now, lockedEventIds }) => `
+        with locked as materialized (
+          select delivery.id
+          from ${owed}.deliveries delivery
+          where delivery.id = any(${deliveryIds})
+            and delivery.status = 'dead'
+            and delivery.event_id = any(${lockedEventIds})
+          order by delivery.id
+          for no key update
+        )
+        update ${owed}.deliveries delivery
+        set ${resetToPending(now)}
+        where delivery.id = any(array(select locked.id from locked)) and delivery.status = 'dead'
+        returning 1`,
+    }),
 
-    // $1 JSON [{i: id, at: available at}], $2 now. Skips locked rows, which are running or being cancelled. The new
-    // time is within the lookback of every claim cursor.
-    retry: named(
-      "retry",
-      `
-with r as materialized (
-  select x.id
-  from (select * from json_to_recordset($1::text::json) r(i bigint, at timestamptz) ${LOW_ROW_ESTIMATE}) r
-  cross join lateral (
-    select d.id from ${owed}.deliveries d
-    where d.id = r.i and d.available_at = r.at and ${isAbsent("d.completed_at")} and ${isWaiting(clock(2))}
-    limit 1 for no key update skip locked) x)
-update ${owed}.deliveries d set available_at = ${clock(2)},
-  due_at = case when d.due_at > ${clock(2)} then ${clock(2)} else d.due_at end
-where d.id = any(array(select id from r)) returning 1`,
-    ),
+    /**
+     * Makes waiting deliveries due now, and returns a row for each. Skips those that were rescheduled since the caller
+     * read them, and locked ones, which are running or being cancelled. The new time is recent enough that no relay's
+     * claim cursor skips it.
+     */
+    retry: statement({
+      name: "retry",
+      parameters: { deliveries: SEEN_DELIVERIES, now: parameter.clock },
+      sql: ({ deliveries, now }) => `
+        with locked as materialized (
+          select waiting.id
+          from (
+            select * from json_to_recordset(${deliveries}) as listed(id bigint, available_at timestamptz)
+            ${LOW_ROW_ESTIMATE}
+          ) seen
+          cross join lateral (
+            select delivery.id
+            from ${owed}.deliveries delivery
+            where delivery.id = seen.id
+              and delivery.available_at = seen.available_at
+              and ${isNullWithoutIndex("delivery.completed_at")}
+              and delivery.available_at > ${now}
+              -- A row that is not due has a live lease if it was claimed early or waits in a task queue.
+              and coalesce(delivery.leased_until <= ${now}, true)
+            limit 1
+            for no key update skip locked
+          ) waiting
+        )
+        update ${owed}.deliveries delivery
+        set available_at = ${now},
+          due_at = case when delivery.due_at > ${now} then ${now} else delivery.due_at end
+        where delivery.id = any(array(select locked.id from locked))
+        returning 1`,
+    }),
 
-    // $1 JSON of ids, $2 now, $3 reason, $4 mark. Filters by status, since `completed_at is null` could scan the owed
-    // index. Skips locked rows, which are running or being settled. Clears the claim so that a late settlement is
-    // classified as lost, but keeps `claimed_at` for a later claim to exceed. A null id means the mark did not match.
-    cancelOwed: named(
-      "cancel_owed",
-      `
-with c as materialized (
-  select d.id from ${owed}.deliveries d
-  where d.id = any(array(select v::bigint from json_array_elements_text($1::text::json) v))
-    and d.status in ('pending', 'failed') and ${isFree(clock(2))} and ${isMarked(4)}
-  order by d.id for no key update skip locked),
-done as (
-  update ${owed}.deliveries d set status = 'cancelled', completed_at = ${clock(2)}, last_error = $3::text,
-    claimed_by = null, leased_until = null
-  where d.id = any(array(select id from c)) returning d.id)
-select id::text from done union all select null where not ${isMarked(4)}`,
-    ),
+    /**
+     * Cancels owed deliveries that have no live lease, and returns their ids. Skips locked rows, which are running or
+     * being settled. If the application's transaction has already ended, it changes nothing and returns one null id.
+     *
+     * Clears `claimed_by`, so that a late outcome of an expired claim is classified as lost. Keeps `claimed_at`, which
+     * the next claim must exceed if the row is reopened.
+     */
+    cancelOwed: statement({
+      name: "cancel_owed",
+      parameters: { deliveryIds: parameter.array("bigint"), now: parameter.clock, reason: parameter.text, mark: MARK },
+      sql: ({ deliveryIds, now, reason, mark }, columns) => `
+        with locked as materialized (
+          select delivery.id
+          from ${owed}.deliveries delivery
+          where delivery.id = any(${deliveryIds})
+            -- With a test of completed_at, the planner could scan the whole index of owed rows.
+            and delivery.status in ('pending', 'failed')
+            and ${hasNoLiveLease("delivery", now)}
+            and ${isInMarkedTransaction(mark)}
+          order by delivery.id
+          for no key update skip locked
+        ),
+        cancelled as (
+          update ${owed}.deliveries delivery
+          set status = 'cancelled', completed_at = ${now}, last_error = ${reason},
+            claimed_by = null, leased_until = null
+          where delivery.id = any(array(select locked.id from locked))
+          returning delivery.id
+        )
+        select ${columns} from cancelled
+        union all
+        select null where not ${isInMarkedTransaction(mark)}`,
+      columns: { id: nullable(text("cancelled.id")) },
+    }),
   };
 }

@@ -1,164 +1,271 @@
+/**
+ * The statements that delete events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches.
+ *
+ * `prunable` finds candidates without locking them. Then, in one transaction, `lockPrunable` locks the chosen events,
+ * and `prune` or `prunePart` checks their deliveries again and deletes.
+ */
 import type { PruneArm } from "../../operations.ts";
-import type { SomeQuerySql } from "../../sql/runner.ts";
-import type { Statement } from "../drivers/client.ts";
-import { ERASURE_MARKS } from "../../shared/erased.ts";
-import { PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import { clock, isAbsent, isWhole, type Schema } from "./fragments.ts";
+import { integer, nullable, text } from "../../sql/columns.ts";
+import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
+import type { List, Optional } from "../../sql/queries/query.ts";
+import { optional } from "../../sql/statement.ts";
+import { isIntact } from "./fragments/deliveries.ts";
+import {
+  blocksKey,
+  expiryOf,
+  hasNothingOwed,
+  hasOnlySuccesses,
+  isPastDefaultRetention,
+  isPastOwnRetention,
+  isPrunable,
+  type RetentionSql,
+} from "./fragments/retention.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 import { rememberFrom } from "./successes.ts";
 
-/** When the own retention of event `e` ends, in microseconds. As in the index `events_own_retention`. */
-export const EXPIRY =
-  `((extract(epoch from e.recorded_at at time zone 'UTC') * 1000000)::bigint + e.retention_seconds * 1000000)`;
+/** The receivers whose dead deliveries block their keys; see `blocksKey`. */
+const BLOCKING_RECEIVERS: parameter.Type<Optional<List>> = optional(parameter.json<List>());
 
-/** Builds a schema's statements for `prune`. */
-export function pruneStatements({ owed, named }: Schema) {
-  // OFFSET forces a lookup per event instead of a join over all deliveries.
-  const nothingOwed = (id: string): string =>
-    `not exists (
-    select from ${owed}.deliveries d where d.event_id = ${id} and ${isAbsent("d.completed_at")} offset 0)`;
-  // Successes are in history: whatever is left here has not succeeded.
-  const allSucceeded = (id: string): string =>
-    `not exists (select from ${owed}.deliveries d where d.event_id = ${id} offset 0)`;
-  const isOver = { succeeded: allSucceeded, settled: nothingOwed, own: nothingOwed, ordinary: nothingOwed };
-  // Deleting a dead row would unblock its ordering key. A null list means that any receiver may block.
-  const blocksKey = (id: string, stopping: number): string =>
-    `exists (
-    select from ${owed}.deliveries d where d.event_id = ${id} and d.status = 'dead' and ${isAbsent("d.passed_at")}
-      and d.order_key is not null and ($${stopping}::text is null
-        or d.receiver_key = any(array(select json_array_elements_text($${stopping}::text::json)))) offset 0)`;
-  const isPrunable = (arm: PruneArm, id: string, stopping: number): string =>
-    `${isOver[arm](id)} and not ${blocksKey(id, stopping)}`;
-  const deliveriesOf = (id: string, most: string): string =>
-    `(select count(*) from (select from ${owed}.history h where h.event_id = ${id} ${most}) h)
-      + (select count(*) from (select from ${owed}.deliveries d where d.event_id = ${id} ${most}) d)`;
+const MIN_UUID = "'00000000-0000-0000-0000-000000000000'";
+const MIN_BIGINT = "-9223372036854775808";
 
-  const micros = (at: string): string => `(extract(epoch from ${at}) * 1000000)::bigint`;
-  const cutoff = (now: number, retention: number): string =>
-    `(${clock(now)} - $${retention}::text::float8 * interval '1 millisecond')`;
-  // The smallest UUIDv7 of that millisecond, which finds old events without an index on `recorded_at`. Ids use the
-  // firing process's clock, so a minute of skew is allowed; a clock further ahead only delays pruning.
-  const floor = (at: string): string => {
-    const ms = `greatest(0, (extract(epoch from ${at}) * 1000)::bigint)`;
-    return `(lpad(to_hex(${ms}), 12, '0') || repeat('0', 20))::uuid`;
-  };
-  const policy = (which: string): string => `e.delete_when = '${which}'`;
-  // An erased event's retention is only a mark, so the default applies. Until its erasure is finished, the events that
-  // it caused are found only through it.
-  const own = (now: number, retention: number): string =>
-    `e.retention_seconds is not null and ${EXPIRY} < ${micros(clock(now))}
-    and (e.retention_seconds not in (${Object.values(ERASURE_MARKS)}) or e.recorded_at < ${cutoff(now, retention)}
-      and (e.retention_seconds = ${ERASURE_MARKS.finished}
-        or not exists (select from ${owed}.events c where c.causation_id = e.id::text offset 0)))`;
-  // `events_pkey` covers these columns, which allows an index-only scan.
-  const ordinary = (now: number, retention: number): string =>
-    `e.id < ${floor(`${cutoff(now, retention)} + interval '1 minute'`)} and e.recorded_at < ${
-      cutoff(now, retention)
-    } and e.retention_seconds is null`;
-
-  const behindId = `e.id > coalesce(nullif($1::text, ''), '00000000-0000-0000-0000-000000000000')::uuid`;
-  const behindExpiry =
-    `(${EXPIRY}, e.id) > (coalesce(nullif(split_part($1::text, ' ', 1), '')::bigint, -9223372036854775808),
-      coalesce(nullif(split_part($1::text, ' ', 2), ''), '00000000-0000-0000-0000-000000000000')::uuid)`;
-  const inOrderOfIds = (where: string): string =>
-    `select e.id, e.id::text as place, 0 as at from ${owed}.events e where ${where} and ${behindId} order by e.id`;
-  const windows = {
-    succeeded: inOrderOfIds(policy("succeeded")),
-    settled: inOrderOfIds(policy("settled")),
-    own: `select e.id, ${EXPIRY} || ' ' || e.id as place, ${EXPIRY} as at from ${owed}.events e
-  where ${own(5, 6)} and ${behindExpiry} order by ${EXPIRY}, e.id`,
-    ordinary: inOrderOfIds(ordinary(5, 6)),
-  };
-  const each = (made: (arm: PruneArm) => Statement): Record<PruneArm, Statement> => ({
-    succeeded: made("succeeded"),
-    settled: made("settled"),
-    own: made("own"),
-    ordinary: made("ordinary"),
-  });
-
+/** Builds the statements for pruning. `owed` is the schema's quoted name. */
+export function pruneStatements(owed: string) {
   return {
-    // Transaction-local. Stale statistics after a bulk import would cause full table scans.
-    byIndexes: named(
-      "by_indexes",
-      `select set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-  set_config('jit', 'off', true)`,
+    /** Makes this transaction use plain index scans. Stale statistics after a bulk import would cause table scans. */
+    byIndexes: statement({
+      name: "by_indexes",
+      sql: () => `
+        select set_config('enable_seqscan', 'off', true),
+          set_config('enable_bitmapscan', 'off', true),
+          set_config('jit', 'off', true)`,
+    }),
+
+    /**
+     * Lists the next events that a retention rule applies to. Locks nothing. Its work is bounded: events that must be
+     * kept count toward `maxEvents` too, and it counts at most `maxRows` of an event's deliveries in each table.
+     */
+    prunable: ({ rule }) =>
+      statement({
+        name: `prunable_${rule}`,
+        parameters: {
+          after: parameter.text,
+          maxEvents: parameter.integer,
+          maxRows: parameter.integer,
+          blockingReceivers: BLOCKING_RECEIVERS,
+          now: parameter.clock,
+          retentionMs: parameter.float,
+        },
+        sql: ({ after, maxEvents, now, retentionMs }, columns) => `
+          with scanned as materialized (
+            ${eventsAfter(owed, rule, after, { now, retentionMs })}
+            limit ${maxEvents}
+          )
+          select ${columns}
+          from scanned
+          order by scanned.expiry, scanned.id`,
+        columns: ({ maxRows, blockingReceivers }) => ({
+          id: text("scanned.id"),
+          cursor: text("scanned.cursor"),
+          deliveries: nullable(integer(`case
+            when ${isPrunable(owed, rule, "scanned.id", blockingReceivers)}
+            then ${deliveryCount(owed, "scanned.id", `limit ${maxRows}`)}
+          end`)),
+        }),
+      }),
+
+    /** Counts what the four rules would delete. An event that matches several counts once. Locks nothing. */
+    countPrunable: statement({
+      name: "count_prunable",
+      parameters: {
+        now: parameter.clock,
+        retentionMs: parameter.float,
+        maxEvents: optional(parameter.bigint),
+        blockingReceivers: BLOCKING_RECEIVERS,
+      },
+      sql: ({ now, retentionMs, maxEvents, blockingReceivers }, columns) => `
+        with expired as (
+          select event.id from ${owed}.events event
+          where event.delete_when = 'succeeded' and ${hasOnlySuccesses(owed, "event.id")}
+          union
+          select event.id from ${owed}.events event
+          where event.delete_when = 'settled' and ${hasNothingOwed(owed, "event.id")}
+          union
+          select event.id from ${owed}.events event
+          where ${isPastOwnRetention(owed, "event", { now, retentionMs })} and ${hasNothingOwed(owed, "event.id")}
+          union
+          select event.id from ${owed}.events event
+          where ${isPastDefaultRetention("event", { now, retentionMs })} and ${hasNothingOwed(owed, "event.id")}
+        ),
+        prunable as (
+          select expired.id
+          from expired
+          where not ${blocksKey(owed, "expired.id", blockingReceivers)}
+          limit ${maxEvents}
+        )
+        select ${columns} from prunable`,
+      columns: {
+        events: integer("count(*)"),
+        deliveries: integer(`coalesce(sum(${deliveryCount(owed, "prunable.id")}), 0)`),
+      },
+    }),
+
+    /**
+     * Locks events for deletion, without waiting. A transaction that reopens a delivery locks its event until it commits.
+     * So either that event is skipped here, or the next statement's newer snapshot sees the delivery as owed.
+     */
+    lockPrunable: statement({
+      name: "lock_prunable",
+      parameters: { eventIds: parameter.array("uuid") },
+      sql: ({ eventIds }, columns) => `
+        select ${columns}
+        from ${owed}.events event
+        where event.id = any(${eventIds})
+        order by event.id
+        for update skip locked`,
+      columns: { id: text("event.id") },
+    }),
+
+    /** Deletes those of the locked events that are still prunable, as many as fit in `maxRows` with their deliveries. */
+    prune: perRule((rule) =>
+      statement({
+        name: `prune_${rule}`,
+        parameters: {
+          lockedEventIds: parameter.json<List>(),
+          maxRows: parameter.integer,
+          blockingReceivers: BLOCKING_RECEIVERS,
+        },
+        sql: ({ lockedEventIds, maxRows, blockingReceivers }, columns) => `
+          with locked as materialized (
+            select listed.id::uuid as id from json_array_elements_text(${lockedEventIds}) listed(id)
+          ),
+          prunable as materialized (
+            select locked.id, ${deliveryCount(owed, "locked.id")} as delivery_count
+            from locked
+            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}
+          ),
+          batch as materialized (
+            select counted.id
+            from (
+              select prunable.id, sum(prunable.delivery_count + 1) over (order by prunable.id) as rows_so_far
+              from prunable
+            ) counted
+            where counted.rows_so_far <= ${maxRows}
+          ),
+          deleted_successes as (
+            delete from ${owed}.history success
+            where success.event_id = any(array(select batch.id from batch))
+            returning success.receiver_key, success.succeeded_at
+          ),
+          deleted_deliveries as (
+            delete from ${owed}.deliveries delivery
+            where delivery.event_id = any(array(select batch.id from batch))
+            returning 1
+          ),
+          deleted_events as (
+            delete from ${owed}.events event
+            where event.id = any(array(select batch.id from batch))
+            returning 1
+          ),
+          remembered as (${rememberFrom(owed, "deleted_successes")})
+          select ${columns}`,
+        columns: {
+          events: integer("(select count(*) from deleted_events)"),
+          deliveries: integer("(select count(*) from deleted_successes) + (select count(*) from deleted_deliveries)"),
+        },
+      })
     ),
 
-    // $1 cursor, $2 max events, $3 max rows, $4 JSON of receivers whose dead rows block their keys; for time-based arms
-    // also $5 now, $6 retention in ms. Scans a bounded number of events, eligible or not, and stops counting an event's
-    // deliveries at the batch size.
-    prunable: (_after, _maxEvents, _maxRows, _stopping, _now, _retentionMs, arm) =>
-      named(
-        `prunable_${arm}`,
-        `
-with w as materialized (
-  ${windows[arm]} limit $2::int)
-select w.id::text, w.place,
-  (case when ${isPrunable(arm, "w.id", 4)} then ${deliveriesOf("w.id", "limit $3::int")} end)::text
-from w order by w.at, w.id`,
-      ),
-
-    // $1 now, $2 retention in ms, $3 max events, $4 as above. An event that matches several arms counts once.
-    countPrunable: named(
-      "count_prunable",
-      `
-select count(*)::text, coalesce(sum(${deliveriesOf("g.id", "")}), 0)::text
-from (select a.id from (
-  select e.id from ${owed}.events e where ${policy("succeeded")} and ${allSucceeded("e.id")}
-  union select e.id from ${owed}.events e where ${policy("settled")} and ${nothingOwed("e.id")}
-  union select e.id from ${owed}.events e where ${own(1, 2)} and ${nothingOwed("e.id")}
-  union select e.id from ${owed}.events e where ${ordinary(1, 2)} and ${nothingOwed("e.id")}) a
-  where not ${blocksKey("a.id", 4)} limit $3::bigint) g`,
+    /**
+     * Deletes `maxRows` deliveries of a locked event that is too large for one batch, if it is still prunable, and marks
+     * it as partly pruned. The rows' `ctid`s are stable while the event is locked.
+     */
+    prunePart: perRule((rule) =>
+      statement({
+        name: `prune_part_${rule}`,
+        parameters: {
+          lockedEventId: parameter.uuid,
+          maxRows: parameter.integer,
+          blockingReceivers: BLOCKING_RECEIVERS,
+        },
+        sql: ({ lockedEventId, maxRows, blockingReceivers }, columns) => `
+          with prunable as materialized (
+            select locked.id
+            from (select ${lockedEventId} as id) locked
+            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}
+          ),
+          chosen_successes as materialized (
+            select success.ctid
+            from ${owed}.history success
+            where success.event_id = any(array(select prunable.id from prunable))
+            limit ${maxRows}
+          ),
+          chosen_deliveries as materialized (
+            select delivery.ctid
+            from ${owed}.deliveries delivery
+            where delivery.event_id = any(array(select prunable.id from prunable))
+            limit ${maxRows} - (select count(*) from chosen_successes)
+          ),
+          deleted_successes as (
+            delete from ${owed}.history success
+            where success.ctid = any(array(select chosen.ctid from chosen_successes chosen))
+            returning success.receiver_key, success.succeeded_at
+          ),
+          deleted_deliveries as (
+            delete from ${owed}.deliveries delivery
+            where delivery.ctid = any(array(select chosen.ctid from chosen_deliveries chosen))
+            returning 1
+          ),
+          marked as (
+            update ${owed}.events event
+            set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
+            where event.id = any(array(select prunable.id from prunable)) and ${isIntact("event")}
+          ),
+          remembered as (${rememberFrom(owed, "deleted_successes")})
+          select ${columns}`,
+        columns: {
+          events: integer("0"),
+          deliveries: integer("(select count(*) from deleted_successes) + (select count(*) from deleted_deliveries)"),
+        },
+      })
     ),
+  } satisfies SomeStatements;
+}
 
-    // $1 JSON of ids. Reopening a delivery locks its event until commit. So that event is either skipped here, or seen
-    // as owed by the next statement's newer snapshot.
-    lockPrunable: named(
-      "lock_prunable",
-      `
-select e.id::text from ${owed}.events e
-where e.id = any(array(select v::uuid from json_array_elements_text($1::text::json) v))
-order by e.id for update skip locked`,
-    ),
+/**
+ * Selects `id`, `cursor` and `expiry` of the events that a rule applies to, in the order of that rule's index. The `own`
+ * rule's cursor is "<expiry> <id>". The other rules go by id alone, so their cursor is the id and their `expiry` is 0.
+ *
+ * @param after the cursor of the last event that was scanned, or empty text to start at the first
+ */
+function eventsAfter(owed: string, rule: PruneArm, after: string, retention: RetentionSql): string {
+  if (rule === "own") {
+    const expiry = expiryOf("event");
+    const afterExpiry = `coalesce(nullif(split_part(${after}, ' ', 1), '')::bigint, ${MIN_BIGINT})`;
+    const afterId = `coalesce(nullif(split_part(${after}, ' ', 2), ''), ${MIN_UUID})::uuid`;
+    return `
+      select event.id, ${expiry} || ' ' || event.id as cursor, ${expiry} as expiry
+      from ${owed}.events event
+      where ${isPastOwnRetention(owed, "event", retention)}
+        and (${expiry}, event.id) > (${afterExpiry}, ${afterId})
+      order by ${expiry}, event.id`;
+  }
+  const ruleApplies = rule === "ordinary"
+    ? isPastDefaultRetention("event", retention)
+    : `event.delete_when = '${rule}'`;
+  return `
+    select event.id, event.id::text as cursor, 0 as expiry
+    from ${owed}.events event
+    where ${ruleApplies}
+      and event.id > coalesce(nullif(${after}, ''), ${MIN_UUID})::uuid
+    order by event.id`;
+}
 
-    // $1 JSON of locked ids, $2 max rows, $3 blocking receivers. Deletes the still eligible events that fit the batch.
-    prune: each((arm) =>
-      named(
-        `prune_${arm}`,
-        `
-with l as materialized (select v::uuid as id from json_array_elements_text($1::text::json) v),
-due as materialized (select l.id, ${deliveriesOf("l.id", "")} as n from l where ${isPrunable(arm, "l.id", 3)}),
-whole as materialized (
-  select id from (select due.id, sum(due.n + 1) over (order by due.id) as total from due) t where t.total <= $2::int),
-past as (
-  delete from ${owed}.history h where h.event_id = any(array(select id from whole)) returning h.receiver_key, h.succeeded_at),
-ended as (delete from ${owed}.deliveries d where d.event_id = any(array(select id from whole)) returning 1),
-gone as (delete from ${owed}.events e where e.id = any(array(select id from whole)) returning 1),
-remembered as (${rememberFrom(owed, "past")})
-select (select count(*) from gone)::text, ((select count(*) from past) + (select count(*) from ended))::text`,
-      )
-    ),
-
-    // $1 locked id, $2 max rows, $3 blocking receivers. Deletes part of a large event's deliveries and marks the event
-    // as partly pruned. The ctids are stable while the event is locked.
-    prunePart: each((arm) =>
-      named(
-        `prune_part_${arm}`,
-        `
-with due as materialized (select l.id from (select $1::text::uuid as id) l where ${isPrunable(arm, "l.id", 3)}),
-p as materialized (
-  select h.ctid as at from ${owed}.history h where h.event_id = any(array(select id from due)) limit $2::int),
-q as materialized (
-  select d.ctid as at from ${owed}.deliveries d where d.event_id = any(array(select id from due))
-  limit $2::int - (select count(*) from p)),
-past as (
-  delete from ${owed}.history h where h.ctid = any(array(select at from p)) returning h.receiver_key, h.succeeded_at),
-ended as (delete from ${owed}.deliveries d where d.ctid = any(array(select at from q)) returning 1),
-begun as (
-  update ${owed}.events e set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
-  where e.id = any(array(select id from due)) and ${isWhole("e")}),
-remembered as (${rememberFrom(owed, "past")})
-select '0', ((select count(*) from past) + (select count(*) from ended))::text`,
-      )
-    ),
-  } satisfies SomeQuerySql<Statement>;
+/** The number of an event's rows in `history` and `deliveries`. `limitClause` applies to each table. */
+function deliveryCount(owed: string, eventId: string, limitClause = ""): string {
+  const countIn = (table: string): string => `
+    select count(*)
+    from (select from ${owed}.${table} delivery where delivery.event_id = ${eventId} ${limitClause}) of_event`;
+  return `(${countIn("history")}) + (${countIn("deliveries")})`;
 }

@@ -8,6 +8,9 @@ import { failureStatements } from "./failures.ts";
 import { erasureStatements } from "./erasure.ts";
 import { fireStatements } from "./fire.ts";
 import { inboxStatements } from "./inbox.ts";
+import { accessStatements } from "./access.ts";
+import { lookupStatements } from "./lookups.ts";
+import { sequenceStatements } from "./sequences.ts";
 import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
@@ -59,18 +62,21 @@ export function statementsOf(name: string) {
     ...backlogStatements(owed),
     ...settleStatements(owed),
     ...acknowledgeStatements(owed),
-    ...failureStatements(schema),
-    ...reopenStatements(schema),
-    ...blockedKeyStatements(schema),
-    ...operationStatements(schema),
+    ...failureStatements(owed),
+    ...reopenStatements(owed),
+    ...blockedKeyStatements(owed),
+    ...operationStatements(owed),
     ...sampleStatements(owed),
     ...queryStatements(owed),
     ...erasureStatements(schema),
-    ...inspectStatements(schema),
-    ...pruneStatements(schema),
-    ...successStatements(schema),
     ...inboxStatements(owed),
     ...messageStatements(owed),
+    ...lookupStatements(owed),
+    ...inspectStatements(),
+    ...accessStatements(owed),
+    ...sequenceStatements(owed),
+    ...pruneStatements(owed),
+    ...successStatements(owed),
     ...migrationStatements(owed),
 
     /**

@@ -1,44 +1,136 @@
-import { nowOr, type Tables } from "./fragments.ts";
+/**
+ * The statements that find and unblock blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later
+ * deliveries of its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`.
+ *
+ * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
+ */
+import { instant, integer, json, text } from "../../sql/columns.ts";
+import { optional } from "../../sql/statement.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** Builds the statements for order keys that a dead delivery blocks. */
-export function blockedKeyStatements({ deliveries, orderedIndex, blockingIndex }: Tables) {
-  const isOfKey = `receiver_key = ?1 and status = 'dead' and order_key is not null and passed_at is null
-      and order_key = ?2 || iif(target = '', '', '#' || lower(hex(target_digest)))`;
+/** The length of `#` and a SHA-256 digest in hexadecimal. */
+const TARGET_SUFFIX_LENGTH = 65;
+
+/** Builds the statements for blocked keys. */
+export function blockedKeyStatements(tables: Tables) {
   return {
-    // ?1 JSON of receivers, ?2 maximum keys to list. One index probe per key that has a dead row. The
-    // concatenation turns the list into text.
-    blocked: `
-    with recursive dead (k, o) as (
-      select k.value, (select order_key from ${deliveries} indexed by ${blockingIndex} where receiver_key = k.value
-        and status = 'dead' and order_key is not null and passed_at is null order by order_key limit 1)
-      from json_each(?1) k
-      union all
-      select k, (select order_key from ${deliveries} indexed by ${blockingIndex} where receiver_key = dead.k
-        and status = 'dead' and order_key is not null and passed_at is null and order_key > dead.o
-        order by order_key limit 1)
-      from dead where o is not null),
-    blocked (k, n, id) as (
-    select k, row_number() over (partition by k order by o), (
-      select id from ${deliveries} indexed by ${blockingIndex} where receiver_key = dead.k and order_key = dead.o
-        and status = 'dead' and passed_at is null order by id limit 1)
-    from dead where o is not null and exists (
-        select 1 from ${deliveries} d indexed by ${orderedIndex}
-        where d.receiver_key = dead.k and d.order_key = dead.o and d.completed_at is null and d.id > (
-        select id from ${deliveries} indexed by ${blockingIndex} where receiver_key = dead.k and order_key = dead.o
-          and status = 'dead' and passed_at is null order by id limit 1)))
-    select json_array(b.k, count(*), '' || json_group_array(distinct
-      -- The event's key: without the digest that stands for a target.
-      iif(d.target = '', d.order_key, substr(d.order_key, 1, length(d.order_key) - 65))) filter (where b.n <= ?2)) as row
-    from blocked b cross join ${deliveries} d on d.id = b.id group by b.k order by b.k`,
+    /**
+     * Counts each receiver's keys on which an owed delivery waits behind a dead one, and names the first few. The
+     * recursion is a skip scan: one index lookup finds each key that has a dead delivery, and a null key ends the list.
+     */
+    blocked: statement({
+      parameters: { receiverKeys: parameter.list, maxNamed: parameter.integer },
+      sql: ({ receiverKeys }, columns) => `
+        with recursive keys_with_dead (receiver_key, order_key) as (
+          select receiver.value, (
+            select dead.order_key
+            from ${tables.deliveries} dead indexed by ${tables.blockingIndex}
+            where dead.receiver_key = receiver.value and ${isBlocking("dead")}
+            order by dead.order_key
+            limit 1
+          )
+          from json_each(${receiverKeys}) receiver
+          union all
+          select previous.receiver_key, (
+            select dead.order_key
+            from ${tables.deliveries} dead indexed by ${tables.blockingIndex}
+            where dead.receiver_key = previous.receiver_key
+              and ${isBlocking("dead")}
+              and dead.order_key > previous.order_key
+            order by dead.order_key
+            limit 1
+          )
+          from keys_with_dead previous
+          where previous.order_key is not null
+        ),
+        blocked as (
+          select found.receiver_key,
+            row_number() over (partition by found.receiver_key order by found.order_key) as position,
+            ${firstDeadId(tables, "found")} as dead_id
+          from keys_with_dead found
+          where found.order_key is not null
+            and exists (
+              select 1 from ${tables.deliveries} waiting indexed by ${tables.orderedIndex}
+              where waiting.receiver_key = found.receiver_key
+                and waiting.order_key = found.order_key
+                and waiting.completed_at is null
+                and waiting.id > ${firstDeadId(tables, "found")}
+            )
+        )
+        select ${columns}
+        from blocked
+        cross join ${tables.deliveries} delivery on delivery.id = blocked.dead_id
+        group by blocked.receiver_key
+        order by blocked.receiver_key`,
+      columns: ({ maxNamed }) => ({
+        receiverKey: text("blocked.receiver_key"),
+        keys: integer("count(*)"),
+        first: json<string[]>(
+          `json_group_array(distinct ${eventKeyOf("delivery")}) filter (where blocked.position <= ${maxNamed})`,
+        ),
+      }),
+    }),
 
-    // ?1 receiver, ?2 key. Includes the rows of all fan-out targets.
-    blocking: `
-    select json_array(cast(id as text), cast(completed_at as text)) as row
-    from ${deliveries} indexed by ${blockingIndex} where ${isOfKey}`,
-    // ?3 now, ?4 JSON of ids, or null for all.
-    unblock: `
-    update ${deliveries} indexed by ${blockingIndex} set passed_at = ${nowOr(3)} where ${isOfKey}
-      and (?4 is null or id in (select value from json_each(?4)))
-    returning 1 as row`,
-  };
+    /** Lists the dead deliveries that block a key, for any target. */
+    blocking: statement({
+      parameters: { receiverKey: parameter.text, eventKey: parameter.text },
+      sql: ({ receiverKey, eventKey }, columns) => `
+        select ${columns}
+        from ${tables.deliveries} delivery indexed by ${tables.blockingIndex}
+        where delivery.receiver_key = ${receiverKey}
+          and ${isBlocking("delivery")}
+          and ${hasEventKey("delivery", eventKey)}`,
+      columns: { id: text("delivery.id"), completedAt: instant("delivery.completed_at") },
+    }),
+
+    /** Stops a key's dead deliveries, or only the listed ones, from blocking it. Returns a row for each. */
+    unblock: statement({
+      parameters: {
+        receiverKey: parameter.text,
+        eventKey: parameter.text,
+        now: parameter.clock,
+        deliveryIds: optional(parameter.list),
+      },
+      sql: ({ receiverKey, eventKey, now, deliveryIds }) => `
+        update ${tables.deliveries} as delivery indexed by ${tables.blockingIndex}
+        set passed_at = ${now}
+        where delivery.receiver_key = ${receiverKey}
+          and ${isBlocking("delivery")}
+          and ${hasEventKey("delivery", eventKey)}
+          and (${deliveryIds} is null or delivery.id in (select value from json_each(${deliveryIds})))
+        returning 1`,
+    }),
+  } satisfies SomeStatements;
+}
+
+/** The predicate of the index `deliveries_blocking`. */
+function isBlocking(delivery: string): string {
+  return `${delivery}.status = 'dead' and ${delivery}.order_key is not null and ${delivery}.passed_at is null`;
+}
+
+/** The id of a key's first blocking delivery. `key` is the alias of a row with a `receiver_key` and an `order_key`. */
+function firstDeadId(tables: Tables, key: string): string {
+  return `(
+    select dead.id
+    from ${tables.deliveries} dead indexed by ${tables.blockingIndex}
+    where dead.receiver_key = ${key}.receiver_key and dead.order_key = ${key}.order_key and ${isBlocking("dead")}
+    order by dead.id
+    limit 1
+  )`;
+}
+
+/** Whether a delivery is ordered by this event key, whatever its target. */
+function hasEventKey(delivery: string, eventKey: string): string {
+  const targetSuffix = `iif(${delivery}.target = '', '', '#' || lower(hex(${delivery}.target_digest)))`;
+  return `${delivery}.order_key = ${eventKey} || ${targetSuffix}`;
+}
+
+/** A delivery's `order_key` without the suffix for its target. */
+function eventKeyOf(delivery: string): string {
+  return `case
+    when ${delivery}.target = '' then ${delivery}.order_key
+    else substr(${delivery}.order_key, 1, length(${delivery}.order_key) - ${TARGET_SUFFIX_LENGTH})
+  end`;
 }

@@ -7,7 +7,7 @@ import {
   ERASURE_MARKS,
 } from "../../shared/erased.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import { EXPIRY } from "./prune.ts";
+import { expiryOf } from "./fragments/retention.ts";
 import { nowOr, type Tables } from "./fragments.ts";
 
 /** The statements of `StorageErasure`. */
@@ -23,9 +23,9 @@ export function erasureStatements(tables: Tables) {
     `select json_quote(id) as row from (
       select id from ${events} indexed by ${tables.expiryIndex}
       where retention_seconds = cast(?1 as integer) and ${range} order by ${order} limit ?3)`;
-  const sameExpiry = `${EXPIRY} = ${previous("recorded_at")} + ?1 * 1000000 and rowid > ${previous("rowid")}`;
-  const laterExpiry = `${EXPIRY} > coalesce(${previous("recorded_at")}, -1) + ?1 * 1000000
-        and ${EXPIRY} < ${nowOr(4)} + (?1 + 2) * 1000000`;
+  const sameExpiry = `${expiryOf(events)} = ${previous("recorded_at")} + ?1 * 1000000 and rowid > ${previous("rowid")}`;
+  const laterExpiry = `${expiryOf(events)} > coalesce(${previous("recorded_at")}, -1) + ?1 * 1000000
+        and ${expiryOf(events)} < ${nowOr(4)} + (?1 + 2) * 1000000`;
   const isStranded = (id: string): string => `not exists (select 1 from ${events} e where e.id = ${id})`;
 
   const isIdle = `(leased_until is null or leased_until <= ${nowOr(2)})`;
@@ -56,7 +56,7 @@ export function erasureStatements(tables: Tables) {
     // Reads a range of `events_own_retention`, from the entry that the previous event has or had. The index is searched
     // by rowid only among equal expiries, which the events of one transaction share.
     erasedEvents: `${erasedWhere(sameExpiry, "rowid")}
-    union all ${erasedWhere(laterExpiry, `${EXPIRY}, rowid`)} limit ?3`,
+    union all ${erasedWhere(laterExpiry, `${expiryOf(events)}, rowid`)} limit ?3`,
     effectsOfErased: `select json_quote(id) as row from ${events} where causation_id in ${listed} and not ${isErased}`,
     countErasure: `
     with unfinished as materialized (

@@ -1,26 +1,32 @@
-import { EVENT_ROW, nowOr, type Tables } from "./fragments.ts";
+import { instant, text } from "../../sql/columns.ts";
+import * as parameter from "./parameter.ts";
+import { statement } from "./statement.ts";
 
-/** The statements of `causedBy` and `inspect`. */
-export function inspectStatements({ events, deliveries }: Tables) {
+/** Builds the reads with which `check` inspects the database. */
+export function inspectStatements() {
   return {
-    // Uses the causation index, whose entries are in insertion order.
-    causedBy: `select ${EVENT_ROW} from ${events} where causation_id = ?1 order by rowid limit ?2`,
-    // Scans newest first. `name` is not indexed, so a rare name can scan the whole table.
-    latestEvents: `select ${EVENT_ROW} from ${events} where ?1 is null or name = ?1 order by rowid desc limit ?2`,
-    // One index probe per id.
-    unknownEvents: `
-    select value as row from json_each(?1)
-    where not exists (select 1 from ${events} where id = value) order by key`,
-    unknownDeliveries: `
-    select value as row from json_each(?1)
-    where not exists (select 1 from ${deliveries} where id = cast(value as integer)) order by key`,
-    currentTime: `select cast(${nowOr(1)} as text) as row`,
-    // Lists all schema objects. The caller ignores the application's.
-    // Skips the columns of virtual tables, which cannot be read unless their extension is loaded.
-    drawn: `
-    select type || ' ' || name as row from sqlite_master where type in ('table', 'index', 'view')
-    union all
-    select 'column ' || m.name || '.' || c.name from sqlite_master m, pragma_table_xinfo(m.name) c
-    where m.type = 'table' and m.rootpage > 0`,
+    /** The database's time. */
+    currentTime: statement({
+      parameters: { now: parameter.clock },
+      sql: (_, columns) => `select ${columns}`,
+      columns: ({ now }) => ({ now: instant(now) }),
+    }),
+
+    /** Lists the database's objects, including the application's, by labels such as `column owed_events.id`. */
+    drawn: statement({
+      sql: (_, columns) => `
+        select ${columns}
+        from (
+          select type || ' ' || name as label
+          from sqlite_master
+          where type in ('table', 'index', 'view')
+          union all
+          select 'column ' || sqlite_master.name || '.' || table_column.name
+          from sqlite_master, pragma_table_xinfo(sqlite_master.name) table_column
+          -- A virtual table has no root page. Its columns cannot be read unless its extension is loaded.
+          where sqlite_master.type = 'table' and sqlite_master.rootpage > 0
+        ) schema_object`,
+      columns: { label: text("schema_object.label") },
+    }),
   };
 }

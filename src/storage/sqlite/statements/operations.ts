@@ -1,32 +1,68 @@
-import { isIntact, nowOr, resetToPending, type Tables } from "./fragments.ts";
+/** The statements with which an operator requeues, retries or cancels deliveries. Each runs under the write lock. */
+import type { RetryableRecord } from "../../operations.ts";
+import { idCursor } from "../../shared/keys.ts";
+import { text } from "../../sql/columns.ts";
+import { isIntact, resetToPending } from "./fragments/deliveries.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import * as parameter from "./parameter.ts";
+import { shapeOf } from "./shapes.ts";
+import { statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** The statements of `requeue`, `retry` and `cancel`. */
-export function operationStatements({ events, deliveries }: Tables) {
-  // The lease excludes rows that were claimed early, and rows parked with a task backend.
-  const isWaiting = (now: string) =>
-    `completed_at is null and available_at > ${now} and coalesce(leased_until <= ${now}, true)`;
+/** A list of deliveries, each with the `available_at` that it had when the caller read it. */
+const SEEN_DELIVERIES = shapeOf<Pick<RetryableRecord, "id" | "availableAt">>()({
+  id: (delivery) => BigInt(idCursor(delivery.id)),
+  availableAt: (delivery) => delivery.availableAt,
+});
+
+/** Builds the statements. `not indexed` makes each find its rows by id, rather than scan an index for their status. */
+export function operationStatements(tables: Tables) {
+  const seen = SEEN_DELIVERIES.fieldsOf("listed.value");
 
   return {
-    // ?1 JSON of ids, ?2 now. Rows that are no longer dead are unchanged, as are their claims.
-    requeue: `
-    update ${deliveries} as d not indexed set ${resetToPending(nowOr(2))}
-    where id in (select value from json_each(?1)) and status = 'dead'
-      and exists (select 1 from ${events} e where e.id = d.event_id and ${isIntact("e")})
-    returning 1 as row`,
+    /** Makes deliveries owed and due now, if they are still dead and their event is intact. Returns a row for each. */
+    requeue: statement({
+      parameters: { deliveryIds: parameter.ids, now: parameter.clock },
+      sql: ({ deliveryIds, now }) => `
+        update ${tables.deliveries} as delivery not indexed
+        set ${resetToPending(now)}
+        where delivery.id in (select value from json_each(${deliveryIds}))
+          and delivery.status = 'dead'
+          and exists (select 1 from ${tables.events} event where event.id = delivery.event_id and ${isIntact("event")})
+        returning 1`,
+    }),
 
-    // ?1 JSON of [id, available at], ?2 now.
-    retry: `
-    update ${deliveries} as d not indexed set available_at = ${nowOr(2)}, due_at = min(due_at, ${nowOr(2)})
-    where (id, available_at) in (select value ->> 0, value ->> 1 from json_each(?1)) and ${isWaiting(nowOr(2))}
-    returning 1 as row`,
+    /** Makes waiting deliveries due now, unless they were rescheduled since they were read. Returns a row for each. */
+    retry: statement({
+      parameters: { deliveries: SEEN_DELIVERIES, now: parameter.clock },
+      sql: ({ deliveries, now }) => `
+        update ${tables.deliveries} not indexed
+        set available_at = ${now}, due_at = min(due_at, ${now})
+        where (id, available_at) in (select ${seen.id}, ${seen.availableAt} from json_each(${deliveries}) listed)
+          and completed_at is null
+          and available_at > ${now}
+          -- A row that is not due has a live lease if it was claimed early or waits in a task queue.
+          and coalesce(leased_until <= ${now}, true)
+        returning 1`,
+    }),
 
-    // ?1 JSON of ids, ?2 now, ?3 reason. Clears `claimed_by`, so that a late settlement gets "lost", not "already".
-    // Keeps `claimed_at`, which the next claim must exceed if the row is reopened.
-    cancelOwed: `
-    update ${deliveries} not indexed set status = 'cancelled', completed_at = ${nowOr(2)}, last_error = ?3,
-      claimed_by = null, leased_until = null
-    where id in (select value from json_each(?1)) and completed_at is null
-      and (leased_until is null or leased_until <= ${nowOr(2)})
-    returning cast(id as text) as row`,
+    /**
+     * Cancels owed deliveries that have no live lease, and returns their ids.
+     *
+     * Clears `claimed_by`, so that a late outcome of an expired claim is classified as lost. Keeps `claimed_at`, which
+     * the next claim must exceed if the row is reopened.
+     */
+    cancelOwed: statement({
+      parameters: { deliveryIds: parameter.ids, now: parameter.clock, reason: parameter.text },
+      sql: ({ deliveryIds, now, reason }, columns) => `
+        update ${tables.deliveries} as delivery not indexed
+        set status = 'cancelled', completed_at = ${now}, last_error = ${reason},
+          claimed_by = null, leased_until = null
+        where delivery.id in (select value from json_each(${deliveryIds}))
+          and delivery.completed_at is null
+          and ${hasNoLiveLease("delivery", now)}
+        returning ${columns}`,
+      columns: { id: text("id") },
+    }),
   };
 }

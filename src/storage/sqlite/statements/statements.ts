@@ -15,6 +15,7 @@ import { failureStatements } from "./failures.ts";
 import { erasureStatements } from "./erasure.ts";
 import { fireStatements } from "./fire.ts";
 import { inboxStatements } from "./inbox.ts";
+import { lookupStatements } from "./lookups.ts";
 import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
@@ -59,7 +60,8 @@ export function statementsFor(names: Names) {
     ...queryStatements(tables),
     ...nextDueStatements(tables),
     ...erasureStatements(tables),
-    ...inspectStatements(tables),
+    ...lookupStatements(tables),
+    ...inspectStatements(),
     ...pruneStatements(tables),
     ...successStatements(tables),
     ...inboxStatements(tables),

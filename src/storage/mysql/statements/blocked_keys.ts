@@ -1,0 +1,140 @@
+/**
+ * Finds and unblocks blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of its
+ * key until it is owed again, or an operator lets them pass it, which sets its `passed_at`. Until then its generated
+ * column `order_phase` is `blocking`, and `queue_key` is the indexed copy of its `order_key`.
+ *
+ * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
+ */
+import { instant, integer, text } from "../../sql/columns.ts";
+import type { OperationQueries } from "../../sql/queries/operations.ts";
+import type { MysqlTables } from "../identifiers.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries } from "../session.ts";
+import { clock, raw, sql, type SqlText } from "../sql.ts";
+import { listedDeliveries } from "./fragments/lists.ts";
+import { batchesOf, idsOf, updateRows } from "./fragments/rows.ts";
+
+/** The length of `#` and a SHA-256 digest in hexadecimal. */
+const TARGET_SUFFIX_LENGTH = 65;
+
+/** Builds the queries for blocked keys. */
+export function blockedKeyQueries(
+  tables: MysqlTables,
+): MysqlQueries<Pick<OperationQueries, "blocked" | "blocking" | "unblock">> {
+  return {
+    /**
+     * Counts each receiver's keys on which an owed delivery waits behind a dead one, and names the first few. Locks
+     * nothing. It reads at least one key of each receiver, because the keys' rows carry the count.
+     */
+    async blocked(session, { receiverKeys, maxNamed }) {
+      const rows = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from (
+            select first_dead.receiver_key, first_dead.id,
+              count(*) over (partition by first_dead.receiver_key) as key_count,
+              row_number() over (partition by first_dead.receiver_key order by first_dead.queue_key) as position
+            from (
+              select dead.receiver_key, dead.queue_key, min(dead.id) as id
+              from ${tables.deliveries} dead force index (ordered)
+              where dead.order_phase = 'blocking' and dead.receiver_key in (${receiverKeys})
+              group by dead.receiver_key, dead.queue_key
+            ) first_dead
+            where (
+              select 1
+              from ${tables.deliveries} waiting force index (ordered)
+              where waiting.order_phase = 'owed'
+                and waiting.receiver_key = first_dead.receiver_key
+                and waiting.queue_key = first_dead.queue_key
+                and waiting.id > first_dead.id
+              limit 1
+            ) is not null
+          ) blocked
+          straight_join ${tables.deliveries} delivery force index (primary) on delivery.id = blocked.id
+          where blocked.position <= ${Math.max(maxNamed, 1)}
+          order by blocked.receiver_key, blocked.position`,
+        columns: {
+          receiverKey: text("blocked.receiver_key"),
+          keyCount: integer("blocked.key_count"),
+          eventKey: text(`if(
+            delivery.target_digest = '',
+            delivery.order_key,
+            left(delivery.order_key, char_length(delivery.order_key) - ${TARGET_SUFFIX_LENGTH})
+          )`),
+        },
+      });
+      return [...Map.groupBy(rows, (row) => row.receiverKey)].map(([receiverKey, keys]) => ({
+        receiverKey,
+        keys: keys[0]!.keyCount,
+        first: [...new Set(keys.slice(0, maxNamed).map(({ eventKey }) => eventKey))],
+      }));
+    },
+
+    /** Lists the dead deliveries that block a key, for any target. Locks nothing. */
+    blocking: (session, { receiverKey, eventKey }) =>
+      select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${tables.deliveries} delivery force index (ordered)
+          where ${blocksKey("delivery", receiverKey, eventKey)}`,
+        columns: { id: text("delivery.id"), completedAt: instant("delivery.completed_at") },
+      }),
+
+    /**
+     * Stops a key's dead deliveries, or only the listed ones, from blocking it. Waits for their locks in id order, since
+     * only brief transactions lock dead rows.
+     */
+    unblock: (session, { receiverKey, eventKey, now, deliveryIds }) =>
+      session.atomically(async (tx) => {
+        const found = await select(tx, {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${tables.deliveries} delivery force index (ordered)
+            where ${blocksKey("delivery", receiverKey, eventKey)}
+            order by delivery.id`,
+          columns: { id: text("delivery.id") },
+        });
+        const onlyIds = deliveryIds && new Set(deliveryIds.map(BigInt));
+        const wantedIds = idsOf(found).filter((id) => onlyIds?.has(BigInt(id)) ?? true);
+        const locked = await select(tx, {
+          sql: (columns) =>
+            sql`
+            select ${columns}
+            from ${listedDeliveries(tables, "delivery", wantedIds)}
+            where delivery.order_phase = 'blocking'
+            for update of delivery`,
+          columns: { id: text("delivery.id") },
+        });
+        for (const ids of batchesOf(idsOf(locked))) {
+          await updateRows(tx, {
+            table: tables.deliveries,
+            alias: "delivery",
+            ids,
+            set: sql`delivery.passed_at = ${clock(now)}`,
+          });
+        }
+        return locked;
+      }),
+  };
+}
+
+/**
+ * Whether a delivery blocks this event key, whatever its target. The index range holds all keys that continue with `#`,
+ * since `$` is the next character. The last condition rules out other event keys in that range.
+ */
+function blocksKey(alias: string, receiverKey: string, eventKey: string): SqlText {
+  const delivery = raw(alias);
+  // The separators are passed as values. Plain literals would have the connection's collation, which conflicts with the
+  // key's.
+  const separator = sql`if(${delivery}.target_digest = '', ${""}, ${"#"})`;
+  return sql`${delivery}.order_phase = 'blocking'
+    and ${delivery}.receiver_key = ${receiverKey}
+    and (
+      ${delivery}.queue_key = ${eventKey}
+      or ${delivery}.queue_key > ${eventKey + "#"} and ${delivery}.queue_key < ${eventKey + "$"}
+    )
+    and ${delivery}.order_key = concat(${eventKey}, ${separator}, ${delivery}.target_digest)`;
+}

@@ -1,0 +1,98 @@
+/** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
+import type { PruneArm } from "../../../operations.ts";
+import { ERASURE_MARKS } from "../../../shared/erased.ts";
+import { isNullWithoutIndex } from "./planner.ts";
+
+/** The SQL of the current time, and of the default retention in milliseconds. */
+export interface RetentionSql {
+  readonly now: string;
+  readonly retentionMs: string;
+}
+
+/** When an event's own retention ends, in microseconds. Must match the expression of `events_own_retention`. */
+export function expiryOf(event: string): string {
+  const recordedAt = `(extract(epoch from ${event}.recorded_at at time zone 'UTC') * 1000000)::bigint`;
+  return `(${recordedAt} + ${event}.retention_seconds * 1000000)`;
+}
+
+/**
+ * Whether an event has a retention of its own, which has ended.
+ *
+ * An erased event's retention is only a mark of the erasure's progress, so the default retention applies. While the
+ * erasure is unfinished, an event that caused others is kept, because the erasure can find those only through it.
+ */
+export function isPastOwnRetention(owed: string, event: string, retention: RetentionSql): string {
+  return `${event}.retention_seconds is not null
+    and ${expiryOf(event)} < (extract(epoch from ${retention.now}) * 1000000)::bigint
+    and (
+      ${event}.retention_seconds not in (${Object.values(ERASURE_MARKS)})
+      or ${event}.recorded_at < ${cutoffOf(retention)} and (
+        ${event}.retention_seconds = ${ERASURE_MARKS.finished}
+        or not exists (select from ${owed}.events caused where caused.causation_id = ${event}.id::text offset 0)
+      )
+    )`;
+}
+
+/**
+ * Whether the default retention applies to an event, and has ended.
+ *
+ * An id begins with its time, so a bound on the id finds old events without an index on `recorded_at`. The primary key
+ * includes the other two columns, which allows an index-only scan. Ids use the firing process's clock, so the bound
+ * allows a minute of skew. A clock that is further ahead only delays pruning.
+ */
+export function isPastDefaultRetention(event: string, retention: RetentionSql): string {
+  const cutoff = cutoffOf(retention);
+  return `${event}.id < ${smallestUuidAt(`${cutoff} + interval '1 minute'`)}
+    and ${event}.recorded_at < ${cutoff}
+    and ${event}.retention_seconds is null`;
+}
+
+function cutoffOf({ now, retentionMs }: RetentionSql): string {
+  return `(${now} - ${retentionMs} * interval '1 millisecond')`;
+}
+
+/** A lower bound for the UUIDv7s of a time, whose first 12 digits are its milliseconds since 1970. */
+function smallestUuidAt(time: string): string {
+  const epochMs = `greatest(0, (extract(epoch from ${time}) * 1000)::bigint)`;
+  return `(lpad(to_hex(${epochMs}), 12, '0') || repeat('0', 20))::uuid`;
+}
+
+/** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
+export function isPrunable(owed: string, rule: PruneArm, eventId: string, blockingReceivers: string): string {
+  const isFinished = rule === "succeeded" ? hasOnlySuccesses(owed, eventId) : hasNothingOwed(owed, eventId);
+  return `${isFinished} and not ${blocksKey(owed, eventId, blockingReceivers)}`;
+}
+
+/** Whether all of an event's deliveries are settled. `offset 0` forces a lookup per event, here and below. */
+export function hasNothingOwed(owed: string, eventId: string): string {
+  return `not exists (
+    select from ${owed}.deliveries delivery
+    where delivery.event_id = ${eventId} and ${isNullWithoutIndex("delivery.completed_at")}
+    offset 0
+  )`;
+}
+
+/** Whether all of an event's deliveries have succeeded, and have therefore left `deliveries`. */
+export function hasOnlySuccesses(owed: string, eventId: string): string {
+  return `not exists (select from ${owed}.deliveries delivery where delivery.event_id = ${eventId} offset 0)`;
+}
+
+/**
+ * Whether an event has a dead delivery that blocks its ordering key. Deleting it would let the key's later ones run.
+ *
+ * @param blockingReceivers a JSON list of the receivers whose dead deliveries block, or null if any receiver's may
+ */
+export function blocksKey(owed: string, eventId: string, blockingReceivers: string): string {
+  return `exists (
+    select from ${owed}.deliveries delivery
+    where delivery.event_id = ${eventId}
+      and delivery.status = 'dead'
+      and ${isNullWithoutIndex("delivery.passed_at")}
+      and delivery.order_key is not null
+      and (
+        ${blockingReceivers} is null
+        or delivery.receiver_key = any(array(select json_array_elements_text(${blockingReceivers})))
+      )
+    offset 0
+  )`;
+}
