@@ -1,105 +1,107 @@
-import type { ClaimedInOrder, ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+/** Claims for ordered receivers. `statements/claim_ordered.ts` explains which rows they may take. */
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
 import type { ClaimedDelivery } from "../records.ts";
 import { remainingAfter } from "../shared/claimed.ts";
-import type { ClaimOnlyRequest } from "../storage.ts";
+import { isDeliveryId } from "../shared/keys.ts";
+import type { Now } from "../sql/queries/query.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
+import type { ClaimOnlyRequest } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
-import {
-  type ClaimableRow,
-  type ClaimStrategy,
-  claimWith,
-  quotasAfter,
-  quotasText,
-  withinBytes,
-  withLeases,
-} from "./claim.ts";
-import type { Row } from "./drivers/client.ts";
+import { quotasAfter, withinBytes } from "./claim.ts";
+import { claimInRounds, type Found, type Leasing } from "./claim_rounds.ts";
 import type { Database } from "./connection/database.ts";
-import { arrayOf, candidatesOf } from "./rows.ts";
+import type { OrderedLeaseArguments, VisitedKey } from "./statements/claim_ordered.ts";
+import type { Candidate, LeasedDelivery } from "./statements/fragments/claimed.ts";
+import type { SqliteStatement } from "./statements/statement.ts";
 import type { SqliteTransaction } from "./transaction.ts";
-import { idsText, microseconds } from "./values.ts";
 
-/** The maximum numbers of keys and of future rows that `nextDueInOrder` scans. */
-const NEXT_DUE_SCAN_LIMITS = [1024n, 64n] as const;
+/** The most keys, and the most rows that are not due yet, that `nextDueInOrder` reads for a receiver. */
+const NEXT_DUE_LIMITS = { maxKeys: 1024, maxRows: 64 };
 
-/** Claims the head row of each available key, and returns each receiver's next cursor. */
+/** Claims the next row of each key that is free to run, and returns where each receiver's next scan should start. */
 export async function claimOrdered<Tx>(
   database: Database<Tx>,
-  { worker, receivers, limit, maxBytes = Infinity, window, ignoreBackoff = false, now: at }: ClaimOrderedRequest,
+  { worker, receivers, limit, maxBytes = Infinity, window, ignoreBackoff = false, now }: ClaimOrderedRequest,
   within: SqliteTransaction<unknown> | undefined,
 ): Promise<Heads> {
   if (receivers.length === 0 || limit < 1) return { rows: [], next: new Map() };
   const { sql } = database;
-  const now = at ?? null;
-  const ignore = ignoreBackoff ? 1n : 0n;
-  const next = new Map<string, string | null>();
-  const blocking = blockingOf(receivers);
-  const rows = await claimWith(database, within, {
-    findCandidates: async (read, taken) => {
-      const claimable: ClaimableRow[] = [];
-      let bytesLeft = remainingAfter({ limit, maxBytes }, taken).maxBytes;
-      for (const receiver of receivers) {
-        const maxRows = limit - taken.length - claimable.length;
-        if (maxRows < 1 || bytesLeft <= 0) break;
-        const { key, after = "", keys = [], scanOnly, blocksOnDead, leaseMs } = receiver;
-        const args = [
-          key,
-          now,
-          after,
-          scanOnly ? null : JSON.stringify(keys),
-          BigInt(window),
-          BigInt(maxRows),
-          blocksOnDead ? 1n : 0n,
-          ignore,
-        ];
-        const found = (await read({ sql: sql.claimOrdered, args })).map(headOf);
-        const chosen = withinBytes(found.slice(0, -1), bytesLeft);
-        for (const { bytes } of chosen) bytesLeft -= bytes;
-        const isFull = chosen.length === maxRows || bytesLeft <= 0;
-        next.set(key, isFull ? lastScannedKey(chosen) ?? after : cursorAfterWindow(found.at(-1)!, window));
-        claimable.push(...chosen.map(({ id, eventId }) => ({ id: id!, eventId, leaseMs })));
-      }
-      return { at: null, rows: claimable };
-    },
-    lease: (ids, leaseMs) => [{
-      sql: sql.leaseOrdered,
-      args: [ids, now, worker, microseconds(leaseMs), blocking, ignore],
-    }],
+  // A receiver that the search does not reach keeps its cursor.
+  const next = new Map<string, string | null>(receivers.map(({ key, after = "" }) => [key, after]));
+  const rows = await claimInRounds(database, within, {
     worker,
     receivers,
     now,
+    search: async (read, taken) => {
+      const candidates: Candidate[] = [];
+      let bytesLeft = remainingAfter({ limit, maxBytes }, taken).maxBytes;
+      for (const [receiverIndex, { key, after = "", keys = [], scanOnly, blocksOnDead }] of receivers.entries()) {
+        const rowsLeft = limit - taken.length - candidates.length;
+        if (rowsLeft < 1 || bytesLeft <= 0) break;
+        const visited = await read(sql.claimOrdered, {
+          receiverKey: key,
+          blocksOnDead,
+          afterKey: after,
+          hintedKeys: scanOnly ? null : keys,
+          window,
+          limit: rowsLeft,
+          ignoreBackoff,
+          now,
+        });
+        const endOfWindow = visited.pop()!;
+        const chosen = withinBytes(visited, bytesLeft);
+        for (const { bytes } of chosen) bytesLeft -= bytes;
+        // A full claim may have left claimable keys in its window, so the next one resumes after the last key taken.
+        const isFull = chosen.length === rowsLeft || bytesLeft <= 0;
+        next.set(key, isFull ? lastScannedKey(chosen) ?? after : cursorAfterWindow(endOfWindow, window));
+        candidates.push(...candidatesIn(chosen, receiverIndex));
+      }
+      return { candidates };
+    },
+    leasing: leasingWith(sql.leaseOrdered, { worker, blockingReceivers: blockingAmong(receivers), ignoreBackoff, now }),
   });
-  for (const { key, after = "" } of receivers) if (!next.has(key)) next.set(key, after);
   return { rows, next };
 }
 
-/** Claims heads by target. */
+/** Like `claimOrdered`, for the targets of one receiver. Each target has its own quota and cursor. */
 export async function claimTargetsInOrder<Tx>(
   database: Database<Tx>,
   request: ClaimTargetsRequest,
   within: SqliteTransaction<unknown> | undefined,
 ): Promise<ClaimedTargets> {
-  const { worker, receiver, leaseMs, window, maxBytes = Infinity, ignoreBackoff = false, now = null } = request;
+  const { worker, receiver, leaseMs, window, maxBytes = Infinity, ignoreBackoff = false, now } = request;
+  const { key: receiverKey, blocksOnDead } = receiver;
   const { sql } = database;
-  const ignore = BigInt(ignoreBackoff);
   let next = new Map<string, string>();
-  const rows = await claimWith(database, within, {
-    findCandidates: async (read, taken) => {
-      const quotas = quotasAfter(request.quotas, taken);
-      const args = [now, receiver.key, quotasText(quotas), BigInt(window), BigInt(receiver.blocksOnDead), ignore];
-      const found = (await read({ sql: sql.claimTargetsInOrder, args })).map(headOf);
-      const fitting = withinBytes(found, remainingAfter({ limit: Infinity, maxBytes }, taken).maxBytes);
-      const scanned = fitting.map(({ quota, key, position }) => ({ quotaIndex: quota, orderKey: key!, position }));
-      next = nextOrderKeys({ ...request, quotas }, scanned, fitting.length < found.length);
-      return { at: null, rows: fitting.flatMap(({ id, eventId }) => id === null ? [] : [{ id, eventId, leaseMs }]) };
-    },
-    lease: (ids) => [{
-      sql: sql.leaseOrdered,
-      args: [ids, now, worker, microseconds(leaseMs), blockingOf([receiver]), ignore],
-    }],
+  const rows = await claimInRounds(database, within, {
     worker,
-    receivers: [{ key: receiver.key, leaseMs }],
+    receivers: [{ key: receiverKey, leaseMs }],
     now,
+    search: async (read, taken) => {
+      const quotas = quotasAfter(request.quotas, taken);
+      const visited = await read(sql.claimTargetsInOrder, {
+        receiverKey,
+        blocksOnDead,
+        quotas,
+        window,
+        ignoreBackoff,
+        now,
+      });
+      const chosen = withinBytes(visited, remainingAfter({ limit: Infinity, maxBytes }, taken).maxBytes);
+      const scanned = chosen.map(({ quotaIndex, orderKey, position }) => ({
+        quotaIndex,
+        orderKey: orderKey!,
+        position,
+      }));
+      next = nextOrderKeys({ ...request, quotas }, scanned, chosen.length < visited.length);
+      return { candidates: candidatesIn(chosen, 0) };
+    },
+    leasing: leasingWith(sql.leaseOrdered, {
+      worker,
+      blockingReceivers: blockingAmong([receiver]),
+      ignoreBackoff,
+      now,
+    }),
   });
   return { rows, next };
 }
@@ -107,82 +109,70 @@ export async function claimTargetsInOrder<Tx>(
 /** Claims the named rows that are next for their ordering keys. */
 export async function claimOnlyInOrder<Tx>(
   database: Database<Tx>,
-  { worker, receivers: all, ordered = [], only, now: at }: ClaimOnlyRequest,
+  { worker, receivers: allReceivers, ordered = [], only, now }: ClaimOnlyRequest,
   within: SqliteTransaction<unknown> | undefined,
 ): Promise<ClaimedDelivery[]> {
   const { sql } = database;
-  const now = at ?? null;
-  const receivers = all.filter(({ key }) => ordered.some((one) => one.key === key));
-  const byEvent = "eventIds" in only;
-  const named = byEvent ? JSON.stringify(only.eventIds) : idsText(only.deliveryIds);
-  if (receivers.length === 0 || named === "[]") return [];
-  const blocking = blockingOf(ordered);
-  const keys = JSON.stringify(receivers.map(({ key }) => key));
-  const [query, lease] = byEvent
-    ? [sql.claimEventsInOrder, sql.leaseEventsInOrder]
-    : [sql.claimDeliveriesInOrder, sql.leaseDeliveriesInOrder];
-  const request: ClaimStrategy = {
-    findCandidates: async (read) =>
-      withLeases(candidatesOf(await read({ sql: query, args: [keys, now, named, blocking] })), receivers),
-    lease: (ids, leaseMs) => [{ sql: lease, args: [ids, now, worker, microseconds(leaseMs), blocking] }],
+  const receivers = allReceivers.filter(({ key }) => ordered.some((one) => one.key === key));
+  const { ids, query, lease } = "eventIds" in only
+    ? { ids: only.eventIds, query: sql.claimEventsInOrder, lease: sql.leaseEventsInOrder }
+    : {
+      ids: only.deliveryIds.filter(isDeliveryId),
+      query: sql.claimDeliveriesInOrder,
+      lease: sql.leaseDeliveriesInOrder,
+    };
+  if (receivers.length === 0 || ids.length === 0) return [];
+  const receiverKeys = receivers.map(({ key }) => key);
+  const blockingReceivers = blockingAmong(ordered);
+  return await claimInRounds(database, within, {
     worker,
     receivers,
     now,
-  };
-  return await claimWith(database, within, request);
+    search: async (read) => (await read(query, { receiverKeys, blockingReceivers, ids, now }))[0]!,
+    leasing: leasingWith(lease, { worker, blockingReceivers, ignoreBackoff: false, now }),
+  });
 }
 
-/** Milliseconds until a head is due. */
+/** Milliseconds until one of the receivers has a claimable row, or null if none was found. */
 export async function nextDueInOrder<Tx>(
   database: Database<Tx>,
   receivers: readonly OrderedReceiver[],
-  now: bigint | null,
+  now: Now,
 ): Promise<number | null> {
-  let nearest: number | null = null;
+  const query = database.sql.nextDueInOrder;
+  let nearestMs: number | null = null;
   for (const { key, blocksOnDead } of receivers) {
-    const args = [key, now, blocksOnDead ? 1n : 0n, ...NEXT_DUE_SCAN_LIMITS];
-    const [row] = await database.read({ sql: database.sql.nextDueInOrder, args });
-    const wait = row?.row ?? null;
-    if (wait === null) continue;
-    const ms = Math.ceil(Number(wait) / 1000);
-    if (nearest === null || ms < nearest) nearest = ms;
+    const rows = await database.read(query.bind({ receiverKey: key, blocksOnDead, now, ...NEXT_DUE_LIMITS }));
+    const { waitMicros } = query.decode(rows)[0]!;
+    if (waitMicros !== null) nearestMs = Math.min(nearestMs ?? Infinity, Math.ceil(waitMicros / 1000));
   }
-  return nearest;
+  return nearestMs;
 }
 
-interface Head {
-  readonly id: string | null;
-  readonly eventId: string;
-  readonly key: string | null;
-  readonly position: number;
-  readonly bytes: number;
-  /** In a claim by target, the index of the quota. */
-  readonly quota: number;
+function leasingWith(
+  lease: SqliteStatement<OrderedLeaseArguments, LeasedDelivery>,
+  args: Omit<OrderedLeaseArguments, "ids" | "leaseMs">,
+): Leasing<Found> {
+  return { bind: (ids, leaseMs) => [lease.bind({ ids, leaseMs, ...args })], decode: lease.decode };
 }
 
-function headOf(row: Row): Head {
-  const [id, eventId, key, position, bytes, quota = 0] = arrayOf(row);
-  return {
-    id: id === null ? null : String(id),
-    eventId: String(eventId),
-    key: key === null ? null : String(key),
-    position: Number(position),
-    bytes: Number(bytes),
-    quota: Number(quota),
-  };
+function candidatesIn(visited: readonly VisitedKey[], receiverIndex: number): Candidate[] {
+  return visited.filter(({ id }) => id !== null)
+    .map(({ id, eventId, bytes }) => ({ id: id!, eventId: eventId!, receiverIndex, bytes }));
 }
 
-/** The cursor after a whole window; null if the scan reached the last key. */
-function cursorAfterWindow({ key, position }: Head, window: number): string | null {
-  return position < window ? null : key;
+/** The cursor after a whole window; null if the keys ran out before the window was full. */
+function cursorAfterWindow({ orderKey, position }: VisitedKey, window: number): string | null {
+  return position < window ? null : orderKey;
 }
 
-/** The last scanned key that was chosen. Position 0 marks priority keys, which do not move the cursor. */
-function lastScannedKey(chosen: readonly Head[]): string | undefined {
+/** The last chosen key that came from the scan, if any. Keys that were checked out of turn do not move the cursor. */
+function lastScannedKey(chosen: readonly VisitedKey[]): string | null {
   const last = chosen.at(-1);
-  return last === undefined || last.position === 0 || last.key === null ? undefined : last.key;
+  return last === undefined || last.position === 0 ? null : last.orderKey;
 }
 
-function blockingOf(receivers: readonly (OrderedReceiver | ClaimedInOrder)[]): string {
-  return JSON.stringify(receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key));
+/** The keys of the receivers whose ordering keys stop at a dead delivery. */
+function blockingAmong(receivers: readonly OrderedReceiver[]): string[] {
+  return receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key);
 }

@@ -137,10 +137,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   override async giveOrder(receivers: readonly string[]): Promise<number> {
     if (receivers.length === 0) return 0;
     // Read first, to avoid taking the write lock when there is nothing to update.
-    const lacking = await this.#database.read({
-      sql: this.#database.sql.lacksOrder,
-      args: [JSON.stringify(receivers)],
-    });
+    const lacking = await this.#database.read(this.#database.sql.lacksOrder.bind({ receivers }));
     return lacking.length === 0 ? 0 : await super.giveOrder(receivers);
   }
 
@@ -208,7 +205,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   async nextDueInOrder(receivers: readonly OrderedReceiver[], now?: Instant): Promise<number | null> {
-    return await nextDueInOrder(this.#database, receivers, now ?? null);
+    return await nextDueInOrder(this.#database, receivers, now);
   }
 
   async wake(): Promise<void> {

@@ -49,8 +49,8 @@ export function knownStatements(kind: Kind): KnownStatements {
       if (!/^\s*(select|insert|update|delete|with)\b.*owed[._"]/is.test(sql) || sql.includes("ledger_")) {
         return /\w+/.exec(sql)?.[0].toLowerCase() ?? "nothing";
       }
-      // The reads that all backends share are built for each call.
-      if (sql.startsWith("select ")) return "read";
+      // The reads that all backends share are built for each call. SQLite's search for candidates is not one of them.
+      if (sql.startsWith("select ") && !sql.includes(" as candidates from ")) return "read";
       const name = nearest(sql, [...texts, ...variants]);
       byText.set(sql, name);
       return name;

@@ -1,169 +1,391 @@
+/**
+ * The statements that claim deliveries of unordered receivers.
+ *
+ * A claim has two steps. A search (`claim...`) finds candidates without any lock, so an empty poll blocks no writer. Then
+ * a lease (`lease...`) checks them again under the file's write lock, and writes the claim. If two workers find the same
+ * row, the second one's lease sees the first one's, and skips the row.
+ */
+import type { Instant } from "../../../util/instant.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
-import { part, RECEIVER } from "../shapes.ts";
-import { EVENT_ROW, nowOr, type Tables, targetFragments } from "./fragments.ts";
+import { type ColumnsOf, instant, integer } from "../../sql/columns.ts";
+import type { List, Now } from "../../sql/queries/query.ts";
+import { type ParameterSql, variants } from "../../sql/statement.ts";
+import type { ClaimedReceiver } from "../../storage.ts";
+import type { TargetQuota } from "../../targets.ts";
+import {
+  leasedColumns,
+  type LeasedDelivery,
+  leasedEventColumns,
+  payloadBytes,
+  searchColumns,
+  type SearchResult,
+} from "./fragments/claimed.ts";
+import { type DueRule, isDue, isDueOrBackingOff, isDueOrPending } from "./fragments/due.ts";
+import {
+  FENCE_PARAMETERS,
+  hasNoLiveLease,
+  isHeldByClaim,
+  isParked,
+  nextClaimTime,
+  nextLapses,
+} from "./fragments/leases.ts";
+import { packedRows } from "./fragments/packed.ts";
+import { QUOTAS } from "./fragments/quotas.ts";
+import { firstOfTarget, isOwedTo } from "./fragments/targets.ts";
+import * as parameter from "./parameter.ts";
+import { shapeOf } from "./shapes.ts";
+import { type SqliteStatement, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** Two statements that lease candidates. They share parameters and run consecutively under the write lock. */
-export interface Lease {
-  /** Returns the rows that are still claimable, with the values they are about to get. */
-  readonly select: string;
-  /** Leases the same rows. */
-  readonly take: string;
-}
+/** Whether a claim waits for the retry delays of failed deliveries. */
+type Backoff = "respected" | "ignored";
 
-// Shared by the candidate queries and the lease statements that recheck them.
-export const isDue = (due: string): string => `available_at <= ${due}`;
-export const isDueOrBackingOff = (now: string): string =>
-  `(available_at <= ${now} or (status = 'failed' and (due_at is null or due_at <= ${now})))`;
-export const isDueOrPending = (now: string): string => `(available_at <= ${now} or status = 'pending')`;
-export const isFree = (now: string): string => `(leased_until is null or leased_until <= ${now})`;
-
-/** Whether the previous holder crashed or hung. Excludes rows parked for a task queue. */
-export const isLapsed = "(leased_until is not null and leased_until <> available_at)";
-
-const CLAIMED_EVENT = `${EVENT_ROW}, cast(nullif(recorded_at, occurred_at) as text) as recorded`;
-
-/** The columns of a claimed row. Pass `claimedAt` and `lapses` if the lease has not been written yet. */
-const claimedColumns = (now: string, claimedAt = "claimed_at", lapses = "lapses"): string =>
-  `json_array(cast(id as text), event_id, receiver_key, target, attempts, max_attempts, ${lapses},
-      cast(${claimedAt} as text), cast(available_at as text), cast(due_at as text), cast(owed_since as text),
-      cast(${now} as text))`;
-
-/** Returns each leased row as a one-element list, matching the format of `Lease.select`. */
-export const leasedRow = (now: string): string => `
-    returning json_array(${claimedColumns(now)}) as row`;
-
-/** The result of a candidate query: its time, and each row's id, event id, receiver index and payload size. */
-export const candidateRow = (
-  now: string,
-  id = "id",
-  eventId = "event_id",
-  receiver = "receiver",
-  bytes = "0",
-): string =>
-  `json_array(cast(${now} as text), json_group_array(json_array(cast(${id} as text), ${eventId}, ${receiver}, ${bytes}))) as row`;
-
-/** An event's payload size in bytes. Unlike `length`, `octet_length` does not read the payload. */
-export const payloadSize = (events: string, eventId: string): string =>
-  `coalesce((select octet_length(e.payload) from ${events} e where e.id = ${eventId}), 0)`;
-
-/** The statements of `claim`, `claimOnly` and `take`. */
+/** Builds the statements of `claim`, `claimOnly` and `take`. The functions below explain each search and the lease. */
 export function claimStatements(tables: Tables) {
-  const { events, deliveries, owedIndex } = tables;
-  const { first } = targetFragments(tables);
-  const head = (receiver: string, due: (now: string) => string) => `
-      completed_at is null and receiver_key = ${part(receiver, RECEIVER, "key")}
-      and (available_at, id) >= (${part(receiver, RECEIVER, "at")}, ${part(receiver, RECEIVER, "id")})
-      and ${due(nowOr(2))} and ${isFree(nowOr(2))}
-      order by available_at, id`;
-
-  const sizedCandidates = candidateRow(nowOr(2), "id", "event_id", "receiver", payloadSize(events, "event_id"));
-
-  // With many receivers, a subquery each takes longer to prepare than to run. An ordered recursive query is a priority
-  // queue: it starts with each receiver's first row, and replaces the oldest with its successor. Finding that takes two
-  // probes, because a row-value comparison cannot seek by rowid.
-  const claimOfMany = (due: (now: string) => string) => {
-    const successor = (position: string) =>
-      `(
-        select id from ${deliveries} indexed by ${owedIndex}
-        where completed_at is null and receiver_key = c.key and ${position} and ${due(nowOr(2))} and ${isFree(nowOr(2))}
-        order by available_at, id limit 1)`;
-    return `
-    with recursive c (at, id, event_id, key, receiver) as (
-      select d.available_at, d.id, d.event_id, d.receiver_key, k.key from json_each(?1) k
-      cross join ${deliveries} d on d.id = (select id from ${deliveries} where ${head("k.value", due)} limit 1)
-      union all
-      select d.available_at, d.id, d.event_id, c.key, c.receiver from c cross join ${deliveries} d
-      on d.id = coalesce(${successor("available_at = c.at and id > c.id")}, ${successor("available_at > c.at")})
-      order by 1, 2 limit ?3)
-    select ${sizedCandidates} from c`;
-  };
-
-  // One subquery per receiver scans the owed index in order, and SQLite merges them lazily (MERGE in the plan). It
-  // reads about as many rows as it returns, whatever the backlog. Nothing is locked: `lease` decides races.
-  const claim = (due: (now: string) => string) => (receivers: number) => `
-    select ${sizedCandidates} from (${
-    Array.from({ length: receivers }, (_, i) => `
-      select * from (select available_at, id, event_id, ${i} as receiver from ${deliveries}
-      where ${head(`(?1 ->> ${i})`, due)})`).join(" union all ")
-  } order by available_at, id limit ?3)`;
-
-  // ?1 now, ?2 receiver, ?3 JSON [{t: digest, n: quota, at: cursor}]. LIMIT cannot refer to the quota, so a recursive
-  // query takes one row at a time. Each takes two probes, because a row-value comparison cannot seek by rowid.
-  const claimTargets = (due: (now: string) => string): string => {
-    const now = nowOr(1);
-    const next = (position: string): string =>
-      first("id", "c.g", `${position} and ${due(now)} and ${isFree(now)} order by available_at, id`);
-    return `
-    with recursive c (g, quota, at, id, event_id) as (
-      select unhex(value ->> 't'), value ->> 'n', cast(coalesce(value ->> 'at', -9e18) as integer), 0, null from json_each(?3)
-      union all
-      select c.g, c.quota - 1, d.available_at, d.id, d.event_id from c cross join ${deliveries} d
-      on d.id = coalesce(${next("available_at = c.at and id > c.id")}, ${next("available_at > c.at")})
-      where c.quota > 0)
-    select ${
-      candidateRow(now, "id", "event_id", "0", payloadSize(events, "event_id"))
-    } from c where event_id is not null`;
-  };
-
-  // The named rows, through the primary key or the unique index by event.
-  const claimNamed = (which: string, due: (now: string) => string) => `
-    select ${candidateRow(nowOr(2), "d.id", "d.event_id", "k.key")}
-    from json_each(?3) n cross join ${deliveries} d on ${which}
-      cross join json_each(?1) k on ${part("k.value", RECEIVER, "key")} = d.receiver_key
-    where d.completed_at is null and ${due(nowOr(2))} and ${isFree(nowOr(2))}`;
-
-  // Rechecks every condition, so a worker that lost the race updates nothing. `claimed_at` increases even under a
-  // frozen clock, and taking over a lease counts as a lapse. NOT INDEXED forces primary key lookups; the planner knows
-  // neither the list's length nor the backlog, and might scan the whole owed index.
-  //
-  // ?1 JSON of ids, ?2 now, ?3 worker, ?4 lease, ?5 minimum time due, ?6 time of the candidate query. Each statement
-  // reads the clock separately, yet both must match the same rows, so they compare with ?6. If the clock stepped back
-  // they use the earlier time, to avoid cutting a lease or retry delay short. (If it steps between the two, a row
-  // returned but not leased fails its fence, and one leased but not returned lapses.) The lease starts at the current
-  // time, because acquiring the lock may have been slow.
-  const readAt = `min(?6, ${nowOr(2)})`;
-  const lease = (due: string): Lease => {
-    const wanted = `id in (select value from json_each(?1)) and completed_at is null and ${due} and ${isFree(readAt)}`;
-    const claimedAt = "max(?6, coalesce(claimed_at, 0) + 1)";
-    const lapses = `lapses + ${isLapsed}`;
-    return {
-      select: `
-    select json_group_array(${claimedColumns(nowOr(2), claimedAt, lapses)}) as row
-    from ${deliveries} not indexed where ${wanted}`,
-      take: `
-    update ${deliveries} not indexed set claimed_by = ?3, claimed_at = ${claimedAt}, lapses = ${lapses},
-      ${REQUIRE_FAILURES_COLUMN},
-      leased_until = ${nowOr(2)} + ?4
-    where ${wanted}`,
-    };
-  };
-
+  const { events, deliveries } = tables;
   return {
-    claim: claim((now) => isDue(`${now} - ?4`)),
-    // Also finds failed rows that are still backing off, for drains and tests.
-    claimIgnoringBackoff: claim((now) => `${isDueOrBackingOff(now)} and ?4 = 0`),
-    claimOfMany: claimOfMany((now) => isDue(`${now} - ?4`)),
-    claimOfManyIgnoringBackoff: claimOfMany((now) => `${isDueOrBackingOff(now)} and ?4 = 0`),
-    claimTargets: claimTargets(isDue),
-    claimTargetsIgnoringBackoff: claimTargets(isDueOrBackingOff),
-    claimDeliveries: claimNamed("d.id = n.value", isDueOrPending),
-    claimEvents: claimNamed("d.event_id = n.value", isDue),
-    leaseDue: lease(isDue(`${readAt} - ?5`)),
-    leaseIgnoringBackoff: lease(isDueOrBackingOff(readAt)),
-    leaseNamed: lease(isDueOrPending(readAt)),
+    claim: variants(({ receiverCount, backoff }: { receiverCount: number; backoff: Backoff }) =>
+      searchFewQueues(tables, receiverCount, backoff)
+    ),
+    claimOfMany: searchManyQueues(tables, "respected"),
+    claimOfManyIgnoringBackoff: searchManyQueues(tables, "ignored"),
+    claimTargets: searchTargets(tables, isDue),
+    claimTargetsIgnoringBackoff: searchTargets(tables, isDueOrBackingOff),
+    claimDeliveries: searchNamed(tables, "id", isDueOrPending),
+    claimEvents: searchNamed(tables, "event_id", isDue),
 
-    // Payloads are large, so each event is read once for all of its claimed deliveries.
-    eventsById: `select ${CLAIMED_EVENT} from ${events} where id in (select value from json_each(?1))`,
+    leaseDue: lease(tables, hasBeenDueFor),
+    leaseIgnoringBackoff: lease(tables, isDueOrBackingOff),
+    leaseNamed: lease(tables, isDueOrPending),
 
-    // Matches the exact claim, lapsed or not, and changes it, so only one copy of a task message can win.
-    take: `
-    update ${deliveries} not indexed set claimed_by = ?4, claimed_at = max(${nowOr(6)}, claimed_at + 1),
-      ${REQUIRE_FAILURES_COLUMN},
-      leased_until = ${nowOr(6)} + ?5,
-      available_at = case when available_at = leased_until then ${nowOr(6)} else available_at end
-    where id = ?1 and claimed_by = ?2 and claimed_at = ?3 and completed_at is null
-      and leased_until is not null${leasedRow(nowOr(6))}`,
-    eventOfDelivery: `
-    select ${CLAIMED_EVENT} from ${events} where id = (select event_id from ${deliveries} where id = ?1)`,
+    /** Reads the events of a claim. A join would send a payload again for each of its receivers. */
+    eventsById: statement({
+      parameters: { eventIds: parameter.list },
+      sql: ({ eventIds }, columns) => `
+        select ${columns}
+        from ${events} event
+        where event.id in (select value from json_each(${eventIds}))`,
+      columns: leasedEventColumns("event"),
+    }),
+
+    /**
+     * Transfers a claim to the worker that runs its task, even if the lease has expired. This changes the fence, so if a
+     * task queue delivers its message twice, only one copy gets the row.
+     */
+    take: statement({
+      parameters: {
+        ...FENCE_PARAMETERS,
+        worker: parameter.text,
+        leaseMs: parameter.shortDuration,
+        now: parameter.clock,
+      },
+      sql: ({ worker, leaseMs, now, ...fence }, columns) => `
+        update ${deliveries} as delivery not indexed
+        set claimed_by = ${worker},
+          claimed_at = ${nextClaimTime("delivery", now)},
+          leased_until = ${now} + ${leaseMs},
+          available_at = case when ${isParked("delivery")} then ${now} else available_at end,
+          ${REQUIRE_FAILURES_COLUMN}
+        where ${isHeldByClaim("delivery", fence)}
+        returning ${columns}`,
+      columns: ({ now }) => leasedColumns(now),
+    }),
+
+    /** Reads the event for `take`. */
+    eventOfDelivery: statement({
+      parameters: { id: parameter.integer },
+      sql: ({ id }, columns) => `
+        select ${columns}
+        from ${events} event
+        where event.id = (select delivery.event_id from ${deliveries} delivery where delivery.id = ${id})`,
+      columns: leasedEventColumns("event"),
+    }),
   };
 }
+
+const EARLIEST_TIME = -(2n ** 63n);
+
+/** Receivers, each with the position in its queue at which the search starts. A queue is sorted by time, then by id. */
+const CURSORS = shapeOf<ClaimedReceiver>()({
+  receiverKey: (receiver) => receiver.key,
+  availableAt: (receiver) => receiver.from?.availableAt ?? EARLIEST_TIME,
+  id: (receiver) => BigInt(receiver.from?.id ?? 0),
+});
+
+interface QueueSearch {
+  readonly receivers: readonly ClaimedReceiver[];
+  readonly limit: number;
+  /** How long a row must have been due. */
+  readonly dueForMs: number;
+  readonly now: Now;
+}
+
+const QUEUE_SEARCH_PARAMETERS = {
+  receivers: CURSORS,
+  limit: parameter.integer,
+  dueForMs: parameter.shortDuration,
+  now: parameter.clock,
+};
+
+/**
+ * Finds the oldest claimable deliveries of a few receivers.
+ *
+ * Each receiver gets a subquery that reads its queue in index order. SQLite merges them row by row (MERGE in the plan)
+ * and stops at the limit, so the cost does not grow with the backlog.
+ */
+function searchFewQueues(
+  tables: Tables,
+  receiverCount: number,
+  backoff: Backoff,
+): SqliteStatement<QueueSearch, SearchResult> {
+  return statement<QueueSearch, SearchResult>({
+    parameters: QUEUE_SEARCH_PARAMETERS,
+    sql: (search, columns) => {
+      const queues = Array.from({ length: receiverCount }, (_, index) => `
+        select * from (
+          select available_at, id, event_id, ${index} as receiver_index
+          from ${tables.deliveries} queued
+          where ${isQueuedFrom("queued", `(${search.receivers} ->> ${index})`)}
+            and ${isClaimable("queued", search, backoff)}
+          order by available_at, id
+        )`);
+      return `
+        select ${columns}
+        from (
+          ${queues.join(" union all ")}
+          order by available_at, id
+          limit ${search.limit}
+        ) oldest`;
+    },
+    columns: ({ now }) => queueSearchColumns(tables, "oldest", now),
+  });
+}
+
+/**
+ * Like `searchFewQueues`, for so many receivers that a subquery for each would take longer to prepare than to run.
+ *
+ * A recursive query with ORDER BY is a priority queue. It starts with each receiver's first row. Each step returns the
+ * oldest row, and puts the next row of the same receiver in its place. With the queues A = 1, 4 and B = 2, 3 it holds
+ * {1, 2}, {4, 2}, {4, 3} and {4}, and so returns 1, 2, 3, 4.
+ */
+function searchManyQueues(tables: Tables, backoff: Backoff): SqliteStatement<QueueSearch, SearchResult> {
+  const { deliveries, owedIndex } = tables;
+  return statement<QueueSearch, SearchResult>({
+    parameters: QUEUE_SEARCH_PARAMETERS,
+    sql: (search, columns) => {
+      const nextId = successorOf("oldest", (isAfter) =>
+        `(
+        select queued.id
+        from ${deliveries} queued indexed by ${owedIndex}
+        where ${isOwedTo("queued", "oldest.receiver_key")}
+          and ${isAfter("queued")}
+          and ${isClaimable("queued", search, backoff)}
+        order by queued.available_at, queued.id
+        limit 1
+      )`);
+      return `
+        with recursive oldest (available_at, id, event_id, receiver_key, receiver_index) as (
+          select delivery.available_at, delivery.id, delivery.event_id, delivery.receiver_key, receiver.key
+          from json_each(${search.receivers}) receiver -- Its "key" is the index in the list.
+          cross join ${deliveries} delivery on delivery.id = (
+            select queued.id
+            from ${deliveries} queued
+            where ${isQueuedFrom("queued", "receiver.value")} and ${isClaimable("queued", search, backoff)}
+            order by queued.available_at, queued.id
+            limit 1
+          )
+          union all
+          select delivery.available_at, delivery.id, delivery.event_id, oldest.receiver_key, oldest.receiver_index
+          from oldest
+          cross join ${deliveries} delivery on delivery.id = ${nextId}
+          order by delivery.available_at, delivery.id
+          limit ${search.limit}
+        )
+        select ${columns} from oldest`;
+    },
+    columns: ({ now }) => queueSearchColumns(tables, "oldest", now),
+  });
+}
+
+/**
+ * Finds the oldest claimable deliveries of each of a receiver's targets, up to the target's quota.
+ *
+ * SQLite's LIMIT cannot refer to a column, so a recursive query walks each target's queue a row at a time and counts the
+ * quota down. A walk starts with a row that only holds the start position, and has no event.
+ */
+function searchTargets(
+  tables: Tables,
+  isReady: DueRule,
+): SqliteStatement<{ receiverKey: string; quotas: readonly TargetQuota[]; now: Now }, SearchResult> {
+  return statement({
+    parameters: { receiverKey: parameter.text, quotas: QUOTAS, now: parameter.clock },
+    sql: ({ receiverKey, quotas, now }, columns) => {
+      const nextId = successorOf("walk", (isAfter) =>
+        firstOfTarget(
+          tables,
+          { receiverKey, digest: "walk.digest" },
+          (row) => `${isAfter(row)} and ${isReady(row, now)} and ${hasNoLiveLease(row, now)}`,
+        ));
+      return `
+        with recursive walk as (
+          select
+            unhex(quota.value ->> 'digest') as digest,
+            quota.value ->> 'max_rows' as rows_left,
+            cast(coalesce(quota.value ->> 'available_from', ${EARLIEST_TIME}) as integer) as available_at,
+            0 as id,
+            null as event_id
+          from json_each(${quotas}) quota
+          union all
+          select walk.digest, walk.rows_left - 1, delivery.available_at, delivery.id, delivery.event_id
+          from walk
+          cross join ${tables.deliveries} delivery on delivery.id = ${nextId}
+          where walk.rows_left > 0
+        )
+        select ${columns}
+        from walk
+        where walk.event_id is not null`;
+    },
+    columns: ({ now }) =>
+      searchColumns("walk", { now, receiverIndex: "0", bytes: payloadBytes(tables, "walk.event_id") }),
+  });
+}
+
+/** Finds the receivers' claimable deliveries that have one of the `ids` in a column. Each id is one index lookup. */
+function searchNamed(
+  { deliveries }: Tables,
+  column: "id" | "event_id",
+  isReady: DueRule,
+): SqliteStatement<{ receiverKeys: List; ids: List; now: Now }, SearchResult> {
+  return statement({
+    parameters: {
+      receiverKeys: parameter.list,
+      ids: column === "id" ? parameter.ids : parameter.list,
+      now: parameter.clock,
+    },
+    sql: ({ receiverKeys, ids, now }, columns) => `
+      select ${columns}
+      from json_each(${ids}) named
+      cross join ${deliveries} delivery on delivery.${column} = named.value
+      cross join json_each(${receiverKeys}) receiver on receiver.value = delivery.receiver_key
+      where delivery.completed_at is null
+        and ${isReady("delivery", now)}
+        and ${hasNoLiveLease("delivery", now)}`,
+    columns: ({ now }) => searchColumns("delivery", { now, receiverIndex: "receiver.key" }),
+  });
+}
+
+/** The arguments of both statements of a `Lease`. */
+export interface LeaseArguments {
+  readonly ids: List;
+  readonly worker: string;
+  readonly leaseMs: number;
+  readonly dueForMs: number;
+  /** The time of the search that found the rows. */
+  readonly foundAt: Instant;
+  readonly now: Now;
+}
+
+/** Two statements that run in this order under one write lock. RETURNING could not pack its rows into one. */
+export interface Lease {
+  /** Returns the candidates that are still claimable, with the values that they are about to get. */
+  readonly select: SqliteStatement<LeaseArguments, { leased: LeasedDelivery[] }>;
+  /** Leases the same rows. */
+  readonly take: SqliteStatement<LeaseArguments>;
+}
+
+/**
+ * Leases the candidates that still meet every condition, so a worker that lost a race updates nothing.
+ *
+ * The clock can tick between the two statements, yet both must match the same rows and compute the same fence. So they
+ * use the time of the search. Only the lease's end counts from the current time, as the wait for the lock can be long.
+ *
+ * If the clock has stepped back since the search, they compare with the clock, so that no lease or retry delay is cut
+ * short. A step between the two is safe too: a row that is returned but not leased fails its fence, and one that is
+ * leased but not returned lapses.
+ *
+ * `not indexed` forces lookups by id. The planner knows neither the list's length nor the backlog's, and might otherwise
+ * read the whole index of owed rows.
+ */
+function lease({ deliveries }: Tables, isReady: (row: string, now: string, dueForMs: string) => string): Lease {
+  const parameters = {
+    ids: parameter.ids,
+    worker: parameter.text,
+    leaseMs: parameter.shortDuration,
+    dueForMs: parameter.shortDuration,
+    foundAt: parameter.timestamp,
+    now: parameter.clock,
+  };
+  const isStillClaimable = (row: string, { ids, dueForMs, foundAt, now }: ParameterSql<LeaseArguments>): string => {
+    const checkedAt = `min(${foundAt}, ${now})`;
+    return `${row}.id in (select value from json_each(${ids}))
+      and ${row}.completed_at is null and ${isReady(row, checkedAt, dueForMs)} and ${hasNoLiveLease(row, checkedAt)}`;
+  };
+  return {
+    select: statement({
+      parameters,
+      sql: (claim, columns) => `
+        select ${columns}
+        from ${deliveries} delivery not indexed
+        where ${isStillClaimable("delivery", claim)}`,
+      columns: ({ foundAt, now }) => ({
+        leased: packedRows<LeasedDelivery>({
+          ...leasedColumns(now),
+          claimedAt: instant(nextClaimTime("delivery", foundAt)),
+          lapses: integer(nextLapses("delivery")),
+        }),
+      }),
+    }),
+    take: statement({
+      parameters,
+      sql: (claim) => `
+        update ${deliveries} as delivery not indexed
+        set claimed_by = ${claim.worker},
+          claimed_at = ${nextClaimTime("delivery", claim.foundAt)},
+          leased_until = ${claim.now} + ${claim.leaseMs},
+          lapses = ${nextLapses("delivery")},
+          -- Changes nothing. If a migration is missing, the claim fails here, before any handler runs.
+          ${REQUIRE_FAILURES_COLUMN}
+        where ${isStillClaimable("delivery", claim)}`,
+    }),
+  };
+}
+
+/** Whether a row is in a receiver's queue, at or after its cursor. `cursor` is one record of `CURSORS`. */
+function isQueuedFrom(row: string, cursor: string): string {
+  const { receiverKey, availableAt, id } = CURSORS.fieldsOf(cursor);
+  return `${isOwedTo(row, receiverKey)} and (${row}.available_at, ${row}.id) >= (${availableAt}, ${id})`;
+}
+
+/** Whether a search may take an owed row. A search that both ignores backoff and sets `dueForMs` takes nothing. */
+function isClaimable(row: string, { dueForMs, now }: ParameterSql<QueueSearch>, backoff: Backoff): string {
+  const isReady = backoff === "respected"
+    ? hasBeenDueFor(row, now, dueForMs)
+    : `${isDueOrBackingOff(row, now)} and ${dueForMs} = 0`;
+  return `${isReady} and ${hasNoLiveLease(row, now)}`;
+}
+
+function hasBeenDueFor(row: string, now: string, duration: string): string {
+  return isDue(row, `${now} - ${duration}`);
+}
+
+/**
+ * The id of the row that follows `previous` in its queue: the next one with the same time, or else the first with a
+ * later time. That takes two lookups, because `(available_at, id) > (...)` seeks by the time only, and would read all
+ * the rows that share it.
+ *
+ * @param firstWhere builds the lookup of the queue's first id that meets a condition
+ */
+function successorOf(previous: string, firstWhere: (isAfter: (row: string) => string) => string): string {
+  const atSameTime = firstWhere((row) =>
+    `${row}.available_at = ${previous}.available_at and ${row}.id > ${previous}.id`
+  );
+  const atLaterTime = firstWhere((row) => `${row}.available_at > ${previous}.available_at`);
+  return `coalesce(${atSameTime}, ${atLaterTime})`;
+}
+
+function queueSearchColumns(tables: Tables, row: string, now: string): ColumnsOf<SearchResult> {
+  const bytes = payloadBytes(tables, `${row}.event_id`);
+  return searchColumns(row, { now, receiverIndex: `${row}.receiver_index`, bytes });
+}
+
+export { isDue, isFree } from "./fragments.ts";

@@ -1,176 +1,269 @@
+/**
+ * The statements that claim deliveries of ordered receivers. As in `claim.ts`, a search (`claim...`) finds rows without
+ * a lock, and a lease (`lease...`) checks them again under the file's write lock, where it sees every earlier change.
+ *
+ * **One row of a key runs at a time, in order.** Only a key's _candidate_ is ever claimed. That is its leased row if it
+ * has one, and otherwise its _head_, the owed row with the smallest id. Ids are in commit order, so the two differ only
+ * after a row is reopened: if row 3 is replayed while row 7 runs, 3 is the head, but 7 stays the candidate and 3 waits.
+ * Row 7 stays the candidate even if its lease expires. Otherwise its old worker could renew it while 3 runs.
+ *
+ * **The cost does not depend on the backlog.** A search visits a limited number of keys, its _window_, with a few index
+ * lookups for each. The next search continues where this one stopped. So that a busy key need not wait for its turn,
+ * the caller can pass _hinted_ keys, which are checked first.
+ */
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { type ColumnsOf, integer, nullable, text } from "../../sql/columns.ts";
+import type { List, Now } from "../../sql/queries/query.ts";
+import { optional } from "../../sql/statement.ts";
 import {
-  candidateRow,
-  isDue,
-  isDueOrBackingOff,
-  isDueOrPending,
-  isFree,
-  isLapsed,
-  leasedRow,
-  payloadSize,
-} from "./claim.ts";
-import { nowOr, type Tables, targetFragments } from "./fragments.ts";
+  leasedColumns,
+  type LeasedDelivery,
+  payloadBytes,
+  searchColumns,
+  type SearchResult,
+} from "./fragments/claimed.ts";
+import { type DueRule, isDue, isDueOrBackingOff, isDueOrPending } from "./fragments/due.ts";
+import { hasNoLiveLease, nextClaimTime, nextLapses } from "./fragments/leases.ts";
+import { candidateOf, hasBlockerBefore, headOf, isBlocked, keyOf, unblockedCandidateOf } from "./fragments/ordering.ts";
+import { QUOTAS } from "./fragments/quotas.ts";
+import { isOwedTo, nextKeyOfTarget } from "./fragments/targets.ts";
 import * as parameter from "./parameter.ts";
-import { statement } from "./statement.ts";
+import { selectList, type SqliteStatement, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** Every claim checks rows that became due this recently, regardless of its key cursor. */
+/** `claimOrdered` checks the keys of rows that became due this recently, wherever its scan is. */
 const RECENTLY_DUE_MICROS = 10_000_000;
 
-/** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
-export function orderFragments(
-  { deliveries, orderedIndex, runningIndex, blockingIndex }: Tables,
-): Record<"head" | "candidate" | "isBlocked" | "unblocked", (...sql: string[]) => string> {
-  const leased = (k: string, o: string) => `
-      select id from ${deliveries} indexed by ${runningIndex} where receiver_key = ${k} and order_key = ${o}
-        and leased_until is not null and completed_at is null order by leased_until desc limit 1`;
-  const head = (k: string, o: string) => `
-      select id from ${deliveries} indexed by ${orderedIndex} where receiver_key = ${k} and order_key = ${o}
-        and completed_at is null order by id limit 1`;
-  const candidate = (k: string, o: string) => `coalesce((${leased(k, o)}), (${head(k, o)}))`;
-  const isBlocked = (k: string, o: string, id: string) =>
-    `exists (
-      select 1 from ${deliveries} z indexed by ${blockingIndex} where z.receiver_key = ${k} and z.order_key = ${o}
-        and z.id < ${id} and z.status = 'dead' and z.passed_at is null)`;
-
-  /** The id of a key's candidate, if it meets the condition and no dead row blocks it. */
-  const unblocked = (k: string, o: string, blocks: string, condition: string): string =>
-    `(select h.id from ${deliveries} h where h.id = ${candidate(k, o)} and ${condition}
-      and not (${blocks} and h.leased_until is null and ${isBlocked(k, o, "h.id")}))`;
-
-  return { head, candidate, isBlocked, unblocked };
+/** A key whose candidate is claimable, or the key at which a scan ended. */
+export interface VisitedKey {
+  /** The claimable delivery and its event. Both are null in a row that only reports the end of a scan. */
+  readonly id: string | null;
+  readonly eventId: string | null;
+  /** The size of the event's payload. */
+  readonly bytes: number;
+  /** The key that the scan had reached. Meaningless if `position` is 0. */
+  readonly orderKey: string | null;
+  /** Counts the scan's keys from 1. It is 0 for a key that was checked out of turn, and if the scan found no key. */
+  readonly position: number;
 }
 
-/**
- * The statements of ordered receivers.
- *
- * **One row per key, in order.** A key's *candidate* is its leased row, live or lapsed, or else its head: the owed row
- * with the smallest id. Only candidates are claimed. They are found without a lock and rechecked under the write lock,
- * which sees every earlier change; later claims see the lease. Ids are in commit order, so only a reopened row can get
- * ahead of a running one. It becomes the head but not the candidate, and waits. A lapsed row is reclaimed first, so
- * that its old holder cannot renew it while another row runs. A receiver's open transaction blocks all claims.
- *
- * **Cost is independent of the backlog.** Each claim scans a window of keys in `deliveries_ordered`, one probe per key,
- * from where the last claim stopped. Keys named by the caller and keys with recently due rows come first.
- */
+/** Builds the statements of ordered receivers. */
 export function orderedStatements(tables: Tables) {
-  const { events, deliveries, owedIndex, orderedIndex } = tables;
-  const { head, candidate, isBlocked, unblocked } = orderFragments(tables);
-  const { nextKey: nextKeyOfTarget } = targetFragments(tables);
-
-  const nextKey = (k: string, after: string) =>
-    `(
-      select order_key from ${deliveries} indexed by ${orderedIndex} where receiver_key = ${k} and completed_at is null
-        and order_key is not null and order_key > ${after} order by order_key limit 1)`;
-  /** Numbers a receiver's keys after `after`. The last key may be null. */
-  const walked = (k: string, after: string, window: string) => `
-    walked (o, n) as (
-      select ${nextKey(k, after)}, 1
-      union all
-      select ${nextKey(k, "walked.o")}, n + 1 from walked where o is not null and n < ${window})`;
-
-  // Whether the row is next for its key, or has no key. Parameter number `blocking` lists the receivers whose dead rows
-  // block their keys.
-  const isNextForKey = (blocking: number) =>
-    `(d.order_key is null
-      or d.id = ${candidate("d.receiver_key", "d.order_key")}
-        and (d.leased_until is not null or d.receiver_key not in (select value from json_each(?${blocking}))
-          or not ${isBlocked("d.receiver_key", "d.order_key", "d.id")}))`;
-
-  const claimNamed = (which: string, due: string) => `
-    select ${candidateRow(nowOr(2), "d.id", "d.event_id", "k.key")}
-    from json_each(?3) n cross join ${deliveries} d on ${which} cross join json_each(?1) k on k.value = d.receiver_key
-    where d.completed_at is null and ${due} and ${isFree(nowOr(2))} and ${isNextForKey(4)}`;
-
-  const lease = (due: string) => `
-    update ${deliveries} as d not indexed set claimed_by = ?3,
-      ${REQUIRE_FAILURES_COLUMN},
-      claimed_at = max(${nowOr(2)}, coalesce(claimed_at, 0) + 1),
-      lapses = lapses + ${isLapsed}, leased_until = ${nowOr(2)} + ?4
-    where id in (select value from json_each(?1))
-      and completed_at is null and ${due} and ${isFree(nowOr(2))} and ${isNextForKey(5)}${leasedRow(nowOr(2))}`;
-
-  const isDueFor = (ignore: string) => `(${isDue(nowOr(2))} or ${ignore} and ${isDueOrBackingOff(nowOr(2))})`;
-  const isNamed = "s.step < json_array_length(s.keys)";
-
+  const { events, deliveries, owedIndex } = tables;
   return {
-    // ?1 receiver, ?2 now, ?3 key cursor, ?4 JSON of priority keys, ?5 window, ?6 limit, ?7 whether dead rows block, ?8
-    // whether backoff is ignored. The last row reports where the scan stopped. If ?4 is null, only the scan supplies keys.
-    claimOrdered: `
-    with recursive ${walked("?1", "?3", "?5")},
-    keys as materialized (
-      select o, min(n) as n from (
-        select value as o, 0 as n from json_each(?4)
-        union all
-        select order_key, 0 from (
-          select order_key from ${deliveries} indexed by ${owedIndex}
-          where ?4 is not null and completed_at is null and receiver_key = ?1 and order_key is not null
-            and available_at <= ${nowOr(2)} and available_at > ${nowOr(2)} - ${RECENTLY_DUE_MICROS}
-          order by available_at desc, id desc limit ?5)
-        union all
-        select o, n from walked where o is not null and n <= ?5)
-      group by o order by 2)
-    select row from (
-      select json_array(cast(d.id as text), d.event_id, c.o, c.n, ${payloadSize(events, "d.event_id")}) as row
-      from (select o, n, ${candidate("?1", "o")} as id from keys) c cross join ${deliveries} d on d.id = c.id
-      where ${isDueFor("?8")} and ${isFree(nowOr(2))}
-        and not (?7 and d.leased_until is null and ${isBlocked("?1", "c.o", "d.id")})
-      limit ?6)
-    union all
-    select json_array(null, null, max(o), max(n), 0) from walked where o is not null`,
-    leaseOrdered: lease(isDueFor("?6")),
+    /**
+     * Finds the claimable candidates of one receiver. It checks the hinted keys and those of recently due rows, and then
+     * the window of keys after `afterKey`. If `hintedKeys` is null, it checks only the window. A last row says where the
+     * window ended.
+     */
+    claimOrdered: statement({
+      parameters: {
+        receiverKey: parameter.text,
+        blocksOnDead: parameter.boolean,
+        afterKey: parameter.text,
+        hintedKeys: optional(parameter.list),
+        window: parameter.integer,
+        limit: parameter.integer,
+        ignoreBackoff: parameter.boolean,
+        now: parameter.clock,
+      },
+      sql: ({ receiverKey, blocksOnDead, afterKey, hintedKeys, window, limit, ignoreBackoff, now }, columns) => {
+        const endOfWindow = visitedKeyColumns({
+          id: "null",
+          eventId: "null",
+          bytes: "0",
+          orderKey: "max(scanned.order_key)",
+          position: "coalesce(max(scanned.position), 0)",
+        });
+        return `
+          with recursive ${keyScan(tables, "scanned", { receiverKey, afterKey, maxKeys: window })},
+          -- Materialized, so that the keys are read in this order and the limit below keeps the first ones.
+          visited as materialized (
+            select order_key, min(position) as position
+            from (
+              select hinted.value as order_key, 0 as position
+              from json_each(${hintedKeys}) hinted
+              union all
+              select order_key, 0
+              from (
+                select recent.order_key
+                from ${deliveries} recent indexed by ${owedIndex}
+                where ${hintedKeys} is not null
+                  and ${isOwedTo("recent", receiverKey)}
+                  and recent.order_key is not null
+                  and recent.available_at <= ${now}
+                  and recent.available_at > ${now} - ${RECENTLY_DUE_MICROS}
+                order by recent.available_at desc, recent.id desc
+                limit ${window}
+              )
+              union all
+              select order_key, position
+              from scanned
+              where order_key is not null and position <= ${window}
+            )
+            group by order_key
+            order by position
+          )
+          select * from (
+            select ${columns}
+            from visited
+            cross join ${deliveries} delivery
+              on delivery.id = ${candidateOf(tables, { receiverKey, orderKey: "visited.order_key" })}
+            where ${isDueOrSkipsBackoff("delivery", now, ignoreBackoff)}
+              and ${hasNoLiveLease("delivery", now)}
+              and not ${isBlocked(tables, { receiverKey, orderKey: "visited.order_key", blocksOnDead }, "delivery")}
+            limit ${limit}
+          )
+          union all
+          select ${selectList(endOfWindow)}
+          from scanned
+          where scanned.order_key is not null`;
+      },
+      columns: visitedKeyColumns({
+        id: "delivery.id",
+        eventId: "delivery.event_id",
+        bytes: payloadBytes(tables, "delivery.event_id"),
+        orderKey: "visited.order_key",
+        position: "visited.position",
+      }),
+    }),
 
-    // ?1 now, ?2 receiver, ?3 JSON [{t: digest, n: quota, f: key cursor, h: [keys]}], ?4 window, ?5 blocks on dead,
-    // ?6 ignore backoff. Each step checks one key of a target: first the named ones, then those after the cursor.
-    // `json_each` stands in for a lateral join, so that the key is computed once.
-    claimTargetsInOrder: `
-    with recursive s (i, g, keys, quota, step, cursor, n, id) as (
-      select key, unhex(value ->> 't'), value -> 'h', value ->> 'n', 0, value ->> 'f', 0, null from json_each(?3)
-      union all
-      select s.i, s.g, s.keys, s.quota - (s.id is not null), s.step + 1, iif(${isNamed}, s.cursor, o.value),
-        iif(${isNamed}, 0, s.n + 1),
-        case when ${isNamed} or o.value not in (select value from json_each(s.keys)) then ${
-      unblocked(
-        "?2",
-        "o.value",
-        "?5",
-        `(${isDue(nowOr(1))} or ?6 and ${isDueOrBackingOff(nowOr(1))}) and ${isFree(nowOr(1))}`,
-      )
-    } end
-      from s cross join json_each(json_array(iif(${isNamed}, s.keys ->> s.step, ${
-      nextKeyOfTarget("s.g", "s.cursor")
-    }))) o
-      where s.quota > (s.id is not null) and s.n < ?4 and o.value is not null)
-    select json_array(cast(s.id as text), d.event_id, s.cursor, s.n, ${payloadSize(events, "d.event_id")}, s.i) as row
-    from s left join ${deliveries} d on d.id = s.id where s.id is not null or s.n = ?4`,
+    /**
+     * Finds the claimable candidates of each of a receiver's targets, up to the target's quota.
+     *
+     * A recursive query walks each target's keys, one key in each step: first the hinted keys, then those after
+     * `after_key`. A step's row has a `found_id` if its key's candidate is claimable. The walk ends when the quota is
+     * used, the window is full, or no key is left. It returns the steps that found a delivery or filled the window.
+     */
+    claimTargetsInOrder: statement({
+      parameters: {
+        receiverKey: parameter.text,
+        blocksOnDead: parameter.boolean,
+        quotas: QUOTAS,
+        window: parameter.integer,
+        ignoreBackoff: parameter.boolean,
+        now: parameter.clock,
+      },
+      sql: ({ receiverKey, blocksOnDead, quotas, window, ignoreBackoff, now }, columns) => {
+        const isHinted = "walk.step < json_array_length(walk.hinted_keys)";
+        const nextScannedKey = nextKeyOfTarget(tables, { receiverKey, digest: "walk.digest" }, "walk.scanned_key");
+        const claimableId = unblockedCandidateOf(
+          tables,
+          { receiverKey, orderKey: "next_key.value", blocksOnDead },
+          (row) => `${isDueOrSkipsBackoff(row, now, ignoreBackoff)} and ${hasNoLiveLease(row, now)}`,
+        );
+        return `
+          with recursive walk as (
+            select
+              quota.key as quota_index,
+              unhex(quota.value ->> 'digest') as digest,
+              quota.value -> 'hinted_keys' as hinted_keys,
+              quota.value ->> 'max_rows' as rows_left, -- Before this step's own delivery is counted.
+              0 as step,
+              quota.value ->> 'after_key' as scanned_key,
+              0 as position,
+              null as found_id
+            from json_each(${quotas}) quota
+            union all
+            select
+              walk.quota_index,
+              walk.digest,
+              walk.hinted_keys,
+              walk.rows_left - (walk.found_id is not null) as rows_left,
+              walk.step + 1 as step,
+              iif(${isHinted}, walk.scanned_key, next_key.value) as scanned_key,
+              iif(${isHinted}, 0, walk.position + 1) as position,
+              -- When the scan reaches a hinted key, it must not find the same delivery again.
+              case when ${isHinted} or next_key.value not in (select hinted.value from json_each(walk.hinted_keys) hinted)
+                then ${claimableId}
+              end as found_id
+            from walk
+            -- A list of one element stands in for a lateral join, so that the key is computed once.
+            cross join json_each(json_array(iif(${isHinted}, walk.hinted_keys ->> walk.step, ${nextScannedKey}))) next_key
+            where walk.rows_left > (walk.found_id is not null)
+              and walk.position < ${window}
+              and next_key.value is not null
+          )
+          select ${columns}
+          from walk
+          left join ${deliveries} delivery on delivery.id = walk.found_id
+          where walk.found_id is not null or walk.position = ${window}`;
+      },
+      columns: {
+        quotaIndex: integer("walk.quota_index"),
+        ...visitedKeyColumns({
+          id: "walk.found_id",
+          eventId: "delivery.event_id",
+          bytes: payloadBytes(tables, "delivery.event_id"),
+          orderKey: "walk.scanned_key",
+          position: "walk.position",
+        }),
+      },
+    }),
 
-    // ?1 JSON of receivers, ?2 now, ?3 JSON of ids, ?4 JSON of the receivers that block.
-    claimDeliveriesInOrder: claimNamed("d.id = n.value", isDueOrPending(nowOr(2))),
-    claimEventsInOrder: claimNamed("d.event_id = n.value", isDue(nowOr(2))),
-    leaseDeliveriesInOrder: lease(isDueOrPending(nowOr(2))),
-    leaseEventsInOrder: lease(isDue(nowOr(2))),
+    claimDeliveriesInOrder: searchNamed(tables, "id", isDueOrPending),
+    claimEventsInOrder: searchNamed(tables, "event_id", isDue),
 
-    // ?1 receiver, ?2 now, ?3 whether dead rows block, ?4 key limit, ?5 row limit. Considers the candidates of the
-    // first keys, and the earliest future head of any key.
-    nextDueInOrder: `
-    with recursive ${walked("?1", "''", "?4")}
-    select cast(max(0, min(at) - ${nowOr(2)}) as text) as row from (
-      select max(d.available_at, coalesce(d.leased_until, 0)) as at
-      from (select o, ${candidate("?1", "o")} as id from walked where o is not null) c
-        cross join ${deliveries} d on d.id = c.id
-      where not (?3 and d.leased_until is null and ${isBlocked("?1", "c.o", "d.id")})
-      union all
-      select at from (
-        select x.available_at as at from (
-          select id, order_key, available_at from ${deliveries} indexed by ${owedIndex}
-          where completed_at is null and receiver_key = ?1 and order_key is not null and available_at > ${nowOr(2)}
-          order by available_at, id limit ?5) x
-        where x.id = (${head("?1", "x.order_key")}) and not (?3 and ${isBlocked("?1", "x.order_key", "x.id")})
-        limit 1)) where at is not null`,
+    leaseOrdered: lease(tables, isDueOrSkipsBackoff),
+    leaseDeliveriesInOrder: lease(tables, isDueOrPending),
+    leaseEventsInOrder: lease(tables, isDue),
 
-    // ?1 JSON of receivers.
-    lacksOrder: `
-    select 1 as row from json_each(?1) k cross join ${deliveries} x indexed by ${owedIndex}
-    where x.completed_at is null and x.receiver_key = k.value and x.order_key is null limit 1`,
+    /**
+     * Estimates how long it is until one of a receiver's candidates is claimable; null if it finds none. To stay cheap it
+     * looks in two places only: the first `maxKeys` keys, and the next `maxRows` rows that are not due yet.
+     */
+    nextDueInOrder: statement({
+      parameters: {
+        receiverKey: parameter.text,
+        blocksOnDead: parameter.boolean,
+        maxKeys: parameter.integer,
+        maxRows: parameter.integer,
+        now: parameter.clock,
+      },
+      sql: ({ receiverKey, blocksOnDead, maxKeys, maxRows, now }, columns) => {
+        const scannedKey = { receiverKey, orderKey: "scanned.order_key", blocksOnDead };
+        const upcomingKey = { receiverKey, orderKey: "upcoming.order_key" };
+        return `
+          with recursive ${keyScan(tables, "scanned", { receiverKey, afterKey: "''", maxKeys })}
+          select ${columns}
+          from (
+            select max(delivery.available_at, coalesce(delivery.leased_until, 0)) as claimable_at
+            from scanned
+            cross join ${deliveries} delivery on delivery.id = ${candidateOf(tables, scannedKey)}
+            where scanned.order_key is not null and not ${isBlocked(tables, scannedKey, "delivery")}
+            union all
+            -- The earliest upcoming row that is the head of its key.
+            select * from (
+              select upcoming.available_at
+              from (
+                select queued.id, queued.order_key, queued.available_at
+                from ${deliveries} queued indexed by ${owedIndex}
+                where ${
+          isOwedTo("queued", receiverKey)
+        } and queued.order_key is not null and queued.available_at > ${now}
+                order by queued.available_at, queued.id
+                limit ${maxRows}
+              ) upcoming
+              where upcoming.id = ${headOf(tables, upcomingKey)}
+                and not (${blocksOnDead} and ${hasBlockerBefore(tables, upcomingKey, "upcoming.id")})
+              limit 1
+            )
+          )
+          where claimable_at is not null`;
+      },
+      columns: ({ now }) => ({ waitMicros: nullable(integer(`max(0, min(claimable_at) - ${now})`)) }),
+    }),
+
+    /** Returns a row if `giveOrder` has anything to do. Unlike that statement, it needs no write lock. */
+    lacksOrder: statement({
+      parameters: { receivers: parameter.list },
+      sql: ({ receivers }) => `
+        select 1
+        from json_each(${receivers}) receiver
+        cross join ${deliveries} delivery indexed by ${owedIndex}
+        where ${isOwedTo("delivery", "receiver.value")} and delivery.order_key is null
+        limit 1`,
+    }),
 
     /** Fills in missing ordering keys, which must equal those of `orderKeyOf`. `not indexed` finds rows by their id. */
     giveOrder: statement({
@@ -193,3 +286,120 @@ export function orderedStatements(tables: Tables) {
     }),
   };
 }
+
+/** Finds the receivers' claimable deliveries that have one of the `ids` in a column, and are next for their keys. */
+function searchNamed(
+  tables: Tables,
+  column: "id" | "event_id",
+  isReady: DueRule,
+): SqliteStatement<{ receiverKeys: List; blockingReceivers: List; ids: List; now: Now }, SearchResult> {
+  return statement({
+    parameters: {
+      receiverKeys: parameter.list,
+      blockingReceivers: parameter.list,
+      ids: column === "id" ? parameter.ids : parameter.list,
+      now: parameter.clock,
+    },
+    sql: ({ receiverKeys, blockingReceivers, ids, now }, columns) => `
+      select ${columns}
+      from json_each(${ids}) named
+      cross join ${tables.deliveries} delivery on delivery.${column} = named.value
+      cross join json_each(${receiverKeys}) receiver on receiver.value = delivery.receiver_key
+      where delivery.completed_at is null
+        and ${isReady("delivery", now)}
+        and ${hasNoLiveLease("delivery", now)}
+        and ${isNextForKey(tables, "delivery", blockingReceivers)}`,
+    columns: ({ now }) => searchColumns("delivery", { now, receiverIndex: "receiver.key" }),
+  });
+}
+
+/** The arguments of the statements that lease ordered deliveries. */
+export interface OrderedLeaseArguments {
+  readonly ids: List;
+  readonly worker: string;
+  readonly leaseMs: number;
+  /** The receivers whose keys stop at a dead delivery. */
+  readonly blockingReceivers: List;
+  readonly ignoreBackoff: boolean;
+  readonly now: Now;
+}
+
+/** Leases and returns the rows that are still claimable and next for their keys. `not indexed` forces lookups by id. */
+function lease(
+  tables: Tables,
+  isReady: (row: string, now: string, ignoreBackoff: string) => string,
+): SqliteStatement<OrderedLeaseArguments, LeasedDelivery> {
+  return statement({
+    parameters: {
+      ids: parameter.ids,
+      worker: parameter.text,
+      leaseMs: parameter.shortDuration,
+      blockingReceivers: parameter.list,
+      ignoreBackoff: parameter.boolean,
+      now: parameter.clock,
+    },
+    sql: ({ ids, worker, leaseMs, blockingReceivers, ignoreBackoff, now }, columns) => `
+      update ${tables.deliveries} as delivery not indexed
+      set claimed_by = ${worker},
+        claimed_at = ${nextClaimTime("delivery", now)},
+        leased_until = ${now} + ${leaseMs},
+        lapses = ${nextLapses("delivery")},
+        ${REQUIRE_FAILURES_COLUMN}
+      where delivery.id in (select value from json_each(${ids}))
+        and delivery.completed_at is null
+        and ${isReady("delivery", now, ignoreBackoff)}
+        and ${hasNoLiveLease("delivery", now)}
+        and ${isNextForKey(tables, "delivery", blockingReceivers)}
+      returning ${columns}`,
+    columns: ({ now }) => leasedColumns(now),
+  });
+}
+
+/** Whether a delivery has no key, or is its key's candidate and does not wait behind a dead delivery. */
+function isNextForKey(tables: Tables, delivery: string, blockingReceivers: string): string {
+  const blocksOnDead = `${delivery}.receiver_key in (select value from json_each(${blockingReceivers}))`;
+  const key = { ...keyOf(delivery), blocksOnDead };
+  return `(${delivery}.order_key is null
+    or (${delivery}.id = ${candidateOf(tables, key)} and not ${isBlocked(tables, key, delivery)}))`;
+}
+
+/** `isDue`, or `isDueOrBackingOff` if the parameter `ignoreBackoff` is true. */
+function isDueOrSkipsBackoff(row: string, now: string, ignoreBackoff: string): string {
+  return `(${isDue(row, now)} or (${ignoreBackoff} and ${isDueOrBackingOff(row, now)}))`;
+}
+
+/**
+ * A recursive CTE `(order_key, position)` that numbers a receiver's keys after `afterKey`, from 1. It is a skip scan: one
+ * index lookup for each key that has owed rows, however many those are. If the keys run out, the last row's key is null.
+ */
+function keyScan(
+  { deliveries, orderedIndex }: Tables,
+  cteName: string,
+  { receiverKey, afterKey, maxKeys }: { receiverKey: string; afterKey: string; maxKeys: string },
+): string {
+  const keyAfter = (key: string): string => `
+    select keyed.order_key
+    from ${deliveries} keyed indexed by ${orderedIndex}
+    where ${isOwedTo("keyed", receiverKey)} and keyed.order_key is not null and keyed.order_key > ${key}
+    order by keyed.order_key
+    limit 1`;
+  return `${cteName} (order_key, position) as (
+    select (${keyAfter(afterKey)}), 1
+    union all
+    select (${keyAfter("previous.order_key")}), previous.position + 1
+    from ${cteName} previous
+    where previous.order_key is not null and previous.position < ${maxKeys}
+  )`;
+}
+
+function visitedKeyColumns(expressions: Record<keyof VisitedKey, string>): ColumnsOf<VisitedKey> {
+  return {
+    id: nullable(text(expressions.id)),
+    eventId: nullable(text(expressions.eventId)),
+    bytes: integer(expressions.bytes),
+    orderKey: nullable(text(expressions.orderKey)),
+    position: integer(expressions.position),
+  };
+}
+
+export { orderFragments } from "./fragments.ts";

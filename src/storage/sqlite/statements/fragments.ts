@@ -63,3 +63,30 @@ export function targetFragments(
 export function isRunning(now: string): string {
   return `(leased_until > ${now} or leased_until is not null and ${IS_FILE_HELD})`;
 }
+
+export const isDue = (due: string): string => `available_at <= ${due}`;
+export const isFree = (now: string): string => `(leased_until is null or leased_until <= ${now})`;
+
+/** Builders of the SQL that finds a key's candidate. `k` is a receiver, and `o` an order key. */
+export function orderFragments(
+  { deliveries, orderedIndex, runningIndex, blockingIndex }: Tables,
+): Record<"head" | "candidate" | "isBlocked" | "unblocked", (...sql: string[]) => string> {
+  const leased = (k: string, o: string) => `
+      select id from ${deliveries} indexed by ${runningIndex} where receiver_key = ${k} and order_key = ${o}
+        and leased_until is not null and completed_at is null order by leased_until desc limit 1`;
+  const head = (k: string, o: string) => `
+      select id from ${deliveries} indexed by ${orderedIndex} where receiver_key = ${k} and order_key = ${o}
+        and completed_at is null order by id limit 1`;
+  const candidate = (k: string, o: string) => `coalesce((${leased(k, o)}), (${head(k, o)}))`;
+  const isBlocked = (k: string, o: string, id: string) =>
+    `exists (
+      select 1 from ${deliveries} z indexed by ${blockingIndex} where z.receiver_key = ${k} and z.order_key = ${o}
+        and z.id < ${id} and z.status = 'dead' and z.passed_at is null)`;
+
+  /** The id of a key's candidate, if it meets the condition and no dead row blocks it. */
+  const unblocked = (k: string, o: string, blocks: string, condition: string): string =>
+    `(select h.id from ${deliveries} h where h.id = ${candidate(k, o)} and ${condition}
+      and not (${blocks} and h.leased_until is null and ${isBlocked(k, o, "h.id")}))`;
+
+  return { head, candidate, isBlocked, unblocked };
+}

@@ -38,18 +38,18 @@ export type SqliteQueries = {
 /** Statements of any name. Those that are named after a shared query must match it. */
 export type SomeStatements = Partial<SqliteQueries> & Record<string, unknown>;
 
-const SYNTAX: StatementSyntax = {
-  placeholder: (position) => `?${position}`,
-  selectList(columns) {
-    // Unlike a cast, concatenation also turns the result of a JSON function into plain text.
-    const small = Object.values(columns).map(({ expression, isLarge }) =>
-      isLarge ? "null" : `(${expression.constantText()}) || ''`
-    );
-    const large = Object.entries(columns).filter(([, { isLarge }]) => isLarge)
-      .map(([field, { expression }]) => `${expression.constantText()} as ${field}`);
-    return [`json_array(${small.join(", ")}) as row`, ...large].join(", ");
-  },
-};
+const SYNTAX: StatementSyntax = { placeholder: (position) => `?${position}`, selectList };
+
+/** The select list for result columns. `statement` supplies it, so only a further branch of a UNION needs this. */
+export function selectList(columns: Readonly<Record<string, Column<unknown>>>): string {
+  const fields = Object.entries(columns);
+  const large = fields.filter(([, { isLarge }]) => isLarge)
+    .map(([field, { expression }]) => `${expression.constantText()} as ${field}`);
+  if (large.length > 0 && large.length === fields.length) return large.join(", ");
+  // A null keeps a large column's position. Unlike a cast, `|| ''` also turns a JSON function's result into plain text.
+  const small = fields.map(([, { expression, isLarge }]) => isLarge ? "null" : `(${expression.constantText()}) || ''`);
+  return [`json_array(${small.join(", ")}) as row`, ...large].join(", ");
+}
 
 /** Builds a statement. */
 export function statement<Arguments = NoArguments, Row = NoColumns>(
@@ -58,9 +58,11 @@ export function statement<Arguments = NoArguments, Row = NoColumns>(
   const { text, values, columns } = resolveStatement(definition, SYNTAX);
   const decodeRow = rowDecoder(columns, instant);
   const fields = Object.entries<Column<unknown>>(columns);
+  const large = fields.flatMap(([field, { isLarge }], position) => isLarge ? [{ field, position }] : []);
   const valuesOf = (row: DriverRow): unknown[] => {
-    const small: unknown[] = fields.length === 0 ? [] : JSON.parse(String(row.row));
-    return fields.map(([field, { isLarge }], position) => isLarge ? row[field] : small[position]);
+    const all: unknown[] = large.length === fields.length ? [] : JSON.parse(String(row.row));
+    for (const { field, position } of large) all[position] = row[field];
+    return all;
   };
   return {
     text,
