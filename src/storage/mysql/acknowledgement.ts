@@ -56,7 +56,7 @@ export async function acknowledge<Tx>(
   } finally {
     if (opened === null && own !== undefined) {
       await own.rollback();
-      connections.ended();
+      connections.recordTransactionEnd();
     }
   }
 }
@@ -233,7 +233,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   #end(state: "finished" | "abandoned"): void {
     if (this.#state !== "open") return;
     this.#state = state;
-    if (this.#own !== undefined) this.#connections.ended();
+    if (this.#own !== undefined) this.#connections.recordTransactionEnd();
   }
 
   get #isAbandoned(): boolean {

@@ -45,7 +45,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
 
   /** The server's id and the database's name. Undefined on a read-only server, which may be a replica. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
-    const session = this.#connections.sessionOf("identify the database", within, "brief");
+    const session = this.#connections.sessionOf("identify the database", within, "work, short timeout");
     const [database] = await select(session, {
       sql: (columns) => sql`select ${columns} from dual where not (@@read_only or @@innodb_read_only)`,
       columns: { serverId: text("@@server_uuid"), name: nullable(text(OWN_DATABASE)) },
@@ -115,7 +115,11 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   }
 
   async missingRights(needs: RelayNeeds): Promise<MissingRight[]> {
-    return await missingRights(this.#connections.session("check privileges", "brief"), this.#tables.prefix, needs);
+    return await missingRights(
+      this.#connections.session("check privileges", "work, short timeout"),
+      this.#tables.prefix,
+      needs,
+    );
   }
 
   /** MySQL has no notification channel to test. */

@@ -1,6 +1,6 @@
 import type { Queries } from "../sql/queries/all.ts";
-import type { Columns, Runner } from "../sql/runner.ts";
-import type { Connections } from "./connection/connections.ts";
+import type { Columns, ReadRoute, Runner } from "../sql/runner.ts";
+import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
 import { countReopen } from "./reopen.ts";
 import { pruneQueries } from "./statements/prune.ts";
@@ -25,8 +25,17 @@ import { targetQueries } from "./statements/targets.ts";
 
 /** The quick queries on which delivery depends, and which must not wait for receivers' transactions. */
 const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
-  ...["strangers", "giveOrder", "releaseUnknown", "readLimits", "writeLimits", "writeTargetLimits"] as const,
-  ...["hasPauses", "writeHeartbeat", "removeHeartbeat", "recentTargets", "sweepTargets"] as const,
+  "strangers",
+  "giveOrder",
+  "releaseUnknown",
+  "readLimits",
+  "writeLimits",
+  "writeTargetLimits",
+  "hasPauses",
+  "writeHeartbeat",
+  "removeHeartbeat",
+  "recentTargets",
+  "sweepTargets",
   "nextMessage",
 ]);
 
@@ -34,8 +43,13 @@ const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
  * Relays and consumers wait for these too. They get the short deadline, so that a dead connection shows soon. Inserts
  * into the inbox do not: they wait for any handler that is processing a copy of the message.
  */
-const BRIEF_QUERIES: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
-  ...["announce", "rememberSuccess", "predecessor", "findEvents", "announceConsumer", "settleMessage"] as const,
+const WITH_SHORT_TIMEOUT: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
+  "announce",
+  "rememberSuccess",
+  "predecessor",
+  "findEvents",
+  "announceConsumer",
+  "settleMessage",
 ]);
 
 /** Runs the shared queries on MySQL. */
@@ -49,8 +63,7 @@ export function mysqlRunner(connections: Connections): Runner {
           session: MysqlSession,
           ...args: unknown[]
         ) => Promise<readonly Columns[]>;
-        const kind = ON_RELAY_POOL.has(name) ? "relay" : BRIEF_QUERIES.has(name) ? "brief" : "work";
-        return await query(connections.sessionOf(what, within, kind), ...args);
+        return await query(connections.sessionOf(what, within, sessionKindOfQuery(name)), ...args);
       };
       return {
         run: (name, args) => rows(name, args) as Promise<never>,
@@ -59,8 +72,7 @@ export function mysqlRunner(connections: Connections): Runner {
       };
     },
     session(what, route, within) {
-      const kind = route === "relay" ? route : route === "lookup" || route === "poll" ? "brief" : "work";
-      const session = connections.sessionOf(what, within, kind);
+      const session = connections.sessionOf(what, within, sessionKindOfRead(route));
       return {
         select: (read) => select(session, { ...read, sql: (columns) => raw(sql`${read.sql(columns)}`.text.trim()) }),
         examineLeases: (source, now) => runningAmong(session, connections.tables, { source, alias: "delivery", now }),
@@ -69,6 +81,16 @@ export function mysqlRunner(connections: Connections): Runner {
     instant: (column) => BigInt(column as string),
     event: eventOf,
   };
+}
+
+function sessionKindOfQuery(name: keyof Queries): SessionKind {
+  if (ON_RELAY_POOL.has(name)) return "relay";
+  return WITH_SHORT_TIMEOUT.has(name) ? "work, short timeout" : "work";
+}
+
+function sessionKindOfRead(route: ReadRoute): SessionKind {
+  if (route === "relay") return "relay";
+  return route === "lookup" || route === "poll" ? "work, short timeout" : "work";
 }
 
 /** All queries over the tables of a prefix. */

@@ -6,7 +6,7 @@ export type TextRow = readonly (string | null)[];
 
 /** Runs statements on a pool, where each commits by itself, or in a transaction at READ COMMITTED. */
 export interface MysqlSession {
-  /** Runs a select. */
+  /** Runs a statement and returns its undecoded rows. To read their values, use `select`. */
   query(statement: SqlText): Promise<TextRow[]>;
   /** Like `query`, but returns null on the error with this number, which then does not fail the transaction. */
   tryQuery(statement: SqlText, errno: number): Promise<TextRow[] | null>;
@@ -28,14 +28,21 @@ export type MysqlQueries<Group> = {
     : never;
 };
 
-/** Sends a statement. Resolves to null if it fails with the error number `tolerated`. */
-export type SendStatement = (text: string, options: { isWrite?: boolean; tolerated?: number }) => Promise<unknown>;
+/** How one statement is sent. */
+export interface SendOptions {
+  readonly isWrite?: boolean;
+  /** If the statement fails with this error number, its result is null. */
+  readonly toleratedErrno?: number;
+}
+
+/** Sends a statement, and resolves to the driver's result. */
+export type SendStatement = (text: string, options: SendOptions) => Promise<unknown>;
 
 /** A session whose statements all go to `send`, and which therefore opens no transaction of its own. */
 export function sessionOver(send: SendStatement): MysqlSession {
   const session: MysqlSession = {
     query: ({ text }) => send(text, {}) as Promise<TextRow[]>,
-    tryQuery: ({ text }, tolerated) => send(text, { tolerated }) as Promise<TextRow[] | null>,
+    tryQuery: ({ text }, toleratedErrno) => send(text, { toleratedErrno }) as Promise<TextRow[] | null>,
     execute: async ({ text }) =>
       (await send(text, { isWrite: true }) as { readonly affectedRows: number }).affectedRows,
     atomically: (work) => work(session),

@@ -12,28 +12,33 @@ import { raw, sql, type SqlText } from "./sql.ts";
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
 /** The scope of each guarded connection, so that our own transactions can be joined. */
-const scopes = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
+const scopeByConnection = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
 
 /** The latest work of `oneAtATime` in each transaction. */
 const lastQueued = new WeakMap<object, Promise<unknown>>();
 
 let savepointCount = 0;
 
-/** A transaction, or a savepoint scope within one. */
+/**
+ * A *scope*: a whole transaction, or the part of one that belongs to a savepoint or a receiver. A scope refuses
+ * statements once it or an enclosing scope has ended. The transaction under it is a `ManagedTransaction` if this library
+ * opened it, or a `JoinedTransaction` if the application did.
+ */
 export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** The claims acknowledged by this scope and its enclosing scopes. */
   readonly acknowledges: readonly Fence[];
   readonly #connections: Connections;
-  readonly #open: ManagedTransaction | JoinedTransaction;
+  readonly #transaction: ManagedTransaction | JoinedTransaction;
   readonly #outer: MysqlTransaction<Tx> | undefined;
   #client: Tx | undefined;
+  /** Once the scope has ended, the message with which its statements fail. */
   #refusal: string | null = null;
   #isDoomed = false;
   #openSavepoints = 0;
 
   constructor(
     connections: Connections,
-    open: ManagedTransaction | JoinedTransaction,
+    transaction: ManagedTransaction | JoinedTransaction,
     { outer, client, acknowledged = [] }: {
       outer?: MysqlTransaction<Tx>;
       client?: Tx;
@@ -41,7 +46,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     },
   ) {
     this.#connections = connections;
-    this.#open = open;
+    this.#transaction = transaction;
     this.#outer = outer;
     this.#client = client;
     this.acknowledges = [...outer?.acknowledges ?? [], ...acknowledged];
@@ -49,23 +54,23 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   /** Runs the application's work in a new transaction. */
   static async run<Tx, R>(connections: Connections, work: (tx: MysqlTransaction<Tx>) => Promise<R>): Promise<R> {
-    const open = await connections.begin("open a transaction");
-    const tx = new MysqlTransaction<Tx>(connections, open, {});
+    const transaction = await connections.begin("open a transaction");
+    const tx = new MysqlTransaction<Tx>(connections, transaction, {});
     let hasReturned = false;
     try {
       const result = await work(tx);
       hasReturned = true;
       await tx.close(ENDED);
       if (tx.failure) throw tx.failure.cause;
-      await open.commit();
+      await transaction.commit();
       return result;
     } catch (error) {
       tx.refuse(ENDED);
-      await open.rollback();
-      connections.onError(open.failure?.cause);
+      await transaction.rollback();
+      connections.onError(transaction.failure?.cause);
       throw hasReturned ? await connections.translateError("commit the transaction", error) : error;
     } finally {
-      connections.ended();
+      connections.recordTransactionEnd();
     }
   }
 
@@ -77,16 +82,18 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
         "Cannot join this ORM's transaction on MySQL: it hides its mysql2 connection; use withOrm and outbox.transaction",
       );
     }
+    // Some ORMs reveal their connection only through a promise.
     const given = isOrm ? client.connection!() : client;
     const connection = isOrm && given instanceof Promise ? given.then(requireConnection) : requireConnection(given);
-    const own = scopes.get(connection as DriverConnection);
+    const own = scopeByConnection.get(connection as DriverConnection);
     if (own !== undefined) {
       // The joiner's savepoints can undo what the owner fires in them.
-      Object.assign(own.#open, { hadForeignSavepoints: true });
+      Object.assign(own.#transaction, { hadForeignSavepoints: true });
       return own as MysqlTransaction<Tx>;
     }
+    // Handlers get what the application passed, except that a callback connection is wrapped in the promise API.
     const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
-    const joined = new JoinedTransaction(connections, connection, (revealed) => scopes.get(revealed));
+    const joined = new JoinedTransaction(connections, connection, (revealed) => scopeByConnection.get(revealed));
     return new MysqlTransaction(connections, joined, { client: handle as Tx });
   }
 
@@ -99,40 +106,42 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   get client(): Tx {
     if (this.#client !== undefined) return this.#client;
-    const guarded = guardConnection(this.#open as ManagedTransaction, () => this.#whyRefused);
-    scopes.set(guarded, this);
+    const guarded = guardConnection(this.#transaction as ManagedTransaction, () => this.#whyRefused);
+    scopeByConnection.set(guarded, this);
     return this.#client = guarded.promise() as Tx;
   }
 
   get isJoined(): boolean {
-    return this.#open instanceof JoinedTransaction;
+    return this.#transaction instanceof JoinedTransaction;
   }
 
-  /** Describes the whole transaction: a scope refuses work earlier, when its events are not yet committed. */
+  /** Whether the whole transaction is open. A scope ends earlier, while its events are still uncommitted. */
   get isOpen(): boolean {
-    return this.#open.isOpen;
+    return this.#transaction.isOpen;
   }
 
   get holdsFullPool(): boolean {
-    const held = this.#open instanceof JoinedTransaction ? this.#open.held : this.isOpen && this.#open.connection;
+    const held = this.#transaction instanceof JoinedTransaction
+      ? this.#transaction.held
+      : this.isOpen && this.#transaction.connection;
     return !!held && this.#connections.fillsPool(held);
   }
 
   get id(): string | undefined {
-    return this.#open instanceof JoinedTransaction ? this.#open.id : undefined;
+    return this.#transaction instanceof JoinedTransaction ? this.#transaction.id : undefined;
   }
 
   get endedEarly(): boolean {
-    return this.#open instanceof JoinedTransaction && this.#open.endedEarly;
+    return this.#transaction instanceof JoinedTransaction && this.#transaction.endedEarly;
   }
 
   get hadForeignSavepoints(): boolean {
-    return this.#open.hadForeignSavepoints;
+    return this.#transaction.hadForeignSavepoints;
   }
 
   /** What keeps this scope from committing. The failed statements of a joined transaction are the application's. */
   get failure(): StatementFailure | undefined {
-    const failed = this.#open instanceof ManagedTransaction ? this.#open.failure : undefined;
+    const failed = this.#transaction instanceof ManagedTransaction ? this.#transaction.failure : undefined;
     if (failed !== undefined) return failed;
     if (this.#isDoomed) return { cause: new Error("Cannot commit: the transaction was refused while it was open") };
     if (this.#openSavepoints === 0) return undefined;
@@ -140,16 +149,16 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   }
 
   get databaseFailure(): unknown {
-    return this.#open instanceof ManagedTransaction ? this.#open.databaseFailure : undefined;
+    return this.#transaction instanceof ManagedTransaction ? this.#transaction.databaseFailure : undefined;
   }
 
   get hasSessionEnded(): boolean {
-    return this.#open instanceof ManagedTransaction && this.#open.lostWith !== undefined;
+    return this.#transaction instanceof ManagedTransaction && this.#transaction.lostWith !== undefined;
   }
 
   /** A condition that each write must include; see `JoinedTransaction`. */
   get isCurrent(): SqlText {
-    return this.#open instanceof JoinedTransaction ? this.#open.isCurrent : raw("true");
+    return this.#transaction instanceof JoinedTransaction ? this.#transaction.isCurrent : raw("true");
   }
 
   get session(): MysqlSession {
@@ -158,14 +167,14 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   /** Statements that are started together run back to back, with none of the application's between them. */
   sessionFor(what: string): MysqlSession {
-    const open = this.#open;
+    const transaction = this.#transaction;
     return sessionOver(async (text, options) => {
       try {
-        if (open instanceof JoinedTransaction) await open.ready;
+        if (transaction instanceof JoinedTransaction) await transaction.ready;
         const refusal = this.#whyRefused;
         if (refusal !== null) throw new TypeError(refusal);
-        if (open instanceof JoinedTransaction) return await open.send(what, text, options);
-        return await open.send(this.#connections.finalText(text), undefined, options.tolerated);
+        if (transaction instanceof JoinedTransaction) return await transaction.send(what, text, options);
+        return await transaction.send(this.#connections.finalText(text), undefined, options.toleratedErrno);
       } catch (error) {
         throw await this.#connections.translateError(what, error);
       }
@@ -186,17 +195,19 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   /** Makes the server end the session if the transaction stays idle for this long, and watches for a failover. */
   async limitTo(timeoutMs: number): Promise<void> {
-    if (!(this.#open instanceof ManagedTransaction)) return;
-    this.#open.watch(this.#connections);
-    await this.#open.limitTo(timeoutMs).catch(async (error) => {
+    if (!(this.#transaction instanceof ManagedTransaction)) return;
+    this.#transaction.watch(this.#connections);
+    await this.#transaction.limitTo(timeoutMs).catch(async (error) => {
       throw await this.#connections.translateError("use the transaction", error);
     });
   }
 
   /** Runs work after the work of earlier calls in this transaction, also through its other joins. */
   async oneAtATime<R>(work: () => Promise<R>): Promise<R> {
-    const open = this.#open;
-    const key = open instanceof JoinedTransaction ? await open.ready.then(() => open.identity, () => open) : open;
+    const transaction = this.#transaction;
+    const key = transaction instanceof JoinedTransaction
+      ? await transaction.ready.then(() => transaction.identity, () => transaction)
+      : transaction;
     const queued = (lastQueued.get(key) ?? Promise.resolve()).then(work, work);
     lastQueued.set(key, queued);
     return await queued;
@@ -210,7 +221,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** Like `refuse`, and waits for running statements, so that `failure` is final. */
   async close(reason: string): Promise<void> {
     this.refuse(reason);
-    if (this.#open instanceof ManagedTransaction) await this.#open.drain();
+    if (this.#transaction instanceof ManagedTransaction) await this.#transaction.drain();
   }
 
   /** Sets a savepoint, and returns its scope. */
@@ -218,9 +229,9 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     const name = raw(`owed_${++savepointCount}`);
     const { session } = this;
     await session.query(sql`savepoint ${name}`);
-    const failedBefore = this.#open instanceof ManagedTransaction ? this.#open.failure : undefined;
+    const failedBefore = this.#transaction instanceof ManagedTransaction ? this.#transaction.failure : undefined;
     const client = this.isJoined ? { client: this.#client! } : {};
-    const tx = new MysqlTransaction(this.#connections, this.#open, { outer: this, acknowledged, ...client });
+    const tx = new MysqlTransaction(this.#connections, this.#transaction, { outer: this, acknowledged, ...client });
     this.#openSavepoints++;
     let isOpen = true;
     const end = async (statement: SqlText): Promise<void> => {
@@ -247,7 +258,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
       return result;
     } catch (error) {
       tx.refuse(ended);
-      // A deadlock has removed the savepoint. Otherwise what could not be undone must not commit.
+      // The rollback can fail, as after a deadlock. Work that may not have been undone must not commit.
       await undo().catch(() => this.doom());
       throw error;
     }
@@ -255,7 +266,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   async doom(): Promise<void> {
     this.#isDoomed = true;
-    if (this.#open instanceof JoinedTransaction && !this.#outer) await this.#open.doom();
+    if (this.#transaction instanceof JoinedTransaction && !this.#outer) await this.#transaction.doom();
   }
 
   get #whyRefused(): string | null {

@@ -16,8 +16,8 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "",
       "commits nothing after",
     ],
-    ["MySQL: a savepoint forgives no earlier failure", "one.position < from || ", "", "forgives a failure"],
-    ["MySQL: a commit waits for running statements", "this.running > 0", "false", "commits nothing after"],
+    ["MySQL: a savepoint forgives no earlier failure", "failure.position < setAt || ", "", "forgives a failure"],
+    ["MySQL: a commit waits for running statements", "this.runningStatements > 0", "false", "commits nothing after"],
     [
       "MySQL: the server ends a hung transaction",
       'idleMs === undefined ? ""',
@@ -82,7 +82,7 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/connection/transaction_watch.ts", TRANSACTIONS, [
     [
       "MySQL: a joined transaction with events cannot commit implicitly",
-      "early !== undefined && tx.hasWritten",
+      "implicitCommit !== undefined && tx.hasWritten",
       "false",
       "commits nothing after",
     ],

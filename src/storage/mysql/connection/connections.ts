@@ -9,24 +9,20 @@ import {
   SLOW_STATEMENT_FACTOR,
   withDeadline,
 } from "../../shared/deadline.ts";
-import type { PoolTrimmer } from "../../shared/pool_trimmer.ts";
+import { nullable, text } from "../../sql/columns.ts";
 import type { Migration, StorageTransaction } from "../../storage.ts";
 import { inDatabase } from "../own_database.ts";
+import { selectValues } from "../select.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
 import { quoted, raw, withAllRows } from "../sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import {
   cutConnection,
   type DriverConnection,
-  type DriverPool,
-  driverPoolOf,
-  getConnection,
   hasPromiseWrapper,
   idleCount,
-  innerPoolOf,
   isAutocommitting,
   isOutsideTransaction,
-  isPoolFull,
   sendStatement,
 } from "../drivers/mysql2.ts";
 import {
@@ -42,16 +38,23 @@ import {
   translateOutage,
   whileReconnecting,
 } from "../drivers/errors.ts";
-import { trimmerOf } from "../drivers/idle_connections.ts";
+import { type PoolName, Pools } from "./pools.ts";
 import { readSetup, requireSafeSetup } from "./requirements.ts";
-import { selectedDatabase, StartingDatabase } from "./starting_database.ts";
+import { StartingDatabase } from "./starting_database.ts";
 import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } from "./managed_transaction.ts";
 
-/** `relay` serves claims, renewals and settlements, which must not wait for receivers. `work` serves everything else. */
-export type PoolName = "relay" | "work";
+/** The pool and timeout of a session's statements. */
+export type SessionKind = keyof typeof SESSION_KINDS;
 
-/** Where statements run. Only `work` has the long deadline; `brief` is its pool with the short one. */
-export type SessionKind = PoolName | "brief";
+/**
+ * With the short timeout, a dead connection shows soon. The long one is for statements that may wait for a lock. It exceeds
+ * the server's default for that wait, whose error says more.
+ */
+const SESSION_KINDS = {
+  "relay": { pool: "relay", timeout: "short" },
+  "work": { pool: "work", timeout: "long" },
+  "work, short timeout": { pool: "work", timeout: "short" },
+} as const;
 
 /** Returns a row if the server accepts writes. */
 const WRITABLE = "select 1 from dual where not (@@read_only or @@innodb_read_only)";
@@ -71,7 +74,13 @@ const EXPLANATION_TIMEOUT_MS = 2000;
 /** A connection came from its pool in a state that a new connection might not have. */
 class LeftoverState extends TypeError {}
 
-/** A storage's pools. Hands out sessions and transactions, and translates their errors. */
+/**
+ * Hands out sessions and transactions on a storage's pools, and translates their errors.
+ *
+ * The application uses the same connections, and mysql2 does not reset them by default. One may arrive with an open
+ * transaction or without autocommit, and is then replaced. It may also have selected another database, so statements
+ * name the storage's own.
+ */
 export class Connections {
   readonly tables: MysqlTables;
   /** Set by the storage, to explain a missing table. */
@@ -79,17 +88,14 @@ export class Connections {
   readonly #deadlineMs: number;
   readonly #address: string | undefined;
   readonly #source: unknown;
-  readonly #factory: ((options: { connectionLimit: number }) => unknown) | undefined;
-  readonly #sizes: Readonly<Record<PoolName, number>>;
-  #opened: Readonly<Record<PoolName, DriverPool>> | undefined;
-  #trimmers: Readonly<Partial<Record<PoolName, PoolTrimmer | undefined>>> = {};
+  readonly #pools: Pools;
   /** The pool's `StartingDatabase`, or else what the storage's first connection has selected. Never changes once set. */
   #database: string | undefined;
+  /** Whether the setup has passed its check on a connection of the storage's, and on one that was joined. */
   readonly #verified = { own: false, joined: false };
   /** Counts the connections handed out, which shows that a full pool is making progress. */
   #checkouts = 0;
   #openTransactions = 0;
-  #closing: Promise<unknown> | undefined;
 
   /** @throws {TypeError} if the source is neither a pool nor a function */
   constructor(
@@ -103,10 +109,7 @@ export class Connections {
     this.#deadlineMs = deadlineMs;
     this.#address = address;
     this.#source = source;
-    const relay = maxConnections >= 16 ? 4 : maxConnections >= 8 ? 2 : 1;
-    this.#sizes = { work: maxConnections - relay, relay };
-    if (typeof source === "function") this.#factory = source as (options: { connectionLimit: number }) => unknown;
-    else this.#opened = { work: requirePool(source), relay: requirePool(source) };
+    this.#pools = new Pools(source, maxConnections);
   }
 
   get address(): string {
@@ -117,49 +120,51 @@ export class Connections {
 
   /** How many transactions of receivers may be open at once. One connection stays free for everything else. */
   get maxTransactions(): number {
-    // A limit of 0 means none.
-    const limit = this.#opened ? this.#opened.work.config.connectionLimit || 1000 : this.#sizes.work;
-    return Math.max(1, limit - 1);
+    return Math.max(1, this.#pools.workLimit - 1);
   }
 
   /** The same for all storages that share the work pool. */
   get identity(): object {
-    return this.#factory === undefined ? this.#pools.work : this;
+    return this.#pools.isShared ? this.#pools.work : this;
   }
 
-  /** Whether this connection is from the shared pool, which has no other to spare. Its holder could wait for itself. */
+  /** Whether this connection is from a full shared pool. If its holder asked for another, it could wait for itself. */
   fillsPool(connection: DriverConnection): boolean {
-    if (this.#factory !== undefined) return false;
-    const pool = innerPoolOf(this.#pools.work);
-    return connection.config.pool === pool && isPoolFull(pool);
+    return this.#pools.isFilledBy(connection);
   }
 
-  /** The text to send for one of this library's statements, so that the session's state does not change its meaning. */
+  /**
+   * The text to send for one of this library's statements, so that neither a `USE` nor `sql_select_limit` affects it.
+   *
+   * @param joined the application's connection, if the statement runs in a joined transaction
+   */
   finalText(text: string, joined?: DriverConnection): string {
     const database = this.#ownDatabase;
-    return withAllRows(database === undefined || joined && this.#isForeign(joined) ? text : inDatabase(text, database));
+    if (database === undefined || joined && this.#mayUseOtherDatabase(joined)) return withAllRows(text);
+    return withAllRows(inDatabase(text, database));
   }
 
   /** Finds the storage's database if a join needs it first. Returns undefined if there is nothing to wait for. */
   findDatabase(joined: DriverConnection): Promise<void> | undefined {
-    if (!this.#isDatabaseUnknown || this.#isForeign(joined)) return undefined;
-    if (!this.fillsPool(joined)) return this.#start("work", (connection) => Promise.resolve(connection.release?.()));
+    if (!this.#isDatabaseUnknown || this.#mayUseOtherDatabase(joined)) return undefined;
+    if (!this.fillsPool(joined)) {
+      return this.#checkOutUsable("work", (connection) => Promise.resolve(connection.release?.()));
+    }
     // No new connection can be opened, so the join uses the selected database, and a later use finds the storage's.
-    return this.verify(joined, true).catch((error) => {
+    return this.verify(joined, "own").catch((error) => {
       if (!(error instanceof LeftoverState)) throw error;
     });
   }
 
   /** A session on a pool. `what` completes "Cannot ..." in its errors. */
   session(what: string, kind: SessionKind): MysqlSession {
-    const pool = kind === "brief" ? "work" : kind;
-    // The long deadline exceeds the server's default wait for a lock, whose error says more.
-    const deadlineMs = this.#deadlineMs * (kind === "work" ? SLOW_STATEMENT_FACTOR : 1);
+    const { pool, timeout } = SESSION_KINDS[kind];
+    const deadlineMs = this.#deadlineMs * (timeout === "long" ? SLOW_STATEMENT_FACTOR : 1);
     const translate = async (error: unknown): Promise<never> => {
       throw await this.translateError(what, error);
     };
     return {
-      ...sessionOver((...args) => this.#using(pool, deadlineMs, (send) => send(...args)).catch(translate)),
+      ...sessionOver((...args) => this.#withConnection(pool, deadlineMs, (send) => send(...args)).catch(translate)),
       atomically: (work) => this.#atomically(pool, deadlineMs, work).catch(translate),
     };
   }
@@ -177,11 +182,11 @@ export class Connections {
    * Runs work on one connection, outside any transaction, for as long as a migration may take. The storage's database is
    * selected meanwhile, because the text of a migration names none.
    */
-  async exclusive<R>(what: string, work: (session: MysqlSession) => Promise<R>): Promise<R> {
+  async forMigration<R>(what: string, work: (session: MysqlSession) => Promise<R>): Promise<R> {
     try {
-      return await this.#using("work", MIGRATION_DEADLINE_MS, async (send) => {
+      return await this.#withConnection("work", MIGRATION_DEADLINE_MS, async (send) => {
         const session = sessionOver(send);
-        const selected = await selectedDatabase(session);
+        const { selected } = await selectValues(session, { selected: nullable(text("database()")) });
         const use = (name: string): Promise<number> => session.execute(raw(`use ${quoted(name)}`));
         if (selected === this.#database) return await work(session);
         await use(this.#database!);
@@ -196,7 +201,7 @@ export class Connections {
     }
   }
 
-  /** Begins a transaction for the application's work. Call `ended` once it is over. */
+  /** Begins a transaction for the application's work. Call `recordTransactionEnd` once it is over. */
   async begin(what: string, idleMs?: number): Promise<ManagedTransaction> {
     try {
       const tx = await this.#begin("work", xaCommands(), idleMs);
@@ -213,7 +218,7 @@ export class Connections {
    */
   async hasTransaction({ begin, rollback }: TransactionCommands): Promise<boolean> {
     try {
-      await this.#using("relay", this.#deadlineMs, async (send) => {
+      await this.#withConnection("relay", this.#deadlineMs, async (send) => {
         for (const text of [begin, ...rollback]) await send(text, {});
       });
       return false;
@@ -223,7 +228,8 @@ export class Connections {
     }
   }
 
-  ended(): void {
+  /** Call once for each transaction that `begin` returned. */
+  recordTransactionEnd(): void {
     this.#openTransactions--;
   }
 
@@ -232,9 +238,9 @@ export class Connections {
    *
    * @throws {TypeError} if it is unsafe
    */
-  async verify(connection: DriverConnection, isOwnPool: boolean): Promise<void> {
-    const kind = isOwnPool ? "own" : "joined";
-    if (this.#verified[kind]) return;
+  async verify(connection: DriverConnection, origin: "own" | "joined"): Promise<void> {
+    if (this.#verified[origin]) return;
+    const isOwnPool = origin === "own";
     const wasUnknown = this.#isDatabaseUnknown;
     const joined = isOwnPool ? undefined : connection;
     const session = sessionOver((text) => sendStatement(connection, this.finalText(text, joined)));
@@ -247,7 +253,7 @@ export class Connections {
     }
     requireSafeSetup(setup, this.address);
     if (isOwnPool) this.#database ??= setup.database!;
-    this.#verified[kind] = true;
+    this.#verified[origin] = true;
   }
 
   /** Translates errors caused by an outage or by missing migrations. */
@@ -261,25 +267,16 @@ export class Connections {
   }
 
   /**
-   * After a switchover or a silent drop, every idle connection would fail one request, and the application's own would
-   * be released to fail again. So the first such error closes the others that have the same fault.
+   * Closes the idle connections that share an error's fault: they lead to a demoted primary, or were silently dropped.
+   * Otherwise each would fail a request in turn, and the application would keep returning them to the pool.
    */
   onError(error: unknown): void {
     if (isReadOnly(error)) this.#evict(`${WRITABLE} and not @@transaction_read_only`);
     else if (error instanceof NoAnswer) this.#evict("select 1");
   }
 
-  /** Closes the idle connections on which `test` does not return a row in time. */
-  #evict(test: string): void {
-    const timeoutMs = Math.min(this.#deadlineMs, PING_TIMEOUT_MS);
-    const check = async (connection: DriverConnection): Promise<void> => {
-      const rows = await withDeadline(sendStatement(connection, `${test} limit 1`), timeoutMs).catch(() => []);
-      if ((rows as TextRow[]).length > 0) connection.release?.();
-      else cutConnection(connection);
-    };
-    for (const pool of Object.values(this.#opened ?? {})) {
-      for (let left = idleCount(pool); left > 0; left--) getConnection(pool).then(check).catch(() => {});
-    }
+  #evict(probe: string): void {
+    this.#pools.evict(probe, Math.min(this.#deadlineMs, PING_TIMEOUT_MS));
   }
 
   /** Whether the server is read-only. If so, closes the connection, so that the next may reach the new primary. */
@@ -287,7 +284,7 @@ export class Connections {
     let connection: DriverConnection | undefined;
     let isWritable = false;
     try {
-      connection = await this.#start("relay", (one) => Promise.resolve(one));
+      connection = await this.#checkOutUsable("relay", (taken) => Promise.resolve(taken));
       const check = sendStatement(connection, `${WRITABLE} limit 1`);
       isWritable = (await withDeadline(check, this.#deadlineMs) as TextRow[]).length > 0;
       if (!isWritable) this.#evict(WRITABLE);
@@ -302,11 +299,7 @@ export class Connections {
 
   /** Closes the pools that a factory made. */
   async close(): Promise<void> {
-    if (this.#factory === undefined || this.#opened === undefined) return;
-    for (const trimmer of Object.values(this.#trimmers)) trimmer?.stop();
-    const ends = (): Promise<unknown>[] =>
-      Object.values(this.#pools).map((pool) => new Promise((end) => pool.end(end)));
-    await (this.#closing ??= withDeadline(Promise.all(ends()), this.#deadlineMs).catch(() => {}));
+    await this.#pools.close(this.#deadlineMs);
   }
 
   get #ownDatabase(): string | undefined {
@@ -315,14 +308,14 @@ export class Connections {
 
   get #isDatabaseUnknown(): boolean {
     return this.#ownDatabase === undefined &&
-      Object.values(this.#pools).every((pool) => StartingDatabase.of(pool).isUnknown);
+      [this.#pools.work, this.#pools.relay].every((pool) => StartingDatabase.of(pool).isUnknown);
   }
 
   /**
    * Whether a joined connection was opened on another database, or came through a wrapper that may have selected one. It
    * then uses the outbox there, as on other backends.
    */
-  #isForeign({ config }: DriverConnection): boolean {
+  #mayUseOtherDatabase({ config }: DriverConnection): boolean {
     if (hasPromiseWrapper(this.#source)) return true;
     const { work } = this.#pools;
     const { database } = config.pool?.config.connectionConfig ?? config;
@@ -330,29 +323,21 @@ export class Connections {
       database !== StartingDatabase.of(work).configured;
   }
 
-  /** A factory is first called here. */
-  get #pools(): Readonly<Record<PoolName, DriverPool>> {
-    if (this.#opened !== undefined) return this.#opened;
-    const make = (name: PoolName): DriverPool => requirePool(this.#factory!({ connectionLimit: this.#sizes[name] }));
-    const pools = { work: make("work"), relay: make("relay") };
-    this.#trimmers = { work: trimmerOf(pools.work), relay: trimmerOf(pools.relay) };
-    if (pools.work !== pools.relay) return this.#opened = pools;
-    throw new TypeError("Cannot use the MySQL storage: its function must make a new pool each time; or pass the pool");
-  }
-
-  async #using<R>(
+  /** Runs work on one connection, on which each statement commits by itself. */
+  async #withConnection<R>(
     pool: PoolName,
     deadlineMs: number,
     work: (send: SendStatement) => Promise<R>,
   ): Promise<R> {
-    // A factory's relay pool never runs the application's statements.
-    const isPrivate = pool === "relay" && this.#factory !== undefined;
-    const connection =
-      await (isPrivate ? this.#checkOut(pool) : this.#start(pool, (one) => this.#requireAutocommit(one)));
+    // A factory's relay pool never runs the application's statements, so its connections need no check.
+    const isPrivate = pool === "relay" && !this.#pools.isShared;
+    const connection = isPrivate
+      ? await this.#checkOut(pool)
+      : await this.#checkOutUsable(pool, (connection) => this.#requireAutocommit(connection));
     let isUsable = true;
     try {
-      return await work((text, { tolerated }) =>
-        withDeadline(sendStatement(connection, this.finalText(text), tolerated), deadlineMs).catch((error) => {
+      return await work((text, { toleratedErrno }) =>
+        withDeadline(sendStatement(connection, this.finalText(text), toleratedErrno), deadlineMs).catch((error) => {
           if (needsNewConnection(error)) isUsable = false;
           if (!isUsable) cutConnection(connection);
           throw error;
@@ -363,14 +348,16 @@ export class Connections {
     }
   }
 
+  /** Implements `MysqlSession.atomically` on a pool. */
   async #atomically<R>(pool: PoolName, deadlineMs: number, work: (tx: MysqlSession) => Promise<R>): Promise<R> {
     for (let attempt = 1;; attempt++) {
       const tx = await this.#begin(pool, ORDINARY, IDLE_LIMIT_MS);
       let last: Promise<unknown> = Promise.resolve();
-      // One statement at a time, and none after a failure: behind a deadlock, a write would commit by itself.
-      const session = sessionOver((text, { tolerated }) => {
+      // One statement at a time, and none after a failure: a deadlock ends the transaction, so a write that was queued
+      // behind it would commit by itself.
+      const session = sessionOver((text, { toleratedErrno }) => {
         const send = (): Promise<unknown> =>
-          tx.failure ? Promise.reject(tx.failure.cause) : tx.send(this.finalText(text), deadlineMs, tolerated);
+          tx.failure ? Promise.reject(tx.failure.cause) : tx.send(this.finalText(text), deadlineMs, toleratedErrno);
         return last = last.then(send, send);
       });
       try {
@@ -386,10 +373,16 @@ export class Connections {
   }
 
   #begin(pool: PoolName, commands: TransactionCommands, idleMs: number | undefined): Promise<ManagedTransaction> {
-    return this.#start(pool, (connection) => ManagedTransaction.begin(connection, commands, this.#deadlineMs, idleMs));
+    return this.#checkOutUsable(
+      pool,
+      (connection) => ManagedTransaction.begin(connection, commands, this.#deadlineMs, idleMs),
+    );
   }
 
-  /** Otherwise a write would never commit, and reads would stay on one snapshot. */
+  /**
+   * Closes the connection and throws, unless its statements commit by themselves. Otherwise a write would never commit,
+   * and reads would stay on one snapshot. The reply to the no-op `do 0` carries the session's status.
+   */
   async #requireAutocommit(connection: DriverConnection): Promise<DriverConnection> {
     try {
       const reply = await withDeadline(sendStatement(connection, "do 0"), this.#deadlineMs);
@@ -404,12 +397,16 @@ export class Connections {
     }
   }
 
-  /** Takes a connection for `start`, which closes it on failure. Takes another if it came from the pool unusable. */
-  async #start<R>(pool: PoolName, start: (connection: DriverConnection) => Promise<R>): Promise<R> {
+  /**
+   * Takes a connection and runs `firstUse`, which must close it on failure. Tries another if the server had closed the
+   * first while it was idle, or if its last user left it in an unusable state.
+   */
+  async #checkOutUsable<R>(pool: PoolName, firstUse: (connection: DriverConnection) => Promise<R>): Promise<R> {
     for (let replaced = 0;; replaced++) {
       let connection: DriverConnection | undefined;
       try {
-        return await start(connection = await this.#checkOut(pool));
+        connection = await this.#checkOut(pool);
+        return await firstUse(connection);
       } catch (error) {
         const wasClosed = connection && replaced === 0 && isConnectionLoss(error) && !(error instanceof NoAnswer);
         const hadLeftovers = error instanceof LeftoverState || errnoOf(error) === TRANSACTION_IN_PROGRESS;
@@ -419,37 +416,47 @@ export class Connections {
     }
   }
 
-  /** mysql2 fails a request whose new connection is over the server's limit. Here it waits for one of the others. */
+  /**
+   * Takes a connection, also when the server is at its connection limit. mysql2 then fails a request for which it would
+   * open a new one. This waits instead for one to become idle, and lets the relay borrow from the work pool.
+   */
   async #checkOut(name: PoolName): Promise<DriverConnection> {
-    const { work, [name]: own } = this.#pools;
-    const until = performance.now() + this.#deadlineMs / 4;
-    for (let from = name;; from = idleCount(own) === 0 && idleCount(work) > 0 ? "work" : name) {
+    const requested = this.#pools[name];
+    const { work } = this.#pools;
+    const giveUpAt = performance.now() + this.#deadlineMs / 4;
+    let from = name;
+    while (true) {
       try {
-        const connection = await this.#take(from);
+        const connection = await this.#takeFromPool(from);
         return from === name ? connection : await this.#requireAutocommit(connection);
       } catch (error) {
-        if (failureOf(error)?.cause !== "connectionLimit" || performance.now() >= until) throw error;
+        if (failureOf(error)?.cause !== "connectionLimit" || performance.now() >= giveUpAt) throw error;
       }
-      const reconnectAt = Math.min(performance.now() + RECONNECT_MS, until);
-      do await realSleep(IDLE_POLL_MS); while (
-        idleCount(own) + idleCount(work) === 0 && performance.now() < reconnectAt
-      );
+      const reconnectAt = Math.min(performance.now() + RECONNECT_MS, giveUpAt);
+      do {
+        await realSleep(IDLE_POLL_MS);
+      } while (idleCount(requested) + idleCount(work) === 0 && performance.now() < reconnectAt);
+      from = idleCount(requested) === 0 && idleCount(work) > 0 ? "work" : name;
     }
   }
 
-  async #take(name: PoolName): Promise<DriverConnection> {
+  /** Asks the pool once for a connection. Checks the setup on it, unless that check has passed before. */
+  async #takeFromPool(name: PoolName): Promise<DriverConnection> {
     const pending = StartingDatabase.of(this.#pools[name]).getConnection();
-    let seen = this.#checkouts;
-    // Waiting for a connection that other work holds is not an outage.
-    const isQueued = (): boolean =>
-      seen !== (seen = this.#checkouts) || name === "work" && this.#openTransactions >= this.maxTransactions;
+    let checkoutsSeen = this.#checkouts;
+    // Waiting for a connection that other work holds is not an outage, so the deadline then starts again.
+    const isQueued = (): boolean => {
+      const hasServedOthers = this.#checkouts !== checkoutsSeen;
+      checkoutsSeen = this.#checkouts;
+      return hasServedOthers || name === "work" && this.#openTransactions >= this.maxTransactions;
+    };
     let connection: DriverConnection | undefined;
     try {
       connection = await withDeadline(pending, this.#deadlineMs, isQueued);
       this.#checkouts++;
-      this.#trimmers[name]?.recordUse();
+      this.#pools.recordUse(name);
       if (this.#verified.own) return connection;
-      await withDeadline(this.verify(await this.#requireAutocommit(connection), true), this.#deadlineMs);
+      await withDeadline(this.verify(await this.#requireAutocommit(connection), "own"), this.#deadlineMs);
       return connection;
     } catch (error) {
       if (connection !== undefined && (isConnectionLoss(error) || error instanceof LeftoverState)) {
@@ -459,16 +466,4 @@ export class Connections {
       throw connection === undefined && this.#verified.own ? whileReconnecting(error as object) : error;
     }
   }
-}
-
-function requirePool(value: unknown): DriverPool {
-  const pool = driverPoolOf(value);
-  if (pool === undefined) {
-    throw new TypeError(
-      "Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one",
-    );
-  }
-  // Starts to watch for a new connection.
-  StartingDatabase.of(pool);
-  return pool;
 }

@@ -7,7 +7,7 @@ const RESERVED: ReadonlySet<PropertyKey> = new Set(
   ["release", "end", "destroy", "close", "reset", "changeUser", Symbol.dispose, Symbol.asyncDispose],
 );
 
-/** Methods that must call the guard, and not the connection under it. */
+/** Methods that run statements through `this`. They stay unbound, so that those statements pass through the proxy. */
 const INDIRECT: ReadonlySet<PropertyKey> = new Set(["beginTransaction", "commit", "rollback", "promise"]);
 
 /**
@@ -30,16 +30,16 @@ export function guardConnection(tx: ManagedTransaction, refusal: () => string | 
     const text = statementTextOf(args);
     requireUsable(text);
     tx.hadForeignSavepoints ||= maySetSavepoint(text, "mysql");
-    tx.running++;
+    tx.runningStatements++;
     const report = tx.observe(text);
     const onEnd = (error: unknown): void => {
-      tx.running--;
+      tx.runningStatements--;
       report(error);
     };
     try {
       return callObserved((...all) => connection[method](...all), args, onEnd);
     } catch (error) {
-      // The driver rejected the values. The change is missing, as after any other failure.
+      // The driver rejected the values before sending them. That prevents the commit like any other failed statement.
       onEnd(error);
       throw error;
     }
@@ -47,7 +47,7 @@ export function guardConnection(tx: ManagedTransaction, refusal: () => string | 
   const query = observed("query");
   const execute = observed("execute");
 
-  // A prepared statement would run on the connection under the guard.
+  // The driver's prepared statement would bypass the proxy, so its `execute` is replaced.
   function prepare(statement: unknown, callback: (error: unknown, prepared?: object) => void): unknown {
     requireUsable(statementTextOf([statement]));
     return Reflect.get(connection, "prepare").call(connection, statement, (error: unknown, prepared: object) => {

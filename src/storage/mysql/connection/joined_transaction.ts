@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { KEY_SLOT } from "../statements/fragments/events.ts";
-import type { SendStatement } from "../session.ts";
+import type { SendOptions } from "../session.ts";
 import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
 import type { Connections } from "./connections.ts";
 import { type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
@@ -24,19 +24,19 @@ export interface OwningScope {
 /**
  * A transaction that the application opened. Two checks keep a write from landing outside it:
  *
- * - The watch sees each statement that ends it, at the time when that is queued. Nothing is sent after one.
+ * - `watchTransaction` sees a statement that ends it as soon as that is queued. Nothing is sent after one.
  * - A deadlock can roll it back after a write was queued. So joining inserts a marker row, which any rollback removes,
  *   and each write depends on that row.
  */
 export class JoinedTransaction {
-  /** Whether the marker still exists. */
+  /** The SQL condition that the marker still exists, so that the transaction has not been rolled back. */
   readonly isCurrent: SqlText;
   /** Resolves once the marker is written. Nothing may be sent before. */
   readonly ready: Promise<void>;
   readonly #connections: Connections;
   #connection: DriverConnection | undefined;
   #watched: WatchedTransaction | undefined;
-  /** Takes the place of the watch. */
+  /** Set if the transaction turns out to be one that this library opened. Its connection is then not watched. */
   #owner: OwningScope | undefined;
   #hasFailed = false;
 
@@ -53,19 +53,7 @@ export class JoinedTransaction {
       this.#connection = joined;
       this.#owner = ownerOf(joined);
       this.#watched = this.#owner ? new WatchedTransaction() : watchTransaction(joined);
-      const insert =
-        sql`insert into ${locks} (digest, slot, used_at) values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
-      // The reply tells the watch whether a transaction is open.
-      const write = (tolerated?: number): Promise<unknown> =>
-        sendStatement(joined, connections.finalText(insert.text, joined), tolerated);
-      const finding = connections.findDatabase(joined);
-      // Until the storage's database is found, the marker goes to the selected one, which may be another.
-      if (finding) write().catch(() => {});
-      const results = await Promise.allSettled([
-        connections.verify(joined, false),
-        finding?.then(() => this.#watched!.isEnding || write(DUPLICATE_KEY)) ?? write(),
-      ]);
-      for (const result of results) if (result.status === "rejected") throw result.reason;
+      await this.#writeMarker(joined, marker);
     };
     // Synchronously if possible, so that the marker precedes the application's next statement.
     this.ready = connection instanceof Promise ? connection.then(mark) : mark(connection);
@@ -99,11 +87,11 @@ export class JoinedTransaction {
   }
 
   /** Queues a statement synchronously, unless the transaction is ending. */
-  send(what: string, text: string, { isWrite = false, tolerated }: Parameters<SendStatement>[1]): Promise<unknown> {
+  send(what: string, text: string, { isWrite = false, toleratedErrno }: SendOptions): Promise<unknown> {
     const watched = this.#watched!;
     if (watched.isEnding) return Promise.reject(transactionEnded(what));
     watched.hasWritten ||= isWrite;
-    return sendStatement(this.#connection!, this.#connections.finalText(text, this.#connection), tolerated);
+    return sendStatement(this.#connection!, this.#connections.finalText(text, this.#connection), toleratedErrno);
   }
 
   /**
@@ -116,5 +104,24 @@ export class JoinedTransaction {
     if (this.#watched?.isEnding ?? true) return;
     const statements = ["rollback", "start transaction read only"];
     await Promise.allSettled(statements.map((text) => sendStatement(this.#connection!, text)));
+  }
+
+  /** Inserts the marker, and checks the setup. The insert's reply also tells the watch whether a transaction is open. */
+  async #writeMarker(joined: DriverConnection, marker: Uint8Array): Promise<void> {
+    const connections = this.#connections;
+    const insert = sql`
+      insert into ${connections.tables.locks} (digest, slot, used_at)
+      values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
+    const write = (toleratedErrno?: number): Promise<unknown> =>
+      sendStatement(joined, connections.finalText(insert.text, joined), toleratedErrno);
+    // If the storage's database is not known yet, the marker is written twice: now to the selected database, and then to
+    // the storage's. If those are the same, the second insert finds a duplicate.
+    const findingDatabase = connections.findDatabase(joined);
+    if (findingDatabase) write().catch(() => {});
+    const results = await Promise.allSettled([
+      connections.verify(joined, "joined"),
+      findingDatabase ? findingDatabase.then(() => this.#watched!.isEnding || write(DUPLICATE_KEY)) : write(),
+    ]);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 }

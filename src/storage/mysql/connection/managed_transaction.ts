@@ -27,7 +27,7 @@ export interface TransactionCommands {
   readonly rollback: readonly string[];
 }
 
-/** For this library's statements alone. The options override the session's `completion_type`. */
+/** For transactions that contain only this library's statements. The options override the session's `completion_type`. */
 export const ORDINARY: TransactionCommands = {
   begin: "begin",
   commit: ["commit and no chain no release"],
@@ -57,13 +57,13 @@ export class ManagedTransaction {
   wasCut = false;
   /** Whether the application set a savepoint in SQL. */
   hadForeignSavepoints = false;
-  /** Statements of the application that have not ended. */
-  running = 0;
+  /** How many of the application's statements have not ended. */
+  runningStatements = 0;
   readonly #commands: TransactionCommands;
-  /** The position of the statement that set each savepoint. */
+  /** The position of the statement that set each savepoint. Statements are numbered as they are queued. */
   readonly #savepoints = new Map<string, number>();
   #failures: (StatementFailure & { readonly position: number })[] = [];
-  #statements = 0;
+  #statementCount = 0;
   #isIdleLimited = false;
   #hasEnded = false;
   #unwatch: (() => void) | undefined;
@@ -117,7 +117,8 @@ export class ManagedTransaction {
     if (this.lostWith !== undefined) return this.lostWith;
     const error = this.failure?.cause;
     const cause = failureOf(error)?.cause;
-    // A read-only schema is another one: this transaction's locks keep its own writable.
+    // This transaction's locks keep the outbox's schema from becoming read-only. So that error is about another schema,
+    // and is the application's.
     return cause === "full" || cause === "readOnly" && errnoOf(error) !== SCHEMA_IS_READ_ONLY ? error : undefined;
   }
 
@@ -134,22 +135,22 @@ export class ManagedTransaction {
     });
   }
 
-  /** Sets the idle limit of `begin` later. */
+  /** Like the `idleMs` of `begin`, for a transaction that began without one. */
   async limitTo(idleMs: number): Promise<void> {
     if (!this.#isIdleLimited) await this.send(`set ${this.#idleLimit(idleMs)}`);
   }
 
-  /** Queues one of this library's statements. A duplicate key is left to the caller. */
+  /** Queues one of this library's statements. A duplicate key throws, but does not prevent the commit. */
   async send(
     text: string,
     deadlineMs: number = this.#deadlineMs * SLOW_STATEMENT_FACTOR,
-    tolerated?: number,
+    toleratedErrno?: number,
   ): Promise<unknown> {
     if (this.#hasEnded) throw this.lostWith ?? new TypeError("Cannot use this transaction: it has ended");
     const report = this.observe(text);
     const onEnd = (error: unknown): unknown => errnoOf(error) !== DUPLICATE_KEY && report(error);
     try {
-      return await withDeadline(sendStatement(this.connection, text, tolerated, onEnd), deadlineMs);
+      return await withDeadline(sendStatement(this.connection, text, toleratedErrno, onEnd), deadlineMs);
     } catch (error) {
       if (error instanceof NoAnswer) {
         report(error);
@@ -161,30 +162,31 @@ export class ManagedTransaction {
   }
 
   /**
-   * Call when a statement is queued. The result takes its outcome.
+   * Call this when a statement is queued, and call the returned function when it ends, with its error if it failed.
    * Statements are numbered because, on a pool that pipelines, mysql2 can report an error before an earlier success.
    */
   observe(text: string): (error: unknown) => void {
-    const position = ++this.#statements;
+    const position = ++this.#statementCount;
     return (error) => {
       if (error) {
         this.#failures.push({ cause: error, position });
         if (isConnectionLoss(error)) this.lostWith ??= error;
       }
       for (const { action, key } of savepointCommandsIn(text)) {
-        const from = this.#savepoints.get(key) ?? position;
+        const setAt = this.#savepoints.get(key) ?? position;
         // A text of several statements may have moved the savepoint before it failed.
-        if (action === "set") this.#savepoints.set(key, Math.max(from, position));
+        if (action === "set") this.#savepoints.set(key, Math.max(setAt, position));
         else if (!error) {
-          this.#failures = this.#failures.filter((one) => one.position < from || one.position > position);
+          // A rollback to the savepoint undoes the failures between the two statements.
+          this.#failures = this.#failures.filter((failure) => failure.position < setAt || failure.position > position);
         }
       }
     };
   }
 
-  /** Waits for the application's statements, so that `failure` is final. */
+  /** Waits for the application's statements by queuing a no-op behind them, so that `failure` is final. */
   async drain(): Promise<void> {
-    if (this.running > 0) await this.send("do 0").catch(() => {});
+    if (this.runningStatements > 0) await this.send("do 0").catch(() => {});
   }
 
   /**
@@ -227,6 +229,7 @@ export class ManagedTransaction {
     return Promise.allSettled(statements.map((text) => this.send(text, this.#deadlineMs)));
   }
 
+  /** The assignments that lower the session's idle timeout, and save the old value for `#release`. */
   #idleLimit(ms: number): string {
     this.#isIdleLimited = true;
     return `@owed_wait_timeout = @@session.wait_timeout, ` +

@@ -1,7 +1,4 @@
-import { nullable, text } from "../../sql/columns.ts";
-import { selectValues } from "../select.ts";
-import { type MysqlSession, sessionOver } from "../session.ts";
-import { withAllRows } from "../sql.ts";
+import { columns, sql, withAllRows } from "../sql.ts";
 import {
   type DriverConnection,
   type DriverPool,
@@ -62,14 +59,12 @@ export class StartingDatabase {
     return pending;
   }
 
+  /** Bypasses `select`, so that the name is recorded before anyone handles the reply to a later statement. */
   #observe(connection: DriverConnection): void {
-    const session = sessionOver((statement) => sendStatement(connection, withAllRows(statement)));
-    selectedDatabase(session).then((name) => this.#observed ??= name, () => {});
+    const statement = withAllRows(sql`select ${columns("database()")}`.text);
+    sendStatement(connection, statement).then((rows) => {
+      const [[name]] = rows as [[string | null]];
+      this.#observed ??= name;
+    }).catch(() => {});
   }
-}
-
-/** The database that a session has selected, if any. */
-export async function selectedDatabase(session: MysqlSession): Promise<string | null> {
-  const { name } = await selectValues(session, { name: nullable(text("database()")) });
-  return name;
 }

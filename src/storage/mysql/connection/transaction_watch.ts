@@ -29,7 +29,7 @@ export class WatchedTransaction {
   endedEarly = false;
   /** Whether the connection has gone on to another transaction or user. */
   isSuperseded = false;
-  /** Shared by the transactions between taking the connection and giving it up. */
+  /** Whether the application has given the connection up. Shared by all transactions since it took the connection. */
   readonly checkout: { isOver: boolean };
 
   constructor(previous?: WatchedTransaction) {
@@ -49,13 +49,16 @@ const watched = new WeakMap<DriverConnection, { current: WatchedTransaction }>()
 /** Returns the transaction that is open on a connection, as far as its statements show. */
 export function watchTransaction(connection: DriverConnection): WatchedTransaction {
   const known = watched.get(connection);
-  if (known) return known.current.isEnding ? known.current = new WatchedTransaction(known.current) : known.current;
+  if (known) {
+    if (known.current.isEnding) known.current = new WatchedTransaction(known.current);
+    return known.current;
+  }
 
   const watch = { current: new WatchedTransaction() };
   watched.set(connection, watch);
   for (const method of ["query", "execute"] as const) {
     const original = connection[method].bind(connection);
-    connection[method] = (...args) => (watch.current.isEnding ? runAfterEnd : run)(watch.current, original, args);
+    connection[method] = (...args) => (watch.current.isEnding ? runAfterEnd : runInside)(watch.current, original, args);
   }
   for (const method of DETACHING) {
     const original: unknown = Reflect.get(connection, method);
@@ -70,18 +73,19 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
   return watch.current;
 }
 
-function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
+/** Runs a statement of an open transaction, and notes whether its text or its reply ends the transaction. */
+function runInside(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
   const text = statementTextOf(args);
   const boundaries = boundariesIn(text, "mysql");
   const [boundary] = boundaries;
-  const early = implicitCommitIn(text);
-  if (early !== undefined && tx.hasWritten) {
+  const implicitCommit = implicitCommitIn(text);
+  if (implicitCommit !== undefined && tx.hasWritten) {
     throw new TypeError(
-      `Cannot run "${early}" in a transaction that has fired events: MySQL would commit them before the rest of ` +
+      `Cannot run "${implicitCommit}" in a transaction that has fired events: MySQL would commit them before the rest of ` +
         `the change; commit or roll back first`,
     );
   }
-  const ends = boundary !== undefined || early !== undefined;
+  const ends = boundary !== undefined || implicitCommit !== undefined;
   tx.isEnding = ends;
   tx.isSuperseded = boundaries.at(-1)?.begins ?? false;
   tx.hadSavepoints ||= maySetSavepoint(text, "mysql");
@@ -91,11 +95,12 @@ function run(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, 
   });
 }
 
+/** Runs a statement after the end. A COMMIT here shows that the application thought the transaction was still open. */
 function runAfterEnd(tx: WatchedTransaction, original: (...args: unknown[]) => unknown, args: unknown[]): unknown {
   const [boundary] = tx.isSuperseded || !tx.hasWritten ? [] : boundariesIn(statementTextOf(args), "mysql");
   if (boundary === undefined) return original(...args);
   tx.isSuperseded = true;
   if (boundary.command.toLowerCase() !== "commit") return original(...args);
-  // Without autocommit, each COMMIT is followed by a new transaction.
+  // Without autocommit, the next transaction begins implicitly, so this COMMIT may rightly be its end.
   return callObserved(original, args, (_error, result) => tx.endedEarly = isAutocommitting(result));
 }

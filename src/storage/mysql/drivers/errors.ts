@@ -20,9 +20,9 @@ export const ROLLED_BACK_BY_DEADLOCK = 1614;
 const CAUSES: readonly (readonly [FailureCause, readonly number[]])[] = [
   // Offline mode.
   ["unreachable", [3032]],
-  // Of the server, of each user, of this account.
+  // The server's limit, its limit per user, and this account's own.
   ["connectionLimit", [1040, 1203, 1226]],
-  // Of the transaction, the server, InnoDB and the schema.
+  // The transaction, the server, InnoDB or the schema is read-only.
   ["readOnly", [1792, 1836, 1874, SCHEMA_IS_READ_ONLY]],
   // InnoDB reports a full disk as a full table.
   ["full", [1021, TABLE_IS_FULL, 3675]],
@@ -36,7 +36,7 @@ const CAUSES: readonly (readonly [FailureCause, readonly number[]])[] = [
   ["rejected", [1037, 1038, 1041]],
 ];
 
-/** Statements raise some of these too, for reasons of their own. */
+/** These mean an outage only while connecting. From a statement, an error such as "access denied" is its own fault. */
 const CAUSES_WHEN_CONNECTING: typeof CAUSES = [
   // A bad handshake, a blocked host, no thread.
   ["unreachable", [1043, 1129, 1135]],
@@ -59,6 +59,7 @@ const CAUSES_BY_TEXT: readonly (readonly [FailureCause, readonly number[], RegEx
 ];
 
 const NOT_CONNECTED = /^E(CONNREFUSED|NOTFOUND|AI_AGAIN|(NET|HOST)UNREACH|NOENT|TIMEDOUT)$|SSL|AUTH|PUBLIC_KEY/;
+/** Access to the selected database is denied, or none is selected. */
 const UNUSABLE_DATABASE: readonly unknown[] = [1044, 1046];
 const POOL_FULL: readonly unknown[] = ["POOL_CONNLIMIT", "POOL_ENQUEUELIMIT"];
 
@@ -125,7 +126,7 @@ export function needsNewConnection(error: unknown): boolean {
   return isConnectionLoss(error) || isReadOnly(error) || UNUSABLE_DATABASE.includes(errnoOf(error));
 }
 
-/** Translates the errors that are not the statement's alone. `what` completes "Cannot ...". */
+/** Translates failures of the database or pool, and returns other errors unchanged. `what` completes "Cannot ...". */
 export function translateOutage(what: string, address: string, error: unknown): unknown {
   if (error instanceof DatabaseUnreachable) return error;
   const code = (error as { readonly code?: unknown } | null | undefined)?.code;

@@ -45,6 +45,10 @@ export interface OkPacket {
   readonly serverStatus: number;
 }
 
+/** Bits of `serverStatus`. */
+const STATUS_IN_TRANSACTION = 1;
+const STATUS_AUTOCOMMIT = 2;
+
 /** Returns the callback pool of a mysql2 pool. */
 export function driverPoolOf(value: unknown): DriverPool | undefined {
   const given = value as (Partial<DriverPool> & { readonly pool?: Partial<DriverPool> }) | null | undefined;
@@ -57,7 +61,10 @@ export function innerPoolOf(pool: DriverPool): DriverPool {
   return pool.config.connectionConfig.pool ?? pool;
 }
 
-/** Whether `getConnection` has been replaced. mysql2 is not imported, so its own is known by the field that it reads. */
+/**
+ * Whether the application has replaced `getConnection`. mysql2 is not imported, so there is no original to compare it
+ * with. The original is recognised by a private field that its source mentions.
+ */
 export function isWrapped(pool: DriverPool): boolean {
   return !String(pool.getConnection).includes("_freeConnections");
 }
@@ -91,7 +98,10 @@ export function getConnection(pool: DriverPool): Promise<DriverConnection> {
 
 const checkedPools = new WeakSet<DriverPool>();
 
-/** Checks the members that the guards need, on a pool's first connection. A wrapper that hides them all is skipped. */
+/**
+ * Reports private members of mysql2 that this file relies on, and that the installed version lacks. Runs on a pool's first
+ * connection, unless a wrapper hides the driver's objects.
+ */
 function checkPrivateMembers(pool: DriverPool, connection: DriverConnection): void {
   if (checkedPools.has(pool) || !("_pool" in connection)) return;
   checkedPools.add(pool);
@@ -126,19 +136,19 @@ const asText = (field: { string(encoding: string): string | null }): string | nu
 /**
  * Queues a statement synchronously, overriding the pool's options that would change its text or rows.
  *
- * @param tolerated an error number for which the result is null
+ * @param toleratedErrno an error number for which the result is null
  * @param onEnd is called before the outcome of any later statement is reported
  */
 export function sendStatement(
   connection: DriverConnection,
   text: string,
-  tolerated?: number,
+  toleratedErrno?: number,
   onEnd?: (error: unknown) => void,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const options = { sql: text, rowsAsArray: true, nestTables: false, namedPlaceholders: false, typeCast: asText };
     connection.query(options, (error: unknown, result: unknown) => {
-      if (tolerated !== undefined && errnoOf(error) === tolerated) return resolve(null);
+      if (toleratedErrno !== undefined && errnoOf(error) === toleratedErrno) return resolve(null);
       onEnd?.(error);
       if (!error) return resolve(result);
       // The driver attaches the statement, which contains payloads and would reach logs.
@@ -151,12 +161,13 @@ export function sendStatement(
 /** Whether a reply says that no transaction is open. Replies with rows say nothing. */
 export function isOutsideTransaction(result: unknown): boolean {
   const status = (result as Partial<OkPacket> | undefined)?.serverStatus;
-  return status !== undefined && (status & 1) === 0;
+  return status !== undefined && (status & STATUS_IN_TRANSACTION) === 0;
 }
 
 /** Whether a reply says that autocommit is on. */
 export function isAutocommitting(result: unknown): boolean {
-  return (((result as Partial<OkPacket> | undefined)?.serverStatus ?? 0) & 2) !== 0;
+  const status = (result as Partial<OkPacket> | undefined)?.serverStatus ?? 0;
+  return (status & STATUS_AUTOCOMMIT) !== 0;
 }
 
 /** The SQL in the arguments of `query` or `execute`. */

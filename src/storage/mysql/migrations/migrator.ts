@@ -76,12 +76,12 @@ export class MysqlMigrator {
 
   /** Returns the migrations that have not been applied. Needs only the select privilege. */
   async pending(): Promise<Migration[]> {
-    return await this.#pending(this.#connections.session("read the applied migrations", "brief"));
+    return await this.#pending(this.#connections.session("read the applied migrations", "work, short timeout"));
   }
 
   /** Applies the pending migrations, under a lock that excludes other migrators, and returns them. */
   async apply(): Promise<Migration[]> {
-    return await this.#connections.exclusive("migrate", async (session) => {
+    return await this.#connections.forMigration("migrate", async (session) => {
       const lock = migrationLock(this.#prefix);
       const { previousTimeout } = await selectValues(session, {
         previousTimeout: integer("@@session.lock_wait_timeout"),
