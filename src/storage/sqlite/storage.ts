@@ -188,6 +188,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     }
   }
 
+  // SQLite has no sessions that another process could end.
   endStalled(): Promise<number> {
     return Promise.resolve(0);
   }

@@ -39,15 +39,21 @@ export interface OwnTransaction<Tx> {
 
 /** Options of {@linkcode Database}. */
 export interface DatabaseOptions {
+  /** The start of every table's name. */
   readonly prefix: string;
+  /** The storage's name in messages. */
   readonly storage: string;
+  /** The database's name in messages, if the user configured one. */
   readonly address: string | undefined;
 }
 
 /** A migration logs a warning after waiting this long for the lock. */
 const MIGRATION_WARNING_MS = 1_000;
 
-/** A longer transaction can keep other processes from renewing minimum-length leases, so its commit extends them. */
+/**
+ * No other process can renew a lease while a transaction is open. One that lasts longer than this could make short
+ * leases expire, so its commit extends them.
+ */
 const LONG_TRANSACTION_MS = 1_000;
 
 /** How long a reader waits for the lock before it concludes that a long transaction holds it. */
@@ -55,7 +61,13 @@ const ORDINARY_WRITE_MS = 250;
 
 const log = logger(["storage", "sqlite"]);
 
-/** Runs statements and transactions on one database: queues writes, waits for the lock and translates errors. */
+/**
+ * Runs statements and transactions on one database, and translates their errors.
+ *
+ * SQLite allows one writer at a time, so a write waits twice. It waits for this process's other writes in the
+ * `WriteQueue` ("the queue"), and then for other processes by retrying until it gets the file's write lock ("the lock").
+ * Lease renewals would wait like any write, so each commit also carries those that are due; see `LeaseTracker`.
+ */
 export class Database<Tx> {
   readonly names: Names;
   readonly sql: Statements;
@@ -67,6 +79,7 @@ export class Database<Tx> {
   #ready: Promise<OpenedDatabase<Tx>> | undefined;
   #opened: OpenedDatabase<Tx> | undefined;
 
+  /** @param makeClient gets a statement that takes the write lock and changes nothing */
   constructor(makeClient: (lock: string) => SqliteClient<Tx>, options: DatabaseOptions) {
     this.names = namesOf(options.prefix);
     this.sql = statementsFor(this.names);
@@ -140,26 +153,28 @@ export class Database<Tx> {
   }
 
   /**
-   * Runs statements in one write transaction, which also renews this process's leases. First checks that the file is
-   * still at its path. Claims skip the check: claiming in a moved file loses nothing, and the settlement is rejected.
+   * Runs statements in one write transaction, which also renews this process's leases.
+   *
+   * It first checks that the file is still at its path, since a write to a moved file would be lost. Claims skip that
+   * system call: a lost claim does no harm, and its settlement makes the check.
    */
   async write(statements: readonly Statement[], { isClaim = false } = {}): Promise<Row[][]> {
-    const ready = await this.ready();
-    const { client, shared } = ready;
+    const opened = await this.ready();
+    const { client, shared } = opened;
     const began = realTimers.now();
     const leave = await shared.queue.enter();
     try {
       const renewals = this.leases.due(began);
       const all = renewals.length === 0 ? statements : [...statements, this.renewal(renewals)];
       const attempt = async (): Promise<Row[][]> => {
-        if (!isClaim) await this.#opener.reopenIfReplaced(ready);
+        if (!isClaim) await this.#opener.reopenIfReplaced(opened);
         return await client.batch(all);
       };
       const results = await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
       if (renewals.length > 0) this.leases.renewed(renewals, this.renewedClaims(results.pop()!));
       return results;
     } catch (error) {
-      this.#failWaitersOnTimeout(ready, error);
+      this.#failWaitersOnTimeout(opened, error);
       throw this.#errors.translateError("write to", error, mayHaveApplied);
     } finally {
       leave();
@@ -190,31 +205,29 @@ export class Database<Tx> {
     if (shared.queue.isHeldByCaller) return true;
     // Only a writer can see the lock. This write is empty, and releases the lock before any other code runs.
     const probe = () => shared.queue.run(() => client.batch([{ sql: this.sql.lock, args: [] }]));
-    const isBusyThroughout = retryWhileBusy(probe, (_, busy) => busy as Error, ORDINARY_WRITE_MS).then(
-      () => false,
-      isBusy,
-    );
-    // A transaction of this process keeps the probe in the queue.
+    const probing = retryWhileBusy(probe, (_waitedMs, busyError) => busyError as Error, ORDINARY_WRITE_MS);
+    const isBusyThroughout = probing.then(() => false, isBusy);
+    // Behind a transaction of this process, the probe waits in the queue instead of failing. So it needs a timeout.
     return await withTimeout(isBusyThroughout, ORDINARY_WRITE_MS, () => true, realTimers);
   }
 
-  /** Waits in the queue, opens a write transaction, and holds the queue until it ends. */
+  /** Opens a write transaction, and holds the queue until it ends. `setUp` is a script that runs first in it. */
   async begin(setUp?: string): Promise<OwnTransaction<Tx>> {
     return await this.#begin(await this.ready(), setUp);
   }
 
-  async #begin(ready: OpenedDatabase<Tx>, setUp?: string): Promise<OwnTransaction<Tx>> {
-    const { client, shared } = ready;
+  async #begin(opened: OpenedDatabase<Tx>, setUp?: string): Promise<OwnTransaction<Tx>> {
+    const { client, shared } = opened;
     const leave = await shared.queue.enter();
-    // Statements on a file resolve in microtasks. Started in a new task of the event loop, a transaction that awaits
-    // nothing else (a migration, inbox bookkeeping) commits before unrelated application code can run.
-    if (ready.location.kind === "file") await new Promise((resolve) => setImmediate(resolve));
+    // Let pending microtasks finish first. Statements on a file resolve in microtasks too, so a transaction that awaits
+    // nothing else, such as a migration, then commits before any application code can run into its lock.
+    if (opened.location.kind === "file") await new Promise((resolve) => setImmediate(resolve));
     const began = realTimers.now();
     try {
       const open = await retryWhileBusy(() => client.begin(setUp), this.#errors.timeoutError("write to"));
       return {
         open,
-        commit: () => this.#commit(ready, open, began, leave),
+        commit: () => this.#commit(opened, open, began, leave),
         during: (work) => shared.queue.holding(work),
         rollback: async () => {
           await open.rollback();
@@ -222,27 +235,28 @@ export class Database<Tx> {
         },
       };
     } catch (error) {
-      this.#failWaitersOnTimeout(ready, error);
+      this.#failWaitersOnTimeout(opened, error);
       leave();
       throw this.#errors.translateError("write to", error);
     }
   }
 
-  async #commit(ready: OpenedDatabase<Tx>, open: OpenTransaction<Tx>, began: number, leave: Leave): Promise<void> {
+  /** Releases the queue only on success. After a failure, the caller must still end the transaction. */
+  async #commit(opened: OpenedDatabase<Tx>, open: OpenTransaction<Tx>, began: number, leave: Leave): Promise<void> {
     let isCommitSent = false;
     try {
       const heldMs = realTimers.now() - began;
       if (heldMs > LONG_TRANSACTION_MS) await open.run([this.sql.extend.bind({ heldMs })]);
-      await this.renewDue(open, began);
+      await this.#renewDue(open, began);
       const attempt = async (): Promise<void> => {
-        this.#opener.assertSameFile(ready);
+        this.#opener.assertSameFile(opened);
         isCommitSent = true;
         await open.commit();
       };
       // Without WAL, a reader can make COMMIT busy. The transaction stays open, so COMMIT is retried.
       await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
     } catch (error) {
-      this.#failWaitersOnTimeout(ready, error);
+      this.#failWaitersOnTimeout(opened, error);
       throw this.#errors.translateError("write to", error, isCommitSent ? leavesCommitUnknown : undefined);
     }
     leave();
@@ -254,7 +268,7 @@ export class Database<Tx> {
   }
 
   /** Renews due leases inside a transaction that started at `began`. */
-  async renewDue(open: OpenTransaction, began: number): Promise<void> {
+  async #renewDue(open: OpenTransaction, began: number): Promise<void> {
     const renewals = this.leases.due(began);
     if (renewals.length === 0) return;
     const [rows] = await open.run([this.renewal(renewals)]);
@@ -277,7 +291,7 @@ export class Database<Tx> {
     if (own.length > 0) await tx.run([this.renewal(own, now)]);
   }
 
-  /** Holds the queue while application code uses the database. */
+  /** Holds the queue while the application runs its own transaction, so that our writes do not compete with it. */
   async yielding<R>(work: () => Promise<R>): Promise<R> {
     const { client, shared } = await this.ready();
     return await shared.queue.run(async () => {
@@ -300,9 +314,9 @@ export class Database<Tx> {
     return await this.#migrate(await this.#opener.checkFile(await this.#opener.open()));
   }
 
-  async #migrate(ready: OpenedDatabase<Tx>): Promise<Migration[]> {
+  async #migrate(opened: OpenedDatabase<Tx>): Promise<Migration[]> {
     // The migrations table is created under the lock too.
-    const beginning = this.#begin(ready, `${createMigrations(this.names)}; ${this.sql.lock}`);
+    const beginning = this.#begin(opened, `${createMigrations(this.names)}; ${this.sql.lock}`);
     if (!await completesWithin(beginning, MIGRATION_WARNING_MS, realTimers)) {
       log.warn("waiting for the lock of {address}, to migrate it", { address: this.address });
     }

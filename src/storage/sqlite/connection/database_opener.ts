@@ -9,13 +9,15 @@ import { sharedByClient, sharedByFile, type SharedState } from "./write_queue.ts
 export interface OpenedDatabase<Tx> {
   readonly client: SqliteClient<Tx>;
   readonly location: DatabaseLocation;
+  /** The write queue and listeners that all of this process's storages on the database share. */
   readonly shared: SharedState;
+  /** Ends this storage's use of `shared`. */
   readonly release: () => void;
   /** Identifies the opened file; undefined for in-memory and remote databases. */
   file: FileIdentity | undefined;
 }
 
-/** A file that stays busy this long keeps its journal mode; the next process tries again. */
+/** How long to try switching a busy file to WAL mode. The next process that opens it tries again. */
 const WAL_SWITCH_TIMEOUT_MS = 500;
 
 const log = logger(["storage", "sqlite"]);
@@ -69,7 +71,7 @@ export class DatabaseOpener<Tx> {
     }
   }
 
-  /** WAL mode persists in the file. Failure is tolerated: readers and writers then block each other, but still work. */
+  /** Switches the file to WAL mode for good. If that fails, readers and writers block each other, but still work. */
   async #useWriteAheadLog(client: SqliteClient<Tx>): Promise<void> {
     const query = () => client.read({ sql: "pragma journal_mode", args: [] });
     const [row] = await retryWhileBusy(query, this.#errors.timeoutError("open"));
@@ -85,26 +87,26 @@ export class DatabaseOpener<Tx> {
    *
    * @throws {DatabaseUnreachable} while the file is missing, because writes to it would be lost
    */
-  async checkFile(ready: OpenedDatabase<Tx>): Promise<OpenedDatabase<Tx>> {
-    if (!ready.file?.isDue || ready.shared.queue.isHeldByCaller) return ready;
-    const status = ready.file.check();
+  async checkFile(opened: OpenedDatabase<Tx>): Promise<OpenedDatabase<Tx>> {
+    if (!opened.file?.needsCheck || opened.shared.queue.isHeldByCaller) return opened;
+    const status = opened.file.check();
     if (status === "gone") throw fileGone(this.#errors.address);
-    if (status === "replaced") await ready.shared.queue.run(() => this.reopenIfReplaced(ready));
-    return ready;
+    if (status === "replaced") await opened.shared.queue.run(() => this.reopenIfReplaced(opened));
+    return opened;
   }
 
   /** Reconnects if the file was replaced. The caller must hold the queue and have no open transaction. */
-  async reopenIfReplaced(ready: OpenedDatabase<Tx>): Promise<void> {
-    const status = ready.file?.check();
+  async reopenIfReplaced(opened: OpenedDatabase<Tx>): Promise<void> {
+    const status = opened.file?.check();
     if (status === "gone") throw fileGone(this.#errors.address);
     if (status !== "replaced") return;
     log.warn("the file {address} was replaced by another one, which is used from now on", {
       address: this.#errors.address,
     });
-    // Stat before opening: a second replacement in between is then detected by the next check.
-    ready.file = fileIdentityOf(ready.location);
-    ready.client.reconnect();
-    await this.#useWriteAheadLog(ready.client);
+    // Identify the file before opening it, so that the next check notices a second replacement in between.
+    opened.file = fileIdentityOf(opened.location);
+    opened.client.reconnect();
+    await this.#useWriteAheadLog(opened.client);
   }
 
   /**

@@ -31,16 +31,18 @@ export class FileIdentity {
   }
 
   /** Whether the last check is stale or found a problem. */
-  get isDue(): boolean {
+  get needsCheck(): boolean {
     return this.#status !== "same" || realTimers.now() - this.#checkedAt >= CHECK_INTERVAL_MS;
   }
 
   /** Compares the path's current device and inode with the original ones. */
   check(): FileStatus {
     this.#checkedAt = realTimers.now();
-    const now = identityOf(this.#path);
-    if (now !== GONE) this.#original ??= now;
-    this.#status = now === GONE ? "gone" : now === this.#original ? "same" : "replaced";
+    const current = identityOf(this.#path);
+    if (current === GONE) return this.#status = "gone";
+    // If the path could not be inspected when it was opened, the first identity that we see is the original.
+    this.#original ??= current;
+    this.#status = current === this.#original ? "same" : "replaced";
     return this.#status;
   }
 }

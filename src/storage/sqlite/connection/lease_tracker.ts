@@ -32,7 +32,7 @@ export class LeaseTracker {
     this.#nextRenewalAt = Math.min(this.#nextRenewalAt, now + leaseMs / 3);
   }
 
-  /** Records a renewal request, which may have to queue. Returns a callback for its result. */
+  /** Records that a worker asked for renewals, which may queue. Call the result with the renewed `claimKey`s. */
   requested(renewals: readonly Renewal[]): (renewed: ReadonlySet<string>) => void {
     const waiting: TrackedLease[] = [];
     for (const { fence, leaseMs } of renewals) {
@@ -52,15 +52,15 @@ export class LeaseTracker {
     };
   }
 
-  /** Stops tracking a claim that was settled, released or lost. */
+  /** Stops tracking a claim that was settled, released or lost, unless a renewal of it is still queued. */
   ended(fence: Fence): void {
     const key = claimKey(fence);
     if (this.#held.get(key)?.waiting === 0) this.#held.delete(key);
   }
 
   /**
-   * Returns the leases to renew in a transaction that began at `since`. Drops claims with no renewal request for a
-   * whole lease before then: their holder has stopped, and they must lapse.
+   * Returns the leases to renew in a transaction that began at `since`. A worker that had by then not asked for a
+   * renewal for a whole lease has stopped. Its claim is forgotten, so that it lapses.
    */
   due(since: number): Renewal[] {
     const now = realTimers.now();
@@ -74,21 +74,23 @@ export class LeaseTracker {
         due.push(held);
       }
     }
-    for (const held of this.#held.values()) {
-      this.#nextRenewalAt = Math.min(this.#nextRenewalAt, held.renewedAt + held.leaseMs / 3);
-    }
+    this.#updateNextRenewal();
     return due;
   }
 
-  /** Records a commit's renewals. Claims in `sent` but not in `claims` were lost. */
-  renewed(sent: readonly Renewal[], claims: ReadonlySet<string>): void {
+  /** Records a commit's renewals. Claims in `sent` but not in `renewedKeys` were lost. */
+  renewed(sent: readonly Renewal[], renewedKeys: ReadonlySet<string>): void {
     for (const { fence } of sent) {
       const key = claimKey(fence);
       const held = this.#held.get(key);
       if (!held) continue;
-      if (claims.has(key)) held.renewedAt = realTimers.now();
+      if (renewedKeys.has(key)) held.renewedAt = realTimers.now();
       else this.ended(fence);
     }
+    this.#updateNextRenewal();
+  }
+
+  #updateNextRenewal(): void {
     for (const held of this.#held.values()) {
       this.#nextRenewalAt = Math.min(this.#nextRenewalAt, held.renewedAt + held.leaseMs / 3);
     }

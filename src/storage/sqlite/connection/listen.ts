@@ -15,13 +15,13 @@ export async function watchChanges<Tx>(
   onChange: () => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let seen = await versionOf(database);
+  let lastVersion = await versionOf(database);
   while (!signal.aborted) {
     await realSleep(POLL_INTERVAL_MS, signal);
     if (signal.aborted) return;
-    const now = await versionOf(database);
-    if (now === undefined || now === seen || signal.aborted) continue;
-    seen = now;
+    const version = await versionOf(database);
+    if (version === undefined || version === lastVersion || signal.aborted) continue;
+    lastVersion = version;
     onChange();
   }
 }

@@ -10,7 +10,7 @@ import { codeOf } from "../drivers/errors.ts";
 import { retryWhileBusy } from "./retry.ts";
 import { type Leave, sharedByClient, sharedByFile, type WriteQueue } from "./write_queue.ts";
 
-/** Ends the deadlock in which the transaction at the head of the queue awaits a write behind it. */
+/** Limits the wait in the queue. Otherwise a transaction that awaits a write queued behind it would never end. */
 const QUEUE_TIMEOUT_MS = 30_000;
 
 const UNQUEUED = Symbol("unqueued");
@@ -69,6 +69,7 @@ export function unqueued<Client extends object>(client: Client): Client {
 
 type Mode = Parameters<LibsqlClient["transaction"]>[0];
 
+/** The methods that `queuedClient` replaces. A write waits in the write queue, then retries until it has the lock. */
 class QueuedClient {
   readonly #client: LibsqlClient;
   readonly #driver: LocalLibsql<LibsqlTransaction>;
@@ -103,6 +104,7 @@ class QueuedClient {
   /** Runs a call that cannot be put in a transaction, once the lock is free. It may partly succeed, so is not retried. */
   standalone<R>(call: () => Promise<R>): Promise<R> {
     return this.#enqueue(async () => {
+      // Wait for the lock by taking it and releasing it again.
       await this.#retry(async () => (await this.#driver.transaction()).close()).catch((error) => {
         // Other errors need not affect the call: a read-only connection still accepts pragmas.
         if (failureCauseOf(error) === "locked") throw error;
@@ -110,7 +112,7 @@ class QueuedClient {
       try {
         return await call();
       } catch (error) {
-        // Another process took the lock first, and the connection would lose later writes.
+        // Another process took the lock first. This connection would now lose later writes; see `libsql_local.ts`.
         if (codeOf(error) === "SQLITE_BUSY") this.#driver.reconnect();
         throw error;
       }
@@ -148,17 +150,17 @@ class QueuedClient {
     if (!queue.isHeld) return queue.enter();
     const entering = queue.enter();
     return withTimeout(entering, QUEUE_TIMEOUT_MS, () => {
+      // A waiter cannot be removed from the queue, so it leaves as soon as its turn comes.
       entering.then((leave) => leave(), () => {});
       throw this.#timedOut(QUEUE_TIMEOUT_MS);
     }, realTimers);
   }
 
   #timedOut(waitedMs: number, cause?: unknown): Error {
+    const seconds = Math.round(waitedMs / 1000);
     return unavailable(
       "locked",
-      `Cannot use the database at ${this.#address}: it stayed locked for ${
-        Math.round(waitedMs / 1000)
-      } s, and nothing ` +
+      `Cannot use the database at ${this.#address}: it stayed locked for ${seconds} s, and nothing ` +
         "was written; keep transactions short, and inside one write through the transaction instead of the client",
       this.#address,
       cause,

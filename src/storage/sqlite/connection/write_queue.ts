@@ -6,10 +6,11 @@ export type Leave = () => void;
 
 /** The async context of a task that holds the queue. */
 interface Holder {
+  /** False once the work has ended, although background tasks may still have this context. */
   isHolding: boolean;
-  /** Whether the next `enter` uses the turn that the task already has. */
+  /** Whether the next `enter` returns at once, because an enclosing call holds the queue; see `reentering`. */
   mayReenter?: boolean;
-  /** Orders the task's concurrent re-entries. */
+  /** Makes the task's concurrent calls of `reentering` run one at a time. */
   reentries?: WriteQueue;
 }
 
@@ -53,12 +54,13 @@ export class WriteQueue {
     }
     if (this.#held) await new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject }));
     this.#held = true;
+    // Local writes resolve in microtasks, so a steady stream of them would starve timers and I/O.
     const turn = yieldIfDue();
     if (turn) await turn;
-    let left = false;
+    let hasLeft = false;
     return () => {
-      if (left) return;
-      left = true;
+      if (hasLeft) return;
+      hasLeft = true;
       // The queue stays held during the handoff, so that a new caller cannot overtake.
       const next = this.#waiting.shift();
       if (next) next.resolve();
@@ -106,7 +108,7 @@ export class WriteQueue {
 /** Process-wide state of one database. Kept at module level because independently created storages must share it. */
 export interface SharedState {
   readonly queue: WriteQueue;
-  /** Called at each wake. */
+  /** Called by `Storage.wake`, to tell this process's relays that there may be new deliveries. */
   readonly listeners: Set<() => void>;
 }
 

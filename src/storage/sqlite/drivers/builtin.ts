@@ -17,7 +17,7 @@ interface Connections<Db extends SqliteDatabase> {
   readonly reader: BuiltinConnection<Db>;
 }
 
-/** A call of `joining`, and what to undo when it ends. */
+/** A call of `joining`, in which the application runs its own transaction, and what to undo when that call ends. */
 interface JoiningCall {
   isActive: boolean;
   readonly cleanups: (() => void)[];
@@ -83,7 +83,8 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     if (!call?.isActive) return new BuiltinTransaction(connection);
     const { cleanups } = call;
     const tx = new BuiltinTransaction(connection, () => {
-      // Code that catches a veto would otherwise autocommit the rest of its writes.
+      // We have rolled the application's transaction back, as after an inline receiver's error. If the application
+      // catches that error and goes on, each of its remaining writes would commit by itself. Make them fail instead.
       connection.exec("pragma query_only = on");
       cleanups.push(() => connection.exec("pragma query_only = off"));
     });
@@ -127,6 +128,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     }
   }
 
+  /** Opens the connections on first use. */
   get #connections(): Connections<Db> {
     if (this.#opened) return this.#opened;
     const writer = this.#connect();
@@ -142,6 +144,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
       if (reader?.db !== writer.db) [reader, writer].forEach((connection) => connection?.close());
       throw error;
     }
+    // A second connection to `:memory:` is a different, empty database.
     reader.close();
     return this.#opened = { writer, reader: writer };
   }

@@ -32,16 +32,16 @@ interface CachedStatement {
 const MAX_CACHED_STATEMENTS = 256;
 
 /** Result codes that the backend acts on. Messages identify them because Deno omits the number from some errors. */
-const CODES: readonly (readonly [number, string, RegExp])[] = [
-  [5, "SQLITE_BUSY", /^database is locked/],
-  [6, "SQLITE_LOCKED", /^database (table|schema) is locked/],
-  [8, "SQLITE_READONLY", /^attempt to write a readonly database/],
-  [10, "SQLITE_IOERR", /^disk I\/O error/],
-  [11, "SQLITE_CORRUPT", /^database disk image is malformed/],
-  [13, "SQLITE_FULL", /^database or disk is full/],
-  [14, "SQLITE_CANTOPEN", /^unable to open database file/],
-  [19, "SQLITE_CONSTRAINT", /^[A-Z ]+ constraint failed/],
-  [26, "SQLITE_NOTADB", /^file is not a database/],
+const CODES: readonly { number: number; code: string; text: RegExp }[] = [
+  { number: 5, code: "SQLITE_BUSY", text: /^database is locked/ },
+  { number: 6, code: "SQLITE_LOCKED", text: /^database (table|schema) is locked/ },
+  { number: 8, code: "SQLITE_READONLY", text: /^attempt to write a readonly database/ },
+  { number: 10, code: "SQLITE_IOERR", text: /^disk I\/O error/ },
+  { number: 11, code: "SQLITE_CORRUPT", text: /^database disk image is malformed/ },
+  { number: 13, code: "SQLITE_FULL", text: /^database or disk is full/ },
+  { number: 14, code: "SQLITE_CANTOPEN", text: /^unable to open database file/ },
+  { number: 19, code: "SQLITE_CONSTRAINT", text: /^[A-Z ]+ constraint failed/ },
+  { number: 26, code: "SQLITE_NOTADB", text: /^file is not a database/ },
 ];
 
 /** Runs a driver call, and gives its error the primary result code as `code`, as libSQL does. */
@@ -50,10 +50,12 @@ export function withErrorCode<R>(call: () => R): R {
     return call();
   } catch (error) {
     if (!codeOf(error).includes("SQLITE_")) throw error;
+    // `node:sqlite` calls the number `errcode`, and `bun:sqlite` calls it `errno`.
     const { errno, errcode = errno } = error as { errno?: number; errcode?: number };
     const message = messageOf(error);
-    const known = CODES.find(([number, , text]) => errcode ? (errcode & 0xff) === number : text.test(message));
-    throw known ? Object.assign(new Error(message, { cause: error }), { code: known[1] }) : error;
+    // The low byte of an extended result code is the primary code.
+    const known = CODES.find(({ number, text }) => errcode ? (errcode & 0xff) === number : text.test(message));
+    throw known ? Object.assign(new Error(message, { cause: error }), { code: known.code }) : error;
   }
 }
 
@@ -137,10 +139,13 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
 }
 
 /**
+ * Returns a function that puts arguments into the form that the driver takes for this statement.
+ *
  * Both drivers reject arguments that a statement does not use. `node:sqlite` treats `?1` as a name, while the names in
  * `bun:sqlite` depend on its `strict` option, so that driver gets positions.
  */
 function binderFor(sql: string, byName: boolean): CachedStatement["bind"] {
+  // Strings and comments are matched too, so that a `?1` inside one is not taken for a parameter.
   const tokens = new Set(sql.match(/'[^']*'|--[^\n]*|\?\d+/g));
   const used = [...tokens].filter((token) => token[0] === "?").map((name) => [name, Number(name.slice(1))] as const);
   const count = Math.max(0, ...used.map(([, position]) => position));

@@ -27,6 +27,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   readonly #iterators: Iterator<unknown>[] = [];
   #hasEnded = false;
   #isDetached = false;
+  /** How many calls of Bun's `db.transaction(fn)` are running. */
   #nativeSavepoints = 0;
 
   constructor(connection: BuiltinConnection<Db>, onRollback?: () => void) {
@@ -40,7 +41,9 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   }
 
   get isOpenForOwner(): boolean {
-    return !(this.#hasEnded ||= !this.#connection.inTransaction);
+    // Remember the end, so that the connection's next transaction is not mistaken for this one.
+    this.#hasEnded ||= !this.#connection.inTransaction;
+    return !this.#hasEnded;
   }
 
   async run(statements: readonly Statement[]): Promise<Row[][]> {
@@ -82,7 +85,10 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
     return this.#guard(this.handle, state);
   }
 
-  /** Wraps the connection, or a statement or iterator that came from it. */
+  /**
+   * Wraps the connection, or a statement or iterator that came from it, for application code. Each call first checks
+   * that the transaction is open and that its SQL does not end it. A call that fails is reported to `state`.
+   */
   #guard<T extends object>(object: T, state: GuardState): T {
     const isConnection = object as object === this.handle;
     const proxy: T = new Proxy(object, {
@@ -96,7 +102,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
             throw new TypeError("Cannot close this connection: the outbox owns it; close the outbox");
           }
           if (isConnection && TAKES_SQL.has(property)) inspect(String(args[0]), state);
-          // A tag store takes its SQL as a template.
+          // The result of Node's `createTagStore()` takes its SQL as a tagged template.
           else if (Array.isArray(args[0]) && "raw" in args[0]) inspect(args[0].join("?"), state);
           let result: object;
           try {
@@ -131,7 +137,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
     return Object.assign(run, { default: run, deferred: run, immediate: run, exclusive: run });
   }
 
-  /** An unfinished iterator keeps its snapshot, and the connection could not write after another one has. */
+  /** An unfinished iterator pins its snapshot. After another connection's commit, this one's writes would fail. */
   #closeIterators(): void {
     for (const iterator of this.#iterators.splice(0)) {
       try {

@@ -31,7 +31,7 @@ export interface OpenTransaction<Tx = unknown> {
   readonly handle: Tx;
   /** False after a commit or rollback, including one by the application or the database. */
   readonly isOpen: boolean;
-  /** Like `isOpen`, but stays true if the application's transaction outlives the call of `joining`. */
+  /** Whether the application can still use its transaction. That can outlast `isOpen`, which ends with `joining`. */
   readonly isOpenForOwner?: boolean;
   /** The failure with which a server ended the transaction, if any. */
   readonly abortedBy?: unknown;

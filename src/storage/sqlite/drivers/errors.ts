@@ -1,3 +1,4 @@
+/** Classifies the errors of SQLite drivers and libSQL servers, and translates them into ones that say what to do. */
 import { DatabaseUnreachable, MigrationsMissing, OutcomeUnknown } from "../../../errors.ts";
 import { blameFor, type FailureCause, withFailureCause } from "../../../util/failure_policy.ts";
 import { isError } from "../../../util/realm.ts";
@@ -7,7 +8,7 @@ import type { DatabaseLocation } from "./client.ts";
 
 /** Details included in translated errors. */
 export interface ErrorDetails {
-  /** "write to", "read", ... */
+  /** The verb in "Cannot ... the database", such as "write to" or "read". */
   readonly what: string;
   readonly address: string;
   readonly storage: string;
@@ -44,7 +45,7 @@ export function isExpired(error: unknown): boolean {
   return failureOf(error)?.cause === "serverTimeout";
 }
 
-/** Whether the result exceeded a server's reply cap. */
+/** Whether the result exceeded a server's limit on the size of a reply. */
 export function isReplyTooLarge(error: unknown): boolean {
   return codeOf(error) === "RESPONSE_TOO_LARGE";
 }
@@ -89,7 +90,7 @@ export function failureOf(error: unknown): DatabaseFailure | undefined {
   const code = codeOf(error);
   const [cause, , remedy] = CAUSES.find(([, codes]) => codes.test(code)) ?? [];
   if (cause !== undefined) return { cause, code, remedy };
-  // The message of a statement's error can quote the application's text.
+  // An SQL error can quote the application's data, which must not be mistaken for a network error below.
   if (code.startsWith("SQL")) return undefined;
   const text = textOf(error);
   const [byText] = CAUSES_BY_TEXT.find(([, texts]) => texts.test(text)) ?? [];
@@ -109,6 +110,7 @@ export function mayHaveApplied(error: unknown): boolean {
  */
 export function leavesCommitUnknown(error: unknown): boolean {
   if (error instanceof DatabaseUnreachable || blameFor(failureOf(error)?.cause ?? "unknown") === "outage") return false;
+  // These codes are a definite refusal of the COMMIT.
   return !/^(SQL|TRANSACTION_)/.test(codeOf(error));
 }
 
@@ -137,7 +139,7 @@ function translateError(error: unknown, { what, address, storage, prefix, migrat
   return translateFailure(`${what} the database`, address, error, failureOf(error));
 }
 
-/** The migration that adds the table or column that an error misses, and all later ones. */
+/** If the message reports a missing table or column of ours: the migration that adds it, and all later ones. */
 function unappliedMigrations(message: string, prefix: string, migrations: readonly Migration[]): readonly Migration[] {
   const indexOf = (text: string): number => migrations.findIndex(({ sql }) => sql.includes(text));
   const table = /no such table: (\S+)/.exec(message)?.[1];
@@ -202,11 +204,8 @@ export class ErrorTranslator {
   get address(): string {
     const { location } = this;
     if (this.#details.address !== undefined) return this.#details.address;
-    return location?.kind === "file"
-      ? location.path
-      : location?.kind === "memory"
-      ? ":memory:"
-      : "the URL of its client";
+    if (location?.kind === "file") return location.path;
+    return location?.kind === "memory" ? ":memory:" : "the URL of its client";
   }
 
   /** Returns a factory for the error thrown when waiting for the lock times out. */

@@ -18,7 +18,7 @@ const SCHEMALESS_LOCK = "savepoint owed_lock; pragma user_version = 0; rollback 
 /** How a SAVEPOINT or COMMIT fails on a connection with an unfinished statement. */
 const UNFINISHED = /SQL statements in progress/;
 
-/** A busy timeout up to this long is left in place. */
+/** A busy timeout blocks the thread, so we turn the client's off while we take the lock, unless it is this short. */
 const SHORT_WAIT_MS = 20;
 
 const log = logger(["storage", "sqlite"]);
@@ -82,8 +82,10 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
   /**
    * Locks, runs the statements and commits without yielding, so no other code runs while the lock is held.
    *
-   * The driver works synchronously but reports failures through promises. Each step therefore ends by setting a
-   * savepoint that the next one begins by releasing: after a failure, the remaining steps fail too.
+   * The driver does its work synchronously, but reports a failure through a promise. Awaiting that would yield, so all
+   * three steps are started without knowing whether the previous one failed. Savepoints make this safe: a step sets one
+   * as its last statement, and the next step begins by releasing it. After a failure the savepoint is missing, so the
+   * remaining steps fail too, and nothing commits.
    */
   async write(statements: readonly LibsqlStatement[]): Promise<LibsqlResult[]> {
     const tx = await this.#client.transaction("deferred");
@@ -98,11 +100,14 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
         : [await lock(), await run(), await commit()] as const;
       closeQuietly(tx);
       for (const step of await Promise.allSettled(steps)) if (step.status === "rejected") throw step.reason;
-      return (await steps[1]).slice(1, -1);
+      const [, results] = steps;
+      // Leave out the results of the two savepoint statements.
+      return (await results).slice(1, -1);
     } catch (error) {
       this.#discard(tx, error);
       if (!isSynchronous || codeOf(error) !== "TRANSACTION_CLOSED") throw withCallerIndex(error);
-      // A step reached the driver only after the rollback, so nothing was committed.
+      // A wrapper around the client delayed a step until after `closeQuietly` had rolled back. Nothing was committed,
+      // so try again, and await each step from now on.
       this.#isSynchronous = false;
       return await this.write(statements);
     }
@@ -117,12 +122,13 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
   async transaction(setUp = "", lock: string = this.#lock): Promise<Tx> {
     const tx = await this.#client.transaction("deferred");
     try {
-      // The savepoint exposes a connection that cannot commit before any work is done on it.
+      // A connection with an unfinished statement cannot commit. The savepoint makes it fail now, before any work.
       await this.#withoutWaiting(tx, `${lock}; savepoint owed_locked; release owed_locked; ${setUp}`);
       return tx;
     } catch (error) {
       this.#discard(tx, error);
       if (lock === SCHEMALESS_LOCK || !messageOf(error).includes("no such table")) throw error;
+      // The usual lock statement needs a table that does not exist until the database is migrated.
       return await this.transaction(setUp, SCHEMALESS_LOCK);
     }
   }

@@ -1,6 +1,9 @@
 /**
- * Drives `@libsql/client` against a server. A server that rolls a transaction back reports it to one request only and
- * autocommits the following ones, while the driver still considers the transaction open. It also caps its replies.
+ * Drives `@libsql/client` against a server. Two properties of a server shape this module:
+ *
+ * - If it rolls a transaction back, as after a timeout, only one request gets an error. The driver still considers the
+ *   transaction open, and each later statement commits by itself. So we must notice the rollback and send no more.
+ * - It limits the size of a reply, so a large result has to be read in pages.
  */
 import { MIGRATION_DEADLINE_MS, NoAnswer, SLOW_STATEMENT_FACTOR } from "../../shared/deadline.ts";
 import { isExpired, isReplyTooLarge, messageOf, transactionEnded } from "./errors.ts";
@@ -147,7 +150,7 @@ class RemoteTransaction<Tx extends LibsqlTransaction> implements OpenTransaction
     }
   }
 
-  /** Reads a result that exceeds the reply cap. The cap is a server setting, so pages shrink until they fit. */
+  /** Reads a result that is too large for one reply. The limit is unknown, so pages shrink until they fit. */
   async readInPages({ sql, args }: Statement): Promise<Row[]> {
     const rows: Row[] = [];
     for (let size = FIRST_PAGE_ROWS;;) {
@@ -188,20 +191,22 @@ class RemoteTransaction<Tx extends LibsqlTransaction> implements OpenTransaction
     return this.#send(async () => {
       const copies = statements.map(copyOf);
       if (!this.#isJoined) return await this.#tx.batch(copies);
-      // The application's requests bypass this class, and one of them may get the only notice of a rollback. The
-      // probe detects an earlier rollback; a later one removes the savepoint, which stops the batch at its first step.
+      // The application's own requests bypass this class, and one of them may get the only error of a rollback. The
+      // probe detects a rollback that has already happened. One that happens after the probe removes the savepoint, so
+      // the batch fails at its RELEASE, before it writes anything.
       await Promise.all([this.#probe(), this.#tx.execute({ sql: "savepoint owed_open", args: [] })]);
       return (await this.#tx.batch([{ sql: "release owed_open", args: [] }, ...copies])).slice(1);
     }, this.#deadlineMs);
   }
 
+  /** Sends a request after the previous one has ended, since that one may reveal that the transaction is gone. */
   #send<R>(request: () => Promise<R>, deadlineMs: number): Promise<R> {
     const result = this.#previous.then(async () => {
       if (!this.isOpen) throw transactionEnded(this.abortedBy);
       try {
         return await this.#session.awaitResponse(request(), deadlineMs);
       } catch (error) {
-        if (!await this.#survives(error)) {
+        if (!await this.#isStillOpenAfter(error)) {
           this.abortedBy = error;
           this.#close();
         }
@@ -213,7 +218,7 @@ class RemoteTransaction<Tx extends LibsqlTransaction> implements OpenTransaction
   }
 
   /** An SQL error usually leaves the transaction open, but not always: `or rollback`, a trigger, a full disk. */
-  async #survives(error: unknown): Promise<boolean> {
+  async #isStillOpenAfter(error: unknown): Promise<boolean> {
     if (!this.isOpen || error instanceof NoAnswer || isExpired(error)) return false;
     return await this.#session.awaitResponse(this.#probe(), this.#deadlineMs).then(() => true, () => false);
   }

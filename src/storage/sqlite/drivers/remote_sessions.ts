@@ -10,8 +10,8 @@ export interface RemoteSessionsOptions<Client> {
 
 /**
  * Applies deadlines to a remote client's requests. The driver has no timeout or cancellation, and a hung request
- * occupies one of its few slots forever. After a timeout, a client created by a factory is therefore replaced; the
- * application's own client is kept, and only the request fails.
+ * occupies one of its few slots for concurrent requests forever. After a timeout, a client created by a factory is
+ * therefore replaced. The application's own client is kept, and only the request fails.
  */
 export class RemoteSessions<Client extends { close(): void }> {
   readonly deadlineMs: number;
@@ -63,7 +63,7 @@ export class RemoteSessions<Client extends { close(): void }> {
   }
 }
 
-/** A sequence of requests on one client. */
+/** A sequence of requests on one client. If the client is replaced, it stays open until its sessions have ended. */
 export class RemoteSession<Client> {
   readonly client: Client;
   readonly #onTimeout: () => void;
