@@ -1,8 +1,10 @@
 /**
  * An acknowledgement records a delivery's success in the transaction that holds the receiver's own writes, so that both
- * commit or neither does. The transaction locks the whole file, so a claim that holds at its start cannot be taken over.
+ * commit or neither does. The transaction locks the whole file, so a claim that holds at its start cannot be taken
+ * over.
  *
- * The receiver works in a savepoint. If it fails, its writes are undone and the failure is recorded under the same lock.
+ * The receiver works in a savepoint. If it fails, its writes are undone and the failure is recorded under the same
+ * lock.
  */
 import { WorkFailed } from "../../errors.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";

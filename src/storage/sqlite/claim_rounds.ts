@@ -43,8 +43,9 @@ export interface ClaimStrategy<Result extends Found> {
 }
 
 /**
- * Finds candidates and leases them. If another worker leased some of them first, a further round looks for replacements.
- * Searching under the write lock would avoid that race, but would hold the lock across an `await`, and on empty polls.
+ * Finds candidates and leases them. If another worker leased some of them first, a further round looks for
+ * replacements. Searching under the write lock would avoid that race, but would hold the lock across an `await`, and on
+ * empty polls.
  */
 export async function claimInRounds<Tx, Result extends Found>(
   database: Database<Tx>,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { EventRecord, NewDelivery } from "../records.ts";
+import type { EventRecord } from "../records.ts";
 import type { Dialect } from "../sql/dialect.ts";
 import type { PositionalName, QueryName } from "../sql/queries/all.ts";
 import { eventAt } from "../sql/rows.ts";
@@ -19,10 +19,9 @@ import { sqliteDialect } from "./dialect.ts";
 import type { Row, Statement, Value } from "./drivers/client.ts";
 import { readSessionOn } from "./reads.ts";
 import { columnsOf, instant } from "./rows.ts";
-import { IS_FILE_HELD } from "./statements/fragments.ts";
+import { IS_FILE_HELD } from "./statements/fragments/leases.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import { SqliteTransaction } from "./transaction.ts";
-import { deliveriesText } from "./values.ts";
 
 /** What a statement's text says about how to run it. */
 interface Signature {
@@ -120,9 +119,7 @@ export class SqliteRunner implements Runner {
 }
 
 function valueOf(argument: unknown): Value {
-  if (Array.isArray(argument)) {
-    return typeof argument[0] === "object" ? deliveriesText(argument as NewDelivery[]) : JSON.stringify(argument);
-  }
+  if (Array.isArray(argument)) return JSON.stringify(argument);
   // Arithmetic converts a fraction's text back to a number. It would read "Infinity" as 0, so BigInt rejects that.
   if (Number.isFinite(argument) && !Number.isInteger(argument)) return String(argument);
   return typeof argument === "number" || typeof argument === "boolean" ? BigInt(argument) : (argument ?? null) as Value;

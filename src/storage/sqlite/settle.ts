@@ -93,8 +93,8 @@ interface LastClaim {
 }
 
 /**
- * Tells whether the row was deleted ("gone"), was settled under this very claim, as when a reply was lost ("already"), or
- * was taken from this claim ("lost").
+ * Tells whether the row was deleted ("gone"), was settled under this very claim, as when a reply was lost ("already"),
+ * or was taken from this claim ("lost").
  */
 function whyUnheld(fence: Fence, last: LastClaim | undefined): Answer {
   if (last === undefined) return "gone";

@@ -19,7 +19,7 @@ import { inboxStatements } from "../../../src/storage/sqlite/statements/inbox.ts
 import { pruneStatements } from "../../../src/storage/sqlite/statements/prune.ts";
 import { reopenStatements } from "../../../src/storage/sqlite/statements/reopen.ts";
 import { settleStatements } from "../../../src/storage/sqlite/statements/settle.ts";
-import { tablesOf } from "../../../src/storage/sqlite/statements/fragments.ts";
+import { tablesOf } from "../../../src/storage/sqlite/statements/tables.ts";
 import { statementsFor } from "../../../src/storage/sqlite/statements/statements.ts";
 import type { Kind } from "../../processes/e2e/deployment.ts";
 import { allTextsOf } from "../../support/statement_texts.ts";

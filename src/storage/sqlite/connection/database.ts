@@ -65,8 +65,8 @@ const log = logger(["storage", "sqlite"]);
  * Runs statements and transactions on one database, and translates their errors.
  *
  * SQLite allows one writer at a time, so a write waits twice. It waits for this process's other writes in the
- * `WriteQueue` ("the queue"), and then for other processes by retrying until it gets the file's write lock ("the lock").
- * Lease renewals would wait like any write, so each commit also carries those that are due; see `LeaseTracker`.
+ * `WriteQueue` ("the queue"), and then for other processes by retrying until it gets the file's write lock ("the
+ * lock"). Lease renewals would wait like any write, so each commit also carries those that are due; see `LeaseTracker`.
  */
 export class Database<Tx> {
   readonly names: Names;

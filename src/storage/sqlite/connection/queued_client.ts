@@ -101,7 +101,9 @@ class QueuedClient {
     return this.#write(() => this.#driver.transaction());
   }
 
-  /** Runs a call that cannot be put in a transaction, once the lock is free. It may partly succeed, so is not retried. */
+  /**
+   * Runs a call that cannot be put in a transaction, once the lock is free. It may partly succeed, so is not retried.
+   */
   standalone<R>(call: () => Promise<R>): Promise<R> {
     return this.#enqueue(async () => {
       // Wait for the lock by taking it and releasing it again.

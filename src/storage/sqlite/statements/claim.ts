@@ -1,9 +1,9 @@
 /**
  * The statements that claim deliveries of unordered receivers.
  *
- * A claim has two steps. A search (`claim...`) finds candidates without any lock, so an empty poll blocks no writer. Then
- * a lease (`lease...`) checks them again under the file's write lock, and writes the claim. If two workers find the same
- * row, the second one's lease sees the first one's, and skips the row.
+ * A claim has two steps. A search (`claim...`) finds candidates without any lock, so an empty poll blocks no writer.
+ * Then a lease (`lease...`) checks them again under the file's write lock, and writes the claim. If two workers find
+ * the same row, the second one's lease sees the first one's, and skips the row.
  */
 import type { Instant } from "../../../util/instant.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
@@ -69,8 +69,8 @@ export function claimStatements(tables: Tables) {
     }),
 
     /**
-     * Transfers a claim to the worker that runs its task, even if the lease has expired. This changes the fence, so if a
-     * task queue delivers its message twice, only one copy gets the row.
+     * Transfers a claim to the worker that runs its task, even if the lease has expired. This changes the fence, so if
+     * a task queue delivers its message twice, only one copy gets the row.
      */
     take: statement({
       parameters: {
@@ -210,8 +210,8 @@ function searchManyQueues(tables: Tables, backoff: Backoff): SqliteStatement<Que
 /**
  * Finds the oldest claimable deliveries of each of a receiver's targets, up to the target's quota.
  *
- * SQLite's LIMIT cannot refer to a column, so a recursive query walks each target's queue a row at a time and counts the
- * quota down. A walk starts with a row that only holds the start position, and has no event.
+ * SQLite's LIMIT cannot refer to a column, so a recursive query walks each target's queue a row at a time and counts
+ * the quota down. A walk starts with a row that only holds the start position, and has no event.
  */
 function searchTargets(
   tables: Tables,
@@ -303,8 +303,8 @@ export interface Lease {
  * short. A step between the two is safe too: a row that is returned but not leased fails its fence, and one that is
  * leased but not returned lapses.
  *
- * `not indexed` forces lookups by id. The planner knows neither the list's length nor the backlog's, and might otherwise
- * read the whole index of owed rows.
+ * `not indexed` forces lookups by id. The planner knows neither the list's length nor the backlog's, and might
+ * otherwise read the whole index of owed rows.
  */
 function lease({ deliveries }: Tables, isReady: (row: string, now: string, dueForMs: string) => string): Lease {
   const parameters = {
@@ -387,5 +387,3 @@ function queueSearchColumns(tables: Tables, row: string, now: string): ColumnsOf
   const bytes = payloadBytes(tables, `${row}.event_id`);
   return searchColumns(row, { now, receiverIndex: `${row}.receiver_index`, bytes });
 }
-
-export { isDue, isFree } from "./fragments.ts";

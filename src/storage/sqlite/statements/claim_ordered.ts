@@ -52,9 +52,9 @@ export function orderedStatements(tables: Tables) {
   const { events, deliveries, owedIndex } = tables;
   return {
     /**
-     * Finds the claimable candidates of one receiver. It checks the hinted keys and those of recently due rows, and then
-     * the window of keys after `afterKey`. If `hintedKeys` is null, it checks only the window. A last row says where the
-     * window ended.
+     * Finds the claimable candidates of one receiver. It checks the hinted keys and those of recently due rows, and
+     * then the window of keys after `afterKey`. If `hintedKeys` is null, it checks only the window. A last row says
+     * where the window ended.
      */
     claimOrdered: statement({
       parameters: {
@@ -174,12 +174,15 @@ export function orderedStatements(tables: Tables) {
               iif(${isHinted}, walk.scanned_key, next_key.value) as scanned_key,
               iif(${isHinted}, 0, walk.position + 1) as position,
               -- When the scan reaches a hinted key, it must not find the same delivery again.
-              case when ${isHinted} or next_key.value not in (select hinted.value from json_each(walk.hinted_keys) hinted)
+              case when ${isHinted}
+                  or next_key.value not in (select hinted.value from json_each(walk.hinted_keys) hinted)
                 then ${claimableId}
               end as found_id
             from walk
             -- A list of one element stands in for a lateral join, so that the key is computed once.
-            cross join json_each(json_array(iif(${isHinted}, walk.hinted_keys ->> walk.step, ${nextScannedKey}))) next_key
+            cross join json_each(json_array(
+              iif(${isHinted}, walk.hinted_keys ->> walk.step, ${nextScannedKey})
+            )) next_key
             where walk.rows_left > (walk.found_id is not null)
               and walk.position < ${window}
               and next_key.value is not null
@@ -209,8 +212,8 @@ export function orderedStatements(tables: Tables) {
     leaseEventsInOrder: lease(tables, isDue),
 
     /**
-     * Estimates how long it is until one of a receiver's candidates is claimable; null if it finds none. To stay cheap it
-     * looks in two places only: the first `maxKeys` keys, and the next `maxRows` rows that are not due yet.
+     * Estimates how long it is until one of a receiver's candidates is claimable; null if it finds none. To stay cheap
+     * it looks in two places only: the first `maxKeys` keys, and the next `maxRows` rows that are not due yet.
      */
     nextDueInOrder: statement({
       parameters: {
@@ -238,9 +241,9 @@ export function orderedStatements(tables: Tables) {
               from (
                 select queued.id, queued.order_key, queued.available_at
                 from ${deliveries} queued indexed by ${owedIndex}
-                where ${
-          isOwedTo("queued", receiverKey)
-        } and queued.order_key is not null and queued.available_at > ${now}
+                where ${isOwedTo("queued", receiverKey)}
+                  and queued.order_key is not null
+                  and queued.available_at > ${now}
                 order by queued.available_at, queued.id
                 limit ${maxRows}
               ) upcoming
@@ -369,8 +372,9 @@ function isDueOrSkipsBackoff(row: string, now: string, ignoreBackoff: string): s
 }
 
 /**
- * A recursive CTE `(order_key, position)` that numbers a receiver's keys after `afterKey`, from 1. It is a skip scan: one
- * index lookup for each key that has owed rows, however many those are. If the keys run out, the last row's key is null.
+ * A recursive CTE `(order_key, position)` that numbers a receiver's keys after `afterKey`, from 1. It is a skip scan:
+ * one index lookup for each key that has owed rows, however many those are. If the keys run out, the last row's key is
+ * null.
  */
 function keyScan(
   { deliveries, orderedIndex }: Tables,
@@ -401,5 +405,3 @@ function visitedKeyColumns(expressions: Record<keyof VisitedKey, string>): Colum
     position: integer(expressions.position),
   };
 }
-
-export { orderFragments } from "./fragments.ts";

@@ -63,7 +63,9 @@ export function fireStatements(tables: Tables) {
       columns: { id: text("id"), name: text("name"), dedupeKey: nullable(text("dedupe_key")) },
     }),
 
-    /** Inserts deliveries that are all due immediately. Skips those whose event was a duplicate, and so is not stored. */
+    /**
+     * Inserts deliveries that are all due immediately. Skips those whose event was a duplicate, and so is not stored.
+     */
     appendDeliveries: statement({
       parameters: { deliveries: NEW_DELIVERIES, now: parameter.clock },
       sql: ({ deliveries, now }) => `

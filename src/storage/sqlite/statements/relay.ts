@@ -1,4 +1,4 @@
-import type { Tables } from "./fragments.ts";
+import type { Tables } from "./tables.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 

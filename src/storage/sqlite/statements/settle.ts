@@ -17,7 +17,9 @@ import { shapeOf } from "./shapes.ts";
 import { statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
 
-/** Fences, grouped by the claim that made them. Statements take this list already encoded, so that they can share it. */
+/**
+ * Fences, grouped by the claim that made them. Statements take this list already encoded, so that they can share it.
+ */
 export const CLAIMS = shapeOf<ClaimedTogether>()({
   claimedAt: (claim) => claim.claimedAt,
   claimedBy: (claim) => claim.claimedBy,
@@ -155,7 +157,8 @@ export function settleStatements({ deliveries, owedIndex }: Tables) {
 
     /**
      * Writes a success at the start of a receiver's transaction, and returns a row if the claim held. Nobody sees the
-     * success unless the receiver's work commits. It takes one row, since preparing `succeed` costs more than the write.
+     * success unless the receiver's work commits. It takes one row, since preparing `succeed` costs more than the
+     * write.
      */
     succeedAhead: statement({
       parameters: FENCE_PARAMETERS,
@@ -184,7 +187,9 @@ export function settleStatements({ deliveries, owedIndex }: Tables) {
         where ${hasFence("delivery", fence)} and delivery.status = 'succeeded'`,
     }),
 
-    /** Returns a row for each claim that still holds. It takes no lock: the caller's transaction has the whole file's. */
+    /**
+     * Returns a row for each claim that still holds. It takes no lock: the caller's transaction has the whole file's.
+     */
     lockFence: statement({
       parameters: { fences: FENCES },
       sql: ({ fences }) => `
@@ -216,8 +221,8 @@ export function settleStatements({ deliveries, owedIndex }: Tables) {
     }),
 
     /**
-     * Runs before a long transaction commits, and adds its duration to every lease that was live at its start. No process
-     * could renew while it held the file, so the next claim would otherwise take rows that are still running.
+     * Runs before a long transaction commits, and adds its duration to every lease that was live at its start. No
+     * process could renew while it held the file, so the next claim would otherwise take rows that are still running.
      */
     extend: statement({
       parameters: { heldMs: parameter.shortDuration },

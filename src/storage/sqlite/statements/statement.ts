@@ -1,8 +1,8 @@
 /**
  * Builds SQLite statements with named parameters and result columns; see `sql/statement.ts`.
  *
- * A result row is sent as one JSON array of texts, called `row`. So the driver's integer mode is irrelevant, and nothing
- * above 2^53 is rounded. Large columns are sent beside it, which saves escaping them.
+ * A result row is sent as one JSON array of texts, called `row`. So the driver's integer mode is irrelevant, and
+ * nothing above 2^53 is rounded. Large columns are sent beside it, which saves escaping them.
  */
 import { type Column, rowDecoder } from "../../sql/columns.ts";
 import type { Queries, QueryName } from "../../sql/queries/all.ts";

@@ -4,8 +4,8 @@
  * libSQL prepares a statement each time it runs, which often costs more than running it. So statements are kept few and
  * short, and a batch is passed as one JSON parameter; see `shapes.ts`.
  *
- * Three idioms fix a statement's plan: `indexed by` names the index to use, `not indexed` allows only lookups by id, and
- * `cross join` makes its left side the outer loop.
+ * Three idioms fix a statement's plan: `indexed by` names the index to use, `not indexed` allows only lookups by id,
+ * and `cross join` makes its left side the outer loop.
  */
 import type { QuerySql } from "../../sql/runner.ts";
 import type { Names } from "../identifiers.ts";
@@ -68,7 +68,9 @@ export function statementsFor(names: Names) {
     ...messageStatements(tables),
     ...migrationStatements(names),
 
-    /** Takes the write lock and changes nothing. Fails if the schema is missing. It is plain text, for use in scripts. */
+    /**
+     * Takes the write lock and changes nothing. Fails if the schema is missing. It is plain text, for use in scripts.
+     */
     lock: `delete from ${tables.migrations} where false`,
   } satisfies QuerySql<string> & SqliteQueries;
 }

@@ -1,9 +1,10 @@
 /**
  * The conditions that decide who holds a delivery or an inbox message. Each function takes the alias of a row.
  *
- * A claim writes `claimed_by`, `claimed_at` and `leased_until`. Until the lease expires, other claims skip the row. After
- * that, another worker may claim it although the first is still running. So the first two columns serve as a fencing
- * token, the "fence": every write of an outcome requires that the row still has the values that its own claim wrote.
+ * A claim writes `claimed_by`, `claimed_at` and `leased_until`. Until the lease expires, other claims skip the row.
+ * After that, another worker may claim it although the first is still running. So the first two columns serve as a
+ * fencing token, the "fence": every write of an outcome requires that the row still has the values that its own claim
+ * wrote.
  *
  * SQLite has no row locks. A writer locks the whole file, so nothing changes between its check and its write.
  */
@@ -22,7 +23,9 @@ export const FENCES: Shape<Fence, keyof Fence> = shapeOf<Fence>()({
   claimedBy: (fence) => fence.claimedBy,
 });
 
-/** Whether this is the fence's row, and no other claim has replaced the fence's. The row may have been settled since. */
+/**
+ * Whether this is the fence's row, and no other claim has replaced the fence's. The row may have been settled since.
+ */
 export function hasFence(row: string, { id, claimedBy, claimedAt }: ParameterSql<Fence>): string {
   return `${row}.id = ${id} and ${row}.claimed_by = ${claimedBy} and ${row}.claimed_at = ${claimedAt}`;
 }
@@ -45,12 +48,16 @@ export function hasNoLiveLease(row: string, now: string): string {
   return `(${row}.leased_until is null or ${row}.leased_until <= ${now})`;
 }
 
-/** Whether a leased delivery waits in an external task queue. `renew` marks that by making it due when its lease ends. */
+/**
+ * Whether a leased delivery waits in an external task queue. `renew` marks that by making it due when its lease ends.
+ */
 export function isParked(row: string): string {
   return `(${row}.available_at = ${row}.leased_until)`;
 }
 
-/** The `claimed_at` of a new claim. It increases even if the clock does not, so no two claims of a row share a fence. */
+/**
+ * The `claimed_at` of a new claim. It increases even if the clock does not, so no two claims of a row share a fence.
+ */
 export function nextClaimTime(row: string, now: string): string {
   return `max(${now}, coalesce(${row}.claimed_at, 0) + 1)`;
 }
@@ -64,9 +71,9 @@ export function nextLapses(row: string): string {
 }
 
 /**
- * A placeholder for whether a long transaction has the file's write lock, which SQL cannot find out. `SqliteRunner` runs
- * the statement again with `true` in its place, and tests the lock only if the results differ. It skips that second
- * read if the statement counts its expired leases in a separate text column `expired`, and finds none.
+ * A placeholder for whether a long transaction has the file's write lock, which SQL cannot find out. `SqliteRunner`
+ * runs the statement again with `true` in its place, and tests the lock only if the results differ. It skips that
+ * second read if the statement counts its expired leases in a separate text column `expired`, and finds none.
  */
 export const IS_FILE_HELD = "/* is the file held? */ false";
 

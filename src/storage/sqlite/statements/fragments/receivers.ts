@@ -6,8 +6,9 @@ import { HAS_ENDED } from "./deliveries.ts";
 type IndexedRows = "owed" | "ended" | "succeeded";
 
 /**
- * CTEs for a `with recursive` clause. The last is `cteName (receiver_key)`: the receivers that have any of these kinds of
- * deliveries. Each kind takes a skip scan, with one index lookup per receiver. A scan ends with a null, which is dropped.
+ * CTEs for a `with recursive` clause. The last is `cteName (receiver_key)`: the receivers that have any of these kinds
+ * of deliveries. Each kind takes a skip scan, with one index lookup per receiver. A scan ends with a null, which is
+ * dropped.
  */
 export function receiversWith(tables: Tables, cteName: string, kinds: readonly IndexedRows[]): string {
   const indexes = {
