@@ -1,3 +1,6 @@
+// Decides what happens to a message that was not processed: it is parked in the inbox for a retry, or it is dead. The
+// callers store the decision.
+
 import { errorDetail } from "../retry/error_detail.ts";
 import { errorText, storable } from "../retry/error_text.ts";
 import { type Masked, maskOf, privateValuesOf, withMask } from "../retry/private_values.ts";
@@ -22,7 +25,7 @@ function withHistoryEntry(
   settlement: FailureSettlement,
   error: unknown,
 ): FailureSettlement {
-  // NotYet is not a failure.
+  // A settlement without an error comes from `NotYet`, which is not a failure and so gets no history entry.
   if (settlement.error === null) return settlement;
   const outcome = settlement.kind === "dead" ? "dead" : settlement.counted ? "failed" : "deferred";
   const durationMs = Math.round(performance.now() - startedAt);
@@ -61,7 +64,7 @@ function applyRetryPolicy(
     case "notYetUntil":
       return { kind: "parked", counted: false, wait: { until: settlement.until }, error: null };
     case "cancelled":
-      // Only a handler may decline a message; this was thrown by `rank` or `current`.
+      // `rank` or `current` threw `NoLongerNeeded`. Only a handler may decline a message, so this is a failure.
       return { kind: "dead", counted: true, reason: "permanent", error: settlement.error };
     case "dead": {
       // An uncounted deferral dies because giveUpAfter has passed, not because attempts ran out.

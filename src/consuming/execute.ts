@@ -1,3 +1,6 @@
+// The steps that a message's first attempt (`receive.ts`) and its retries (`retry.ts`) share: decode the payload, open
+// a transaction, compare ranks, run the handler and classify a failure.
+
 import { isThrown } from "../retry/control_errors.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { DatabaseUnreachable, NoLongerNeeded } from "../errors.ts";
@@ -40,8 +43,9 @@ export function isDatabaseUnreachable(error: unknown): boolean {
 }
 
 /**
- * Finds why a message's transaction failed: the database's own failure, else the handler's, else what was thrown.
- * `blame` says who a database's failure counts against.
+ * Picks the error that explains why a message's transaction failed: a database failure first, then the handler's error,
+ * then whatever the transaction threw. `blame` is set only if the database was unreachable, and says whether this
+ * message caused that, an outage did, or either may have.
  */
 export function classifyFailure(
   { storage }: BoundConsumer,
@@ -88,7 +92,7 @@ export function inTransaction<R>(
   return ownTransaction(core ?? { storage } as Core, work, undefined, onEnded);
 }
 
-/** The consumer's part of its pool's connections. */
+/** The slots that limit how many of the pool's connections this consumer's handlers hold at once. */
 export function transactionSlotsOf(consumer: BoundConsumer): TransactionSlots {
   return memberSlotsOf(consumer, () => consumer.topics.length);
 }
@@ -103,16 +107,20 @@ export async function inHandlerTransaction<R>(
   work: (scope: TxScope) => Promise<R>,
 ): Promise<R> {
   const slots = transactionSlotsOf(consumer);
-  // Without a worker on the pool, the caller of `receiveMessage` decides how many connections it uses. A call inside a
-  // transaction could wait for its own caller's slot.
+  // Two cases take no slot. If no long-running worker uses the pool, the caller of `receiveMessage` decides how many
+  // connections to use. And a call inside a transaction could deadlock, waiting for the slot that its caller holds.
   if (!slots.hasWorkers || isAnyOpen(ambient()?.transaction)) return await inTransaction(consumer, work);
   const release = slots.tryAcquire(topic) ?? await slots.wait(topic, stop);
   if (release === undefined) throw Interrupted.by(stop!);
-  // Eager deliveries after the commit may need the slot.
+  // Release the slot as soon as the transaction ends, because the eager deliveries that run next may need it.
   return await inTransaction(consumer, work, release).finally(release);
 }
 
-/** Whether the message's rank is below its key's current rank. */
+/**
+ * Whether the message ranks below the highest rank of its key, as when revision 2 of an order arrives after revision 3.
+ * The highest rank comes from the consumer's `current` function or, without one, from the inbox. In that case, this
+ * call also stores the message's rank if it is the new highest.
+ */
 export async function isStale(work: PreparedMessage, scope: TxScope): Promise<boolean> {
   const { consumer, envelope, headers, attempt, worker: { stop } } = work;
   const { rank, current } = consumer.policy;

@@ -7,7 +7,10 @@ import { serverLimitMs } from "./execute.ts";
 import { logStorageFailure } from "./storage_failure.ts";
 
 const log = logger(["consuming"]);
-/** A session cannot be traced to its consumer, so allow time for other consumers' slow cursor reads. */
+/**
+ * How long a database session must be stuck before it is terminated. The session may belong to another consumer with a
+ * longer timeout, so this leaves time for slow cursor reads.
+ */
 const STALLED_MS = 900_000;
 
 /** Records the topics and versions that this consumer reads. */
@@ -16,7 +19,10 @@ export async function announce({ name, storage, handlers, clock }: BoundConsumer
   await storage.inbox.announce(name, reads, clock.now());
 }
 
-/** Schedules a consumer's tasks, until the signal aborts. All are delayed, since it has just announced itself. */
+/**
+ * Schedules a consumer's background maintenance until the signal aborts. No task runs at once, because `runConsumer`
+ * has just announced the consumer.
+ */
 export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upkeep {
   const { storage: { inbox }, settings, clock } = consumer;
   const stalledMs = Math.max(STALLED_MS, serverLimitMs(consumer));

@@ -1,3 +1,6 @@
+// Processes a message when it arrives. "Inside" and "outside" refer to the consumer's `site` option: whether the
+// handler runs in the transaction that records the message. `retry.ts` handles the later attempts.
+
 import type { KeptMessage } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
@@ -45,7 +48,7 @@ export function receive(
   return isolate(processIncoming, consumer, message, worker, onRedelivered);
 }
 
-/** Leaves a redelivered message to the retries, where further crashes count as lapsed claims. */
+/** Parks a redelivered message. Retries run under a claim, so if it crashes a worker again, that counts as a lapse. */
 export function parkRedelivered(consumer: BoundConsumer, row: KeptMessage): Promise<ConsumeOutcome> {
   return storeUnprocessed(consumer, row, DUE_NOW, { reason: "redelivered" });
 }
@@ -73,7 +76,7 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
   const { consumer } = work;
   const { storage: { inbox }, clock } = consumer;
   let begun: StorageTransaction | undefined;
-  let isWorking = false;
+  let hasHandlerStarted = false;
   let hasSessionEnded = false;
   let failure: { readonly error: unknown } | undefined;
   let outcome: ConsumeOutcome;
@@ -87,20 +90,21 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
           await inbox.outrank(tx, row, clock.now());
           return "stale";
         }
-        isWorking = true;
+        hasHandlerStarted = true;
         if (!skipsHandler) await runHandler(work, scope);
         await inbox.confirm(tx);
         return "processed";
       } catch (error) {
         hasSessionEnded = inbox.hasSessionEnded(tx);
         // A database outage before the handler starts must not use an attempt; see below.
-        if (isWorking) failure = { error };
+        if (hasHandlerStarted) failure = { error };
         throw error;
       }
     });
   } catch (thrown) {
     const { error, blame } = classifyFailure(consumer, begun, failure, thrown);
-    // The inbox row was rolled back with the handler's writes.
+    // The handler declined the message, which counts as processed. Its throw rolled back the inbox row too, so record
+    // the message again without running the handler.
     if (failure && isNoLongerNeeded(error)) return await receiveInside(work, row, true);
     if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
     // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and is

@@ -116,7 +116,10 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
   return outcomes;
 }
 
-/** Runs after the message's transaction has ended, because reading the migrations needs a connection. */
+/**
+ * Replaces a rejected statement's error with `MigrationsMissing` if migrations are pending. Call it after the message's
+ * transaction has ended, because reading the migrations needs a connection.
+ */
 async function translateSchemaError({ storage }: BoundConsumer, error: unknown): Promise<unknown> {
   if (rejectionScope(error) !== "statement") return error;
   const missing = await storage.pendingMigrations().catch(() => []);

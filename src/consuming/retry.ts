@@ -43,7 +43,7 @@ async function processParked(
   }
   const { read, message } = readStored(consumer, claimed);
   if (isUnreadable(read)) return await record(consumer, worker, claimed, unreadable(read));
-  // The row of a webhook that was unreadable on arrival has no topic.
+  // Use the decoded topic: a webhook that was unreadable on arrival was stored without one.
   const { topic } = read;
   if (read.messageId !== claimed.messageId && consumer.handlers.has(topic)) {
     return await receiveUnderOwnId(consumer, claimed, message, worker);
@@ -91,7 +91,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
   // The message stays due unless the handler finishes.
   let settlement: InboxSettlement = DUE_NOW;
   let opened: StorageTransaction | undefined;
-  let isWorking = false;
+  let hasHandlerStarted = false;
   let hasSessionEnded = false;
   try {
     const isHeld = await inHandlerTransaction(work, async (scope) => {
@@ -103,7 +103,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
             settlement = { kind: "stale" };
             return;
           }
-          isWorking = true;
+          hasHandlerStarted = true;
           await runHandler(work, inner);
           await inbox.confirm(inner.storageTx);
           settlement = { kind: "processed" };
@@ -113,9 +113,9 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
         if (outage) throw outage;
         hasSessionEnded = inbox.hasSessionEnded(scope.storageTx);
         // A database outage must not use an attempt.
-        if (!isWorking || hasSessionEnded) throw error;
+        if (!hasHandlerStarted || hasSessionEnded) throw error;
         if (isNoLongerNeeded(error)) {
-          // The rank was rolled back with the handler's writes.
+          // The handler declined the message. Its throw rolled back the stored rank too, so `isStale` writes it again.
           settlement = { kind: await isStale(work, scope) ? "stale" : "processed" };
         } else {
           failure = { error };

@@ -59,7 +59,7 @@ export class RetryLoop {
         continue;
       }
       try {
-        // Otherwise the backlog of a slow topic would fill every claim.
+        // Skip topics whose messages already wait for a slot, or the backlog of one slow topic would fill every claim.
         const busyTopics = [...new Set([...this.#waiting].map(({ topic }) => topic))];
         const claimed = await claimParked(this.#consumer, this.#worker, limit, busyTopics);
         if (waitMs > 0) log.info("consumer {consumer} can claim messages again", { consumer: name });
@@ -67,9 +67,9 @@ export class RetryLoop {
         this.claimError = undefined;
         await this.#dispatch(claimed, signal);
         if (claimed.length > 0) continue;
-        // Not awaited: its statements have the long deadline, which retries must not wait for.
+        // Not awaited: maintenance statements may run for a long time, and must not delay retries.
         void upkeep.runDue();
-        // The next due message may belong to a busy topic.
+        // The next due message may belong to a skipped topic, so its due time is used only if none was skipped.
         await clock.sleep(busyTopics.length > 0 ? settings.pollMs : await this.#pollDelayMs(), this.#wake.signal);
       } catch (error) {
         this.claimError = error;
@@ -90,7 +90,8 @@ export class RetryLoop {
     // With a single writer, an open transaction blocks lease renewal, so claim one message at a time.
     if (this.#slots.size === 1 || (storage.capabilities.singleWriter && !policy.isOutside)) return 1 - this.#held.size;
     const { size } = this.#slots;
-    // A custom storage may ignore `exceptTopics`, so bound the total as well.
+    // Messages that wait for a slot do not count against the limit, so that other topics can still be claimed. A custom
+    // storage may ignore `exceptTopics` and keep returning the same topic, so bound the total as well.
     return Math.min(size + this.#waiting.size, size * topics.length) - this.#held.size;
   }
 
@@ -103,7 +104,8 @@ export class RetryLoop {
   async #dispatch(claimed: readonly ClaimedMessage[], signal: AbortSignal): Promise<void> {
     const suspect = claimed.find(({ lapses }) => isCrashSuspect(lapses, this.#consumer.settings.maxLapses));
     if (suspect !== undefined) {
-      // Hold no other claim while it runs: a crash would count against those messages too.
+      // This message's claims keep lapsing, so it may be crashing its workers. Run it alone and release the others,
+      // because another crash would count as a lapse for them too.
       await Promise.all(claimed.filter((message) => message !== suspect).map((message) => this.#release(message)));
       return await this.#retry(suspect, "exclusive", signal);
     }

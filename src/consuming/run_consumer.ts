@@ -41,7 +41,10 @@ export interface RunConsumerOptions {
 /** Message counts by outcome. */
 export type ConsumeCounts = Record<ConsumeOutcome, number>;
 
-/** How long a message that met an outage fails readiness. Another worker may take it, and none may follow. */
+/**
+ * How long the readiness probe fails after a message found the database unreachable. The failure must expire: the
+ * broker may give that message to another worker, and no later message may arrive here to clear it.
+ */
 const FAILURE_TTL_MS = 30_000;
 
 const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady"];
@@ -111,7 +114,7 @@ class ConsumerRunner {
   readonly #logThrottle = new LogThrottle();
   readonly #counts: ConsumeCounts = { processed: 0, duplicate: 0, stale: 0, ignored: 0, parked: 0, dead: 0 };
   #outage: Outage | undefined;
-  /** The outage that the latest message met. */
+  /** The last time that a message found the database unreachable. Cleared when a message gets an outcome. */
   #failure: { readonly error: unknown; readonly at: number } | undefined;
 
   constructor(consumer: BoundConsumer, workerId: string | undefined, concurrency: number, signal: AbortSignal) {

@@ -1,3 +1,5 @@
+// Records and reports the outcome of a message whose inbox row this worker has claimed.
+
 import { logger } from "../util/log.ts";
 import type { InboxMessage, InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
@@ -26,7 +28,10 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
   error: null,
 });
 
-/** Lock conflicts of an older message use attempts, so that a lock that is never released cannot retry it forever. */
+/**
+ * Until a message is this old, a lock conflict is retried without using an attempt. After that it uses one, so that a
+ * lock that is never released cannot cause endless retries.
+ */
 const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
 
 /** Decides the settlement of a failed attempt. An interruption or an early lock conflict uses no attempt. */

@@ -1,7 +1,7 @@
 import { Share, SlotPool } from "../delivery/admission/slot_pool.ts";
 
 interface Waiter {
-  /** Null for exclusive access. */
+  /** The slot usage of the waiter's topic. Null if the waiter needs all slots, to run alone. */
   readonly share: Share | null;
   readonly start: () => void;
 }

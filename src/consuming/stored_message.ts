@@ -21,7 +21,7 @@ const PREFIX_BYTES = 64 * 1024;
 const TRUNCATED_HEADER_COUNT = 64;
 const TRUNCATED_HEADER_LENGTH = 1024;
 
-/** The broker's fields, stored when the row's columns cannot stand in for them. */
+/** The topic, id and key as the broker gave them. Stored when decoding from the row's columns could differ. */
 interface Arrival extends Partial<Pick<IncomingMessage, "topic" | "id" | "key">> {
   /** The original size of a truncated message, in bytes. */
   readonly truncatedFrom?: number;
@@ -81,7 +81,8 @@ function metadataBytes({ id, key, headers }: IncomingMessage): number {
   return bytes;
 }
 
-// Identified by its digest, so that a complete copy is not a duplicate once the limit is raised.
+// Marks an oversized message as unreadable. It is stored under a digest rather than its own id, so that a complete
+// copy, sent after the limit is raised, is not skipped as a duplicate.
 function truncated(message: IncomingMessage, size: number): Unreadable {
   const found = `it takes ${size} bytes, more than maxStoredBytes, so it was truncated and cannot be replayed; ` +
     "have it sent again, smaller or after raising maxPayloadBytes";
@@ -91,7 +92,7 @@ function truncated(message: IncomingMessage, size: number): Unreadable {
 function prefixOf(message: IncomingMessage, size: number, maxBytes: number): Pick<KeptMessage, "body" | "headers"> {
   const headers = Object.entries(message.headers).slice(0, TRUNCATED_HEADER_COUNT)
     .map((entry) => entry.map((text) => String(text).slice(0, TRUNCATED_HEADER_LENGTH).toWellFormed()));
-  // Release 0.1.0 ignores the header but reads only JSON, which this suffix invalidates.
+  // Release 0.1.0 ignores `truncatedFrom`. This suffix makes the body invalid JSON, so that release rejects it too.
   const suffix = Buffer.from(`\n[truncated from ${size} bytes]`);
   return {
     body: Buffer.concat([message.body.subarray(0, Math.min(PREFIX_BYTES, maxBytes)), suffix]),
