@@ -1,3 +1,6 @@
+// The work that follows the commit of fired events: wake the relays, attempt eager deliveries and run on-commit
+// receivers.
+
 import { trackInBackground } from "../util/background.ts";
 import type { Core } from "../core.ts";
 import { errorDetail } from "../retry/error_detail.ts";
@@ -44,7 +47,7 @@ export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Pro
   if (fired.length === 0) return undefined;
   core.liveness.isWriter = true;
   core.announceIfDue();
-  // After a savepoint of the user's, only the database knows which events were committed.
+  // The application may have rolled a fire back to a savepoint of its own, so ask the database which events exist.
   if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core, fired)) {
     return filterCommitted(core, fired).then((committed) => run(core, committed));
   }
@@ -124,7 +127,7 @@ function logOnCommitFailure(
   });
 }
 
-/** Event ids sort in firing order, which may alternate between scopes. */
+/** Sorts events into the order in which they were fired, across transactions and savepoints. Their ids increase. */
 export function inFiringOrder(fired: readonly AfterCommit[]): AfterCommit[] {
   return fired.toSorted((a, b) => a.eventId < b.eventId ? -1 : 1);
 }

@@ -1,3 +1,6 @@
+// The "ambient" context: values that follow async calls through `AsyncLocalStorage`. They tell `fire` which event is
+// being handled, which `attributed` and `suppressed` blocks surround it, and which transactions are open.
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
 import { sharedByCopies } from "../util/copies.ts";

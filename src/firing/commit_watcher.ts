@@ -20,10 +20,16 @@ const MAX_POLL_MS = 500;
 const KEEP_ALIVE_MS = 10_000;
 /** After this many failed polls in a row, an error other than an outage is taken to be permanent. */
 const MAX_FAILURES = 10;
-/** A flush polls again for what its receivers fire. Limited, because requests may keep firing too. */
+/**
+ * The most polls in one flush. A flush polls again because the receivers that it runs may fire more events. Without a
+ * limit, it would never end while the application keeps firing.
+ */
 const MAX_FLUSH_POLLS = 10;
 
-/** Receivers must not inherit a request's context, in which the framework would hand them its ended transaction. */
+/**
+ * Runs a function outside any request's async context. Inside one, a framework would give on-commit receivers that
+ * request's transaction, which has ended.
+ */
 const outsideRequests = captureContext();
 const watchers = new WeakMap<Core, CommitWatcher>();
 
@@ -33,7 +39,11 @@ export function commitWatcherOf(core: Core): CommitWatcher {
   return watchers.get(core)!;
 }
 
-/** Polls for the end of joined transactions. One poll covers them all, so it uses at most one connection. */
+/**
+ * Runs post-commit work for joined transactions. The application commits those without telling the outbox, so this
+ * polls the database until they have ended, then looks up which of their events exist. One poll covers all
+ * transactions, so it uses at most one connection.
+ */
 export class CommitWatcher {
   readonly #core: Core;
   readonly #pending = new Set<AfterCommit>();
@@ -83,7 +93,10 @@ export class CommitWatcher {
     this.#giveUp("the outbox was closed first");
   }
 
-  /** Most transactions end soon after their last fire, so the interval grows from then. */
+  /**
+   * Schedules the next poll. Most transactions end soon after their last fire, so the delay grows with the time since
+   * then: 5 ms right after a fire, 105 ms once 200 ms have passed, and at most 500 ms.
+   */
   #schedule(): void {
     if (this.#pending.size === 0 || this.#polling || this.#state !== "open") return;
     const now = realTimers.now();
@@ -93,7 +106,8 @@ export class CommitWatcher {
     this.#cancelTimer();
     this.#dueAt = now + delayMs;
     this.#timer = realTimers.setTimeout(() => this.#poll(), delayMs);
-    // A pool that the application has ended looks like an outage, and must not delay the exit.
+    // After a failed poll, the timer no longer keeps the process alive: the application may have closed its pool in
+    // order to exit, which looks like an outage from here.
     if (quietMs <= KEEP_ALIVE_MS && this.#failures === 0) return;
     this.#timer.unref?.();
     process.once("beforeExit", this.#beforeExit);
@@ -144,14 +158,15 @@ export class CommitWatcher {
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
     const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(backendOf(firedIn))));
-    // Only the rows show what survived savepoints. `close` may have given up on them meanwhile.
+    // An event was committed only if its row exists, since a savepoint may have rolled it back. Skip events that
+    // `close` gave up on during the lookup.
     const committed = (await findCommitted(this.#core, decided)).filter((one) => this.#pending.has(one));
     for (const one of decided) this.#pending.delete(one);
     return committed;
   }
 
   #giveUp(reason: string): void {
-    // Durable deliveries lose nothing: relays also poll.
+    // Warn only about on-commit and eager receivers. Other events miss just a wake-up, and relays find them by polling.
     const count = [...this.#pending].filter(({ onCommit, eagerKeys }) => onCommit.length + eagerKeys.length > 0).length;
     this.#pending.clear();
     this.#failures = 0;

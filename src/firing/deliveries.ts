@@ -1,3 +1,5 @@
+// Builds an event's delivery rows: which receivers and targets get one, and when each is due.
+
 import type { Core } from "../core.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { show } from "../util/validation.ts";

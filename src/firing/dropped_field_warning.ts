@@ -5,7 +5,10 @@ import { errorType, logger } from "../util/log.ts";
 const log = logger(["firing"]);
 
 const MAX_PATHS_SHOWN = 20;
-/** A schema that transforms a record meets new keys forever. After this many payloads with new keys, they are sampled. */
+/**
+ * After this many payloads with new missing keys, only one in `SAMPLE_INTERVAL` is checked. Otherwise a schema that
+ * transforms a record with arbitrary keys, such as ids, would be run again on every fire.
+ */
 const MAX_UNSAMPLED = 50;
 const SAMPLE_INTERVAL = 100;
 const MAX_CHECKED_KEYS = 1000;

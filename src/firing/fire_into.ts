@@ -1,3 +1,5 @@
+// The steps of `fire` and `fireAll`, once `fire.ts` has found the transaction to write in.
+
 import type { Core } from "../core.ts";
 import type { AnyEventDefinition, EventInstance } from "../declaration/event.ts";
 import { encodePayload } from "../declaration/payload.ts";
@@ -90,7 +92,7 @@ export async function fireInto(
 
 /** Whether firing these events may run async user code, which could set a savepoint. */
 export function callsBack(core: Core | undefined, events: readonly EventInstance[]): boolean {
-  // This source cannot fire; `fireIn` reports the error.
+  // A consumer without an outbox has no `core` and cannot fire. Its `fireIn` reports the error.
   if (core === undefined) return true;
   return !Array.isArray(events) || events.some((event) => {
     const definition = event?.definition;

@@ -95,7 +95,7 @@ export class InlineContext implements DeliveryContext {
     } catch (error) {
       if (!(error instanceof NoLongerNeeded)) throw error;
       if (!this.#scope) return;
-      // Passed on as it is, the veto would cancel the delivery of a durable receiver that fired this event.
+      // If a durable receiver fired this event, a rethrown `NoLongerNeeded` would reach it and cancel its delivery.
       throw new TypeError(
         `Cannot cancel inline receiver "${this.receiverKey}": it has no delivery. Return instead of throwing NoLongerNeeded`,
         { cause: error },

@@ -1,4 +1,7 @@
-/** Recognises ORM transactions by shape, so that `join` needs no setup. `adapters/` has the receiving direction. */
+/**
+ * Lets the outbox write in a transaction that an ORM opened. Each ORM is recognised by the shape of its objects, so
+ * joining needs no setup. `adapters/` does the reverse: it lets an ORM write in the outbox's transaction.
+ */
 import { QueryHandle } from "../storage/shared/query_handle.ts";
 import type { Storage, StorageTransaction } from "../storage/storage.ts";
 import { checkMembers } from "../util/lost_guards.ts";
@@ -33,7 +36,10 @@ export function joinable(trx: unknown, access: OrmAccess): unknown {
   return new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false, access.isOpen, access.connection);
 }
 
-/** Drizzle has no public way to get or set a transaction's connection, so both directions use its session. */
+/**
+ * Drizzle's private session. There is no public way to get or set a transaction's connection, so this file reads it
+ * here and `adapters/drizzle.ts` sets it.
+ */
 export interface DrizzleSession {
   readonly client: unknown;
   /** With libSQL, the transaction; `client` stays the root client. */
@@ -60,7 +66,7 @@ export function drizzleSession(
   return { session, kind };
 }
 
-/** On a stand-in that Drizzle is given for the client of one of the outbox's transactions, the key of that client. */
+/** In the outbox's own transactions, Drizzle may be given a wrapper of the client. This property holds the real one. */
 export const LENT_CLIENT: unique symbol = Symbol.for("owed.lentClient");
 
 /** Unwraps a Drizzle transaction; undefined for other libraries' values. */
@@ -169,7 +175,7 @@ export function joinKnex(value: unknown): OrmAccess | undefined {
   if (!value.isTransaction) throw notATransaction("Knex", "knex.transaction()");
   const { client } = value;
   return {
-    // A completed transaction may be nested in an open one.
+    // Never false: a completed Knex transaction may be nested in one that is still open.
     isOpen: () => value.isCompleted?.() === false || undefined,
     // `raw` takes no numbered placeholders, and would pass the rows through the user's `postProcessResponse`.
     async query(text, bindings) {

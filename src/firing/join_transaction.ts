@@ -33,7 +33,10 @@ export function joinTransaction<Client>(outbox: Outbox<Client>, trx: unknown): T
     new WatchedScope(core, joinAny(outbox.storage, trx), true);
 }
 
-/** A scope that nobody finishes, so each fire or savepoint hands over its own post-commit work. */
+/**
+ * The `Tx` that `joinTransaction` returns. The outbox is not told when this transaction ends, so each fire or savepoint
+ * passes its post-commit work to the `CommitWatcher` straight away.
+ */
 class WatchedScope<Client> extends TxScope<Client> {
   // Returns a plain promise, so that the failure of an unawaited fire is reported as an unhandled rejection.
   override async track<R>(work: () => Promise<R>): Promise<R> {

@@ -1,3 +1,6 @@
+// Implements `outbox.joining`. In this file, a "lookup" is the query that checks which fired events were committed. It
+// needs a connection from the pool, so it can be blocked by a caller that still holds the last one.
+
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
@@ -97,9 +100,12 @@ interface JoinedState {
   isOpen: boolean;
   /** Whether the caller still holds a joined transaction's connection, and its pool has no free one. */
   holdsFullPool: boolean;
-  /** Those whose driver cannot tell. */
+  /** The transactions whose driver cannot tell whether they are open. */
   unknown: readonly StorageTransaction[];
-  /** Those of them that were joined before the work's first `await`, and so began outside it. */
+  /**
+   * The unknown transactions that were joined before the work's first `await`. They began before `joining` was called,
+   * so they are probably still open when it ends.
+   */
   predating: readonly StorageTransaction[];
 }
 
@@ -135,7 +141,7 @@ async function isLastOpen(joined: readonly StorageTransaction[]): Promise<boolea
   return joined.length > 0 && await probe(joined.at(-1)!) !== "ended";
 }
 
-/** Work that threw may have committed transactions before. */
+/** Runs post-commit work after the caller's work threw, since it may have committed some transactions first. */
 async function runAfterFailure(core: Core, fired: readonly AfterCommit[], state: JoinedState): Promise<void> {
   if (dependsOnCommit(core, fired)) await runWhenFound(core, committedSoFar(core, fired, state, true), state);
 }
@@ -171,8 +177,8 @@ async function failures<Client>(scopes: readonly TxScope<Client>[]): Promise<Fai
   return failed;
 }
 
-// If other events were committed, the veto rolled back only a savepoint of the caller's. Without other events there is
-// no evidence of that, so the veto is rethrown.
+// Whether an inline receiver's veto rolled back only one of the caller's savepoints, not the whole transaction. The
+// evidence is that other events were committed. Without that evidence, `joining` rethrows the veto.
 function wasConfinedToSavepoint<Client>(
   vetoed: TxScope<Client>,
   scopes: readonly TxScope<Client>[],

@@ -14,7 +14,11 @@ interface Joined {
   previous: Joined | undefined;
 }
 
-/** Tracks which task joined which transactions, since one call of `joining` may run several concurrently. */
+/**
+ * Tracks the transactions joined in one call of `joining`, so that `fire(outbox, ...)` can be refused inside one: its
+ * event would survive a rollback. The call may run several transactions concurrently, so they are tracked per task,
+ * meaning per chain of async calls.
+ */
 export class OpenJoins {
   readonly #singleWriter: boolean;
   readonly #joins = new Map<symbol | undefined, Joined>();
@@ -27,7 +31,7 @@ export class OpenJoins {
   add(tx: StorageTransaction): void {
     const last = this.#ofCaller();
     const id = this.#latestId = Symbol();
-    // A client has one transaction at a time.
+    // A client has one transaction at a time, so this join replaces the task's last one if that used the same client.
     this.#joins.set(id, { tx, previous: last?.tx.client === tx.client ? last?.previous : last });
     const running = [...latestOfTask.getStore() ?? []].filter(([call]) => call.#joins.size > 0);
     try {
@@ -52,7 +56,9 @@ export class OpenJoins {
     return false;
   }
 
-  /** With a single writer, any task's transaction blocks the caller. */
+  /**
+   * The calling task's latest join. With a single writer it is any task's, because any transaction blocks the caller.
+   */
   #ofCaller(): Joined | undefined {
     return this.#joins.get(this.#singleWriter ? this.#latestId : latestOfTask.getStore()?.get(this));
   }
@@ -70,7 +76,7 @@ export async function probe(tx: StorageTransaction): Promise<"open" | "aborted" 
     const isOpen = answer && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
     return isOpen ? "open" : "ended";
   } catch (error) {
-    // Bun.sql has the SQLSTATE in `errno`, and Prisma in its message.
+    // SQLSTATE 25P02 means an aborted Postgres transaction. Bun.sql has it in `errno`, and Prisma in its message.
     const { code, errno, message } = Object(error);
     return `${code} ${errno} ${message}`.includes("25P02") ? "aborted" : "ended";
   }

@@ -1,5 +1,6 @@
-// A fire in another database's transaction would store the event there, and its post-commit work would take it for
-// rolled back. Only outboxes with a name check for this, at the cost of one statement per join.
+// Detects a transaction that was joined with the outbox of a different database. The event would be stored in the
+// transaction's database, and the outbox, not finding it in its own, would skip the post-commit work. Only outboxes
+// with a name check for this, at the cost of one statement per join.
 import type { Core } from "../core.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import { trackInBackground } from "../util/background.ts";
@@ -26,7 +27,7 @@ export async function requireOwnDatabase(core: Core, joined: StorageTransaction)
   const { operations, address } = core.storage;
   const theirs = await operations.databaseId(backendOf(joined));
   if (theirs === undefined || theirs === databaseIds.get(core)) return;
-  // Read again before refusing, since a restart or a failover changes it.
+  // Read the outbox's database id again before refusing, since a restart or a failover changes it.
   const differs = operations.databaseId().then((ours) => {
     databaseIds.set(core, ours);
     return ours !== undefined && ours !== theirs;

@@ -25,7 +25,8 @@ export async function ownTransaction<R, Client>(
 export async function transactionInJoining<R>(core: Core, work: (tx: TxScope) => Promise<R>): Promise<R> {
   if (core.storage.reentering === undefined) return await ownTransaction(core, work);
   const { result, fired } = await core.storage.reentering(() => commit(core, work));
-  // Receivers may need the write queue, which `joining` holds until it ends.
+  // On SQLite, `joining` holds back the outbox's other writes until it ends. Receivers may need to write, so the
+  // post-commit work waits until then.
   const joining = openTransaction(core)?.joining;
   if (joining === undefined) await runAfterCommit(core, fired);
   else joining.deferred.push(() => runAfterCommit(core, fired));

@@ -113,7 +113,7 @@ export function suppressed<R>(options: SuppressedOptions, work: () => R): R {
       `Cannot suppress events: events must be a list of what event() returned${otherCopyHint(events)}`,
     );
   }
-  // "false" would record what is to be discarded.
+  // Require a boolean: the string "false" is truthy, and would store events that the caller meant to discard.
   requireFlag(record, "suppress events", "record");
   const outer = ambient();
   const scope = outer?.scope ?? NO_SCOPE;

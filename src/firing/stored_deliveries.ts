@@ -31,7 +31,7 @@ export async function deliveriesOfStored(
   const callsDue = firedAt !== undefined && typeof policy.due === "function";
   let due: Due = typeof policy.due === "number" ? { dueAt: null, dueInMs: policy.due } : DUE_NOW;
   let targets: Iterable<string> = given ?? [""];
-  // For other receivers, decoding errors surface at delivery.
+  // Decode only if `due` or `targets` needs the payload. Otherwise a decoding error surfaces at delivery.
   if (callsDue || (given === undefined && policy.targets !== undefined)) {
     const decoded = await isolate(decodePayload, core.registry.events.get(event.name)!, event.payload, event.version);
     const row = { ...event, dedupeKey: null, suppressedReason: null, retentionSeconds: null, deleteWhen: null };

@@ -5,7 +5,10 @@ import type { Outbox } from "../core.ts";
 import { otherCopyHint } from "../util/copies.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 
-/** Where deliveries are made: an outbox, or a transaction of one that a test rolls back. */
+/**
+ * The first argument of functions such as `deliverPending`: an outbox, or one of its transactions, which lets a test
+ * deliver events and then roll everything back. Unrelated to a receiver's fan-out targets.
+ */
 export interface DeliveryTarget {
   readonly core: Core;
   readonly within: TxScope | undefined;

@@ -36,7 +36,7 @@ const NONE: readonly Fire[] = [];
 /** The scopes of the library's own transactions, by `keyOf` their client. */
 const ownScopes = new WeakMap<object, TxScope>();
 
-/** A nested Drizzle transaction is another object on the same session. */
+/** Identifies a transaction by its client. Drizzle's is identified by its session, which nested transactions share. */
 function keyOf(client: unknown): object {
   return drizzleSession(client)?.session ?? Object(client);
 }
