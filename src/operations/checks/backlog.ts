@@ -11,7 +11,10 @@ import { describeWait, type LiveRelay, type LiveWorker, liveWorkers } from "../m
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 
-/** Far longer than a poll interval. A relay that is merely busy holds claims in the lane. */
+/**
+ * How long a delivery must be due before it is reported. Far longer than a poll interval. A busy relay is not mistaken
+ * for a missing one, because it holds claims in the lane.
+ */
 const OVERDUE_MS = 60_000;
 
 /** A receiver, and how long its oldest claimable delivery has been due. */
@@ -56,12 +59,15 @@ function waitFindings(relays: readonly LiveRelay[]): Finding[] {
   return [...stalls, ...held.values()];
 }
 
-/** One finding per receiver or consumer. A receiver's outage becomes a warning through W007, once deliveries are late. */
+/**
+ * Reports the broker and endpoint outages in workers' heartbeats, once per receiver or consumer. A receiver's outage is
+ * only `info` here; `suspendedFinding` warns once its deliveries are overdue.
+ */
 function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRecord): Finding[] {
   const findings = new Map<string, Finding>();
   for (const { kind, worker, outages = [] } of workers) {
     for (const { name, cause } of outages) {
-      // A relay learns of the recovery only from a delivery of its own.
+      // A relay notices a recovery only when it next delivers, so with nothing owed its report may be out of date.
       if (kind === "relay" && !receivers.some(({ receiverKey, owed }) => receiverKey === name && owed > 0)) continue;
       const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
       findings.set(subject, {
@@ -75,7 +81,9 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
   return [...findings.values()];
 }
 
-/** The check's own queries can succeed on a database that is too full for outcomes. */
+/**
+ * Reports a database error from a worker's heartbeat. The check may not meet it: a full database still allows reads.
+ */
 function blockedFinding({ worker, databaseError }: LiveWorker): Finding {
   const hint = "See that process's log; work resumes by itself after the repair";
   return { id: "D007", level: "warning", what: `${worker} is waiting for the database: ${databaseError}`, hint };

@@ -46,7 +46,7 @@ function orphanFindings({ owing, announced, now }: Inspection, listed: Set<strin
 }
 
 function eventFindings(owing: readonly Owing[], events: Core["registry"]["events"], elsewhere: Elsewhere): Finding[] {
-  // Relays cancel the deliveries of deleted and erased events.
+  // Deleted and erased events need no finding, because relays cancel their deliveries.
   const unknown = owing.filter(({ eventName: name }) =>
     name !== null && !events.has(name) && !name.endsWith(ERASED_SUFFIX)
   );

@@ -185,7 +185,10 @@ function boundOf(time: InstantLike | undefined, option: string): Instant | undef
   return instant < EARLIEST ? EARLIEST : instant > LATEST ? LATEST : instant;
 }
 
-/** The databases agree only on the case of ASCII letters, so other characters become wildcards. */
+/**
+ * Builds a LIKE pattern that finds the text in any case. The databases agree only on the case of ASCII letters, so
+ * other characters become wildcards: "Größe" gives `%gr%e%`. `searchErrors` then removes the false matches.
+ */
 function patternOf(text: string): string {
   const escaped = text.slice(0, MAX_PATTERN_LENGTH).replaceAll(/[\\%_]/g, "\\$&");
   return `%${escaped.replaceAll(/\P{ASCII}+/gu, "%").toLowerCase()}%`;

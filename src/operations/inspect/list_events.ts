@@ -95,7 +95,10 @@ export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}
   };
 }
 
-/** Returns a chain's ids, or undefined if it exceeds the window: its index is not ordered by id, so cannot be paged. */
+/**
+ * Returns the ids of the events with this correlation id. The correlation index is not ordered by id, so it cannot be
+ * paged: with `window` or more events this returns undefined, and the caller scans the events instead.
+ */
 async function chainIds(
   eventLog: StorageEventLog,
   correlationId: string,

@@ -152,7 +152,7 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
     const reason = relay.suspended.includes(receiverKey)
       ? "suspended"
       : relay.heldTargets.find(isOwn)?.hold ?? relay.waits.find(isOwn)?.reason;
-    // The caller has read the current pauses.
+    // Ignore a pause in a relay's report. The caller has checked the stored pauses, which are more recent.
     if (reason === undefined || reason === "paused") continue;
     const message = `${describeWait(reason, relay)} (relay ${relay.worker})`;
     const until = suspendedUntil([relay], row, nowMs);
@@ -161,7 +161,8 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
   return serving[0] && { reason: "queued", message: `queued for a running relay, such as ${serving[0].worker}` };
 }
 
-// Judged by activity, because scheduled `deliverPending` calls and older relays do not announce their lanes.
+// Explains a due delivery that no relay's heartbeat covers. Recent claims and successes decide whether its lane is
+// served, because scheduled `deliverPending` calls and older relays write no heartbeat.
 function unclaimed(core: Core, row: DeliveryRecord, pauses: PauseSnapshot, laneActiveAtMs: number): Waiting {
   const { lane } = core.registry.receivers.get(row.receiverKey)!.policy;
   const claimableAtMs = Math.max(

@@ -96,7 +96,8 @@ export async function backfill(
   validate(core, options);
   const names = eventNamesFor(core, receiverKey, options.events);
   const receiver = core.registry.receivers.get(receiverKey)!;
-  // In write order, the events after the cursor can have lower ids than it.
+  // An ordered receiver is backfilled in write order, where events after the cursor can have lower ids than it. So the
+  // cursor must not narrow the id range; the scan applies it instead.
   const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
   const { range, match } = resolvePeriod(period, "asc", OPERATION);
   requireCanChange(core, options, OPERATION);
@@ -204,7 +205,8 @@ class BackfillRun {
         batch.push({ eventId: id, cursor, deliveries });
         rows += deliveries.length;
       } catch (cause) {
-        // Otherwise, resuming after each of two failing events could stop at the other forever.
+        // The operator may already have skipped this event. If two failing events have opposite id and write orders,
+        // resuming after either would otherwise stop at the other, forever.
         if (start.mayHavePassed?.(header)) {
           log.warn("backfill skips event {id}: its targets or due time failed, and it precedes the cursor", { id });
           continue;

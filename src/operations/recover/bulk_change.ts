@@ -60,7 +60,7 @@ export async function makeDueInBatches<Row extends { readonly id: string }>(
   const change = async (batch: readonly Row[]): Promise<number> => {
     if (dryRun) return batch.length;
     const changed = await makeDue(batch);
-    // After every batch, because a rate-limited call can run for hours.
+    // Wake the relays after every batch, because a rate-limited call can run for hours.
     if (changed > 0) core.wake();
     return changed;
   };

@@ -1,4 +1,5 @@
-// Previews for backfill and replay. Their deliveries may not exist yet, so they are identified by content instead of id.
+// Previews (see `shared/preview.ts`) for backfill and replay. Their deliveries may not exist yet, so each is identified
+// by its receiver, target and event instead of an id.
 import type { Core } from "../../core.ts";
 import type { NewDelivery } from "../../storage/records.ts";
 import type { Reopened, Reopening } from "../../storage/storage.ts";
@@ -31,7 +32,8 @@ export async function countChanges(
 ): Promise<Reopened> {
   const { record } = scopeOf(options);
   if (record === undefined) return await storage.operations.countReopen(batch);
-  // The storage only counts, so a mixed list is halved until all or none of its deliveries change.
+  // The storage says how many deliveries would change, but not which. To find them, halve the list until all or none of
+  // a part would change. If 2 of [a, b, c, d] would, and both of [a, b], then a and b are recorded.
   const bisect = async (part: readonly NewDelivery[]): Promise<Reopened> => {
     const counts = await storage.operations.countReopen(
       part.map((one) => ({ eventId: one.eventId, deliveries: [one] })),
@@ -42,7 +44,7 @@ export async function countChanges(
     const [a, b] = [await bisect(part.slice(0, part.length >> 1)), await bisect(part.slice(part.length >> 1))];
     return { reopened: a.reopened + b.reopened, added: a.added + b.added };
   };
-  // The deliveries of one destination tend to share a status.
+  // Sorting by receiver and target saves queries, because the deliveries of one destination tend to share a status.
   return await bisect(batch.flatMap(({ deliveries }) => deliveries).sort((a, b) => keyOf(a) < keyOf(b) ? -1 : 1));
 }
 

@@ -1,5 +1,11 @@
-// Events have no index in write order, and their ids can be arbitrarily far from it. This scan therefore reads the range
-// twice: once to find each page's earliest event, and again to merge the pages. Only overlapping pages are held at once.
+// Reads events in the order in which they were written, for the backfill of an ordered receiver.
+//
+// No index has that order. Ids come from the clocks of the firing processes, so id order can be arbitrarily far from
+// it. The scan therefore reads the range twice, in pages by id. The first pass finds each page's earliest event. The
+// second reads the pages in that order, and yields an event once no unread page can hold an earlier one.
+//
+// For example, take pages with the write times [1, 4], [5, 6] and [2, 3]. Reading [1, 4] yields 1 and holds 4. Reading
+// [2, 3] yields 2, 3 and 4, and [5, 6] comes last. Only pages that overlap in time are in memory at once.
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/event_log.ts";
 import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
 import { timeOfId } from "../../util/uuid.ts";
@@ -49,15 +55,15 @@ export interface ScanStart {
 }
 
 /**
- * A position in write order that outlives its event. It is a UUID v8, so it is accepted wherever an id is: the time and
- * counter of the event's id, followed by `recordedAt`.
+ * Encodes an event's position in write order, so that a scan can resume even after the event is pruned. The cursor is a
+ * UUID v8, so it is accepted wherever an id is. It holds the time and counter of the event's id, then `recordedAt`.
  */
 export function cursorOf({ id, recordedAt }: EventHeader): string {
   const time = recordedAt.toString(16).padStart(15, "0");
   return `${id.slice(0, 14)}8${id.slice(15, 19)}8${time.slice(0, 3)}-${time.slice(3)}`;
 }
 
-/** Resolves a cursor or an event id. In doubt, an event is scanned again rather than missed. */
+/** Finds where to resume after a cursor (UUID v8) or an event id (v7). In doubt, it rescans rather than misses. */
 export async function startAfter(eventLog: StorageEventLog, after: string | undefined): Promise<ScanStart> {
   if (after === undefined) return { isWanted: () => true };
   return await (after[14] === "8" ? afterCursor : afterEvent)(eventLog, after);

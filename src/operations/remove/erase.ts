@@ -81,10 +81,11 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
   requireCanChange(core, options, OPERATION);
   const run = new ErasureRun(core, { ...options, scope: scopeOf(options) });
   const found = eventIds ?? await run.eventsOf(key === undefined ? "actor" : "key", key ?? actor!);
-  // Erasing a caused event removes its link to the selection, so a repeated call finds it by its mark.
+  // Continue interrupted erasures. Erasing an event removes the link to its cause, so a half-erased caused event can be
+  // found only by its `cascading` state.
   const begun = includeCaused ? await run.eventsIn("cascading") : [];
   const messages = includeCaused && key !== undefined ? await erasure.findMessages({ key }) : [];
-  // Only a UUID is sure not to identify another person's message too.
+  // Follow only message ids that are UUIDs. Another id, such as "17", may identify another person's message too.
   const messageIds = messages.map(([, id]) => id).filter(isEventId);
   await run.eraseEvents([...found, ...begun, ...await run.effectsOf(messageIds)]);
   if (key !== undefined) await run.eraseKey(key);
@@ -93,7 +94,7 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
   return { ...run.totals, causedEventIds, unreachable: unreachable(key !== undefined, causedEventIds.length) };
 }
 
-// Messages never quote a value, which may be personal.
+// These errors never quote a value, because it may be personal data.
 function validate(options: EraseOptions): void {
   rejectUnknownOptions(options, [...SELECTORS, "includeCaused", "dryRun", "signal", "onProgress"], OPERATION);
   if (SELECTORS.filter((name) => options[name] !== undefined).length !== 1) {

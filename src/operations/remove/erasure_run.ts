@@ -18,8 +18,13 @@ interface RunOptions {
 }
 
 /**
- * Erases batches of rows, or counts them in a dry run. An event's effects are the events that it caused. It stays
- * unfinished until they are erased or about to be reported, so that an interrupted run cannot lose them.
+ * One erasure of personal data, by `erase` or by maintenance. It works in batches, and only counts in a dry run.
+ *
+ * An event is erased in two steps. `eraseRows` clears its payload, deliveries and messages, but keeps its key and actor
+ * so that a repeated call still finds it. _Finishing_ the event removes those too.
+ *
+ * An event's _effects_ are the events that it caused. An event stays unfinished until its effects are erased or about
+ * to be reported to the caller, so that an interrupted run cannot lose track of them.
  */
 export class ErasureRun {
   readonly totals = { events: 0, deliveries: 0, cancelled: 0, running: 0, messages: 0 };
@@ -53,7 +58,7 @@ export class ErasureRun {
 
   /** Returns the ids of the events that have this key or actor, or its digest. */
   async eventsOf(by: "key" | "actor", value: string): Promise<string[]> {
-    // In this order, because maintenance may replace the value meanwhile.
+    // Search for the value before its digest: maintenance may replace one with the other between the two queries.
     const found = await this.#erasure.findEvents(by, value);
     const unlisted = await this.#erasure.erasedEvents("unlisted", null, 1, this.#host.clock.now());
     return unlisted.length === 0 ? found : found.concat(await this.#erasure.findEvents(by, digestOf(value)));
@@ -81,7 +86,7 @@ export class ErasureRun {
       for (const batch of batchesOf(generation.sort())) {
         signal?.throwIfAborted();
         const complete = await this.eraseRows(batch);
-        // Read afterwards: the handlers of a complete event have ended, and fire nothing more.
+        // Read the effects after erasing: a completely erased event has no running handler that could fire more.
         const effects = await this.effectsOf(batch);
         if (effects.length > 0) this.#causes.push(complete);
         else if (complete.length > 0) await this.#erasure.finishEvents(complete);
@@ -92,18 +97,22 @@ export class ErasureRun {
     }
   }
 
-  /** Finishes the events that have effects. It is one write, and must be the last before they are reported. */
+  /** Finishes the events that have effects, in one write. It must be the last write before the effects are reported. */
   async finish(): Promise<void> {
     const ids: string[] = [];
     for (const batch of this.#causes.splice(0)) {
-      // An effect that was locked has no mark yet, and is found only through its cause.
+      // An effect that was locked has not been marked as erased, and can be found only through its cause. Its batch of
+      // causes therefore stays unfinished.
       const effects = this.#options.includeCaused && batch.length > 0 ? await this.#erasure.effects(batch) : [];
       if (!effects.some((id) => this.#selected.has(id))) ids.push(...batch);
     }
     if (ids.length > 0) await this.#erasure.finishEvents(ids.sort());
   }
 
-  /** Finishes events during maintenance. Digests replace the key and actor while their caused events remain. */
+  /**
+   * Finishes events during maintenance, where there is no caller to report their effects to. If they have effects,
+   * digests replace the key and actor, so that a later `erase` can still find the events and report those effects.
+   */
   async finishUnreported(ids: readonly string[]): Promise<void> {
     const events = ids.length === 0 ? [] : await this.#host.storage.findEvents({ ids });
     for (const group of Map.groupBy(events, ({ key, actor }) => JSON.stringify([key, actor])).values()) {
@@ -169,7 +178,10 @@ export class ErasureRun {
     return rows.filter((row) => confirmed?.includes(nameOf(row)) ?? true);
   }
 
-  /** Counts the deliveries that remain to be erased, and drops their events, which it finds by bisection. */
+  /**
+   * Returns the events whose deliveries are all erased, and counts the other deliveries as running. The storage gives
+   * only a total for a list of events, so the list is halved until each event with a remaining delivery is found.
+   */
   async #withoutRunning(ids: readonly string[]): Promise<readonly string[]> {
     const { remaining } = await this.#erasure.count(ids, this.#host.clock.now());
     if (remaining === 0) return ids;

@@ -14,8 +14,9 @@ import { RemovedEventSweeper } from "./removed_events.ts";
 const log = logger(["relay"]);
 
 const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "onProgress"];
-// `own` runs last to finish events left partly deleted by an interrupted or concurrent prune.
-const ARMS: readonly PruneArm[] = ["succeeded", "settled", "ordinary", "own"];
+// The retention rules, in the order in which they are applied. `ordinary` is the `retention` setting, and `own` an
+// event's own period. `own` runs last, to finish events left partly deleted by an interrupted or concurrent prune.
+const RETENTION_RULES: readonly PruneArm[] = ["succeeded", "settled", "ordinary", "own"];
 const MAX_BATCH_EVENTS = 500;
 /** A batch size at which every delivery of an event is counted. */
 const ALL_ROWS = 2 ** 31 - 1;
@@ -103,9 +104,9 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   const sweeper = new RemovedEventSweeper(core);
   const isFull = limit === undefined && !confirmed;
   const finishErasures = () => sweeper.finishErasures("all", options.signal);
-  // Erasures need privileges that deleting events does not.
+  // Erasing needs more privileges than deleting events, so in a limited or confirmed prune its failure only warns.
   if (!dryRun) await (isFull ? finishErasures() : sweeper.attempt(finishErasures, options.signal));
-  // A limit and a preview count events, so neither covers rows that have none.
+  // Only a full prune removes deliveries whose event was deleted by hand, because limits and previews count events.
   const stranded = isFull ? await sweepDeletedEvents(sweeper, request, dryRun) : 0;
   const { events, deliveries } = dryRun
     ? await operations.countPrunable(retentionMs, limit ?? null, now ?? core.clock.now(), blockingReceivers(core))
@@ -140,7 +141,7 @@ async function previewPrune(
   const total = { events: 0, deliveries: 0 };
   // An event that expires by its outcome may have expired by age too.
   const expiredByOutcome = new Set<string>();
-  for (const arm of ARMS) {
+  for (const arm of RETENTION_RULES) {
     for (let after: string | undefined = ""; after !== undefined && total.events < limit;) {
       const page = await operations.pruneCandidates({ ...request, arm, after }, now ?? core.clock.now());
       for (const { id, deliveries } of page) {
@@ -201,7 +202,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
     if (deleted) onProgress?.({ done: events, deliveries });
     return deleted;
   };
-  for (const arm of ARMS) {
+  for (const arm of RETENTION_RULES) {
     let after: string | null = cursors?.get(arm) ?? "";
     // A batch counts the rows of every candidate event, so use fewer candidates when events are large.
     let size = MAX_BATCH_EVENTS;
@@ -216,11 +217,11 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
       size = deleted ? Math.min(MAX_BATCH_EVENTS, 2 * batch.events + 1) : MAX_BATCH_EVENTS;
       // Finish a partly deleted event before starting another; it now sorts first under `own`. If a concurrent prune
       // has finished it, this deletes another expired event instead.
-      for (let isPart = deleted && batch.events === 0; isPart;) {
+      for (let isPartlyDeleted = deleted && batch.events === 0; isPartlyDeleted;) {
         signal?.throwIfAborted();
         const first = { arm: "own", retentionMs, maxRows, maxEvents: 1, stopping, only, after: "" } as const;
         const part = await operations.prune(first, nowOf());
-        isPart = deletes(part) && part.events === 0;
+        isPartlyDeleted = deletes(part) && part.events === 0;
       }
     }
   }

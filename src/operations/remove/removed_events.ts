@@ -9,9 +9,9 @@ const log = logger(["relay"]);
 /** Cleans up after events that were erased or deleted by hand. Each search continues where the last call stopped. */
 export class RemovedEventSweeper {
   readonly #core: ErasureHost;
-  readonly #erased: Record<"unlisted" | "finished", string | null> = { unlisted: null, finished: null };
-  #ordered: string | null = null;
-  #expired: string | null = null;
+  readonly #erasedCursors: Record<"unlisted" | "finished", string | null> = { unlisted: null, finished: null };
+  #unblockCursor: string | null = null;
+  #pruneCursor: string | null = null;
   #failure: string | undefined;
 
   constructor(core: ErasureHost) {
@@ -37,17 +37,17 @@ export class RemovedEventSweeper {
     for (const state of ["unlisted", "finished"] as const) {
       do {
         signal?.throwIfAborted();
-        const page = await erasure.erasedEvents(state, this.#erased[state], BATCH_ROWS, clock.now());
+        const page = await erasure.erasedEvents(state, this.#erasedCursors[state], BATCH_ROWS, clock.now());
         if (page.length > 0) await run.eraseMessagesOf(page);
         if (state === "unlisted") await run.finishUnreported(page);
-        this.#erased[state] = page[BATCH_ROWS - 1] ?? null;
-      } while (scan === "all" && this.#erased[state] !== null);
+        this.#erasedCursors[state] = page[BATCH_ROWS - 1] ?? null;
+      } while (scan === "all" && this.#erasedCursors[state] !== null);
     }
   }
 
   /** Whether a scan of the erased events has more pages. */
   get hasUnchecked(): boolean {
-    return Object.values(this.#erased).some((after) => after !== null);
+    return Object.values(this.#erasedCursors).some((after) => after !== null);
   }
 
   /** Runs cleanup that the caller does not depend on. A failure only warns, and not again while it persists. */
@@ -64,11 +64,15 @@ export class RemovedEventSweeper {
     }
   }
 
-  /** Cancels a page of ordered deliveries without an event. No claim reaches a dead one, and the rest hold their key. */
+  /**
+   * Cancels a page of ordered deliveries whose events were deleted by hand. They would otherwise hold up their ordering
+   * keys, and a dead one would never be cleaned up by a claim.
+   */
   async unblockKeys(): Promise<{ hasMore: boolean }> {
     const erasure = await this.#ifSeesAllEvents();
-    const { deliveries = 0, next = null } = await erasure?.cancelStranded(this.#ordered, this.#core.clock.now()) ?? {};
-    this.#ordered = next;
+    const { deliveries = 0, next = null } =
+      await erasure?.cancelStranded(this.#unblockCursor, this.#core.clock.now()) ?? {};
+    this.#unblockCursor = next;
     if (deliveries > 0) {
       log.warn("cancelled {deliveries} ordered deliveries whose events were deleted by hand", { deliveries });
       this.#core.wake?.();
@@ -82,14 +86,16 @@ export class RemovedEventSweeper {
     { now = this.#core.clock.now(), dryRun = false }: { now?: Instant | undefined; dryRun?: boolean } = {},
   ): Promise<{ deliveries: number; hasMore: boolean }> {
     const below = firstIdAt((now === undefined ? Date.now() : Number(now / 1000n)) - retentionMs + 1);
-    const request = { retentionMs, below, after: this.#expired, dryRun };
+    const request = { retentionMs, below, after: this.#pruneCursor, dryRun };
     const erasure = await this.#ifSeesAllEvents();
     const { deliveries = 0, next = null } = await erasure?.pruneStranded(request, now) ?? {};
-    this.#expired = next;
+    this.#pruneCursor = next;
     return { deliveries, hasMore: next !== null };
   }
 
-  /** A hidden event would be taken for a deleted one. */
+  /**
+   * The erasure queries, unless row-level security may hide events: a hidden event would be taken for a deleted one.
+   */
   async #ifSeesAllEvents(): Promise<StorageErasure | undefined> {
     const { erasure } = this.#core.storage.operations;
     return await erasure.mayHideEvents() ? undefined : erasure;

@@ -1,5 +1,6 @@
-// Events are indexed neither by name nor by key nor by time, because every index slows `fire`. Searches read a range
-// of the primary key instead, bulk operations in bounded windows. Ids begin with the firing time, so a time range is a key range.
+// Searches stored events. They have no index by name, key or time, because every index slows `fire`, so a search reads
+// a range of the primary key. Ids begin with the firing time, so a time range is a range of ids. Bulk operations split
+// the range into windows, each with a bounded number of events.
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/event_log.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { type InstantLike, instantOf } from "../../util/instant.ts";

@@ -1,3 +1,9 @@
+// A fingerprint groups errors that differ only in their variable parts. "timeout after 31 ms for order 17" becomes the
+// template "timeout after # ms for order #", whose hash is the fingerprint. HTTP statuses are kept, so "HTTP 429" and
+// "HTTP 500" are separate groups.
+//
+// Releases up to 0.2.0 used fewer rules and dropped the statuses. Their "legacy" fingerprints still select errors.
+
 import { createHash } from "node:crypto";
 
 const CACHE_SIZE = 200;
@@ -8,7 +14,7 @@ type Rule = readonly [pattern: RegExp, replacement: string];
  * Replacements for the variable parts of an error. Order matters: later rules would break up what earlier ones match.
  * With `NUMBER`, they define the fingerprints of releases up to 0.2.0, so they must not change.
  */
-const RELEASED_RULES: readonly Rule[] = [
+const LEGACY_RULES: readonly Rule[] = [
   [/\b[a-z][a-z0-9+.-]*:\/\/[^\s"'`<>)\]}]+/gi, "<url>"],
   // A quote within a word is an apostrophe.
   [/(?<!\w)"[^"]*"|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g, "<text>"],
@@ -22,8 +28,8 @@ const RELEASED_RULES: readonly Rule[] = [
 const NUMBER = /\d+(?:[.,:]\d+)*|#/g;
 
 /**
- * Rules that merge more errors. They see only the result of the released rules, where `#` stands for digits. A group
- * that keeps its released fingerprint therefore selects the same rows under either definition.
+ * Rules that put more errors in one group. They run on the legacy template, where `#` stands for digits. A group whose
+ * fingerprint is the same as its legacy one therefore selects the same rows under either definition.
  */
 const MERGING_RULES: readonly Rule[] = [
   [/(?<![\p{L}#.%+'_-])[\p{L}#.%+'_-]+@[\p{L}#-]+(?:\.[\p{L}#-]+)+/gu, "<email>"],
@@ -40,7 +46,7 @@ const BEFORE_STATUS =
 const AFTER_STATUS = /^ (?:[A-Z][a-z]|status\b|error\b|response\b)/;
 const STATUS = /^(?:30[0-8]|4[0-2]\d|431|45[01]|499|5[0-3]\d)$/;
 
-/** An error's first line with its variable parts replaced, as released, and the numbers that were in it. */
+/** An error's first line after the legacy rules, and the numbers that were replaced in it. */
 interface ErrorTemplate {
   readonly template: string;
   readonly numbers: readonly string[];
@@ -48,7 +54,7 @@ interface ErrorTemplate {
 
 function templateOf(error: string | null): ErrorTemplate {
   const [line] = (error ?? "").trimStart().split(/[\r\n]/, 1);
-  const text = applyRules(RELEASED_RULES, line!).trim();
+  const text = applyRules(LEGACY_RULES, line!).trim();
   return { template: text.replace(NUMBER, "#"), numbers: text.match(NUMBER) ?? [] };
 }
 
@@ -57,8 +63,9 @@ function applyRules(rules: readonly Rule[], text: string): string {
 }
 
 /**
- * Returns an error's first line with its variable parts replaced. If it has a place for an HTTP status, a second line
- * lists the statuses, even if there are none, so that the result never equals a released one that selects more.
+ * Returns an error's first line with its variable parts replaced. If a number stands where an HTTP status could, a
+ * second line lists the statuses. That line is added even when empty: otherwise "HTTP 7" would get the legacy
+ * fingerprint of "HTTP #", which selects every status.
  */
 export function normalised(error: string | null): string {
   return refine(templateOf(error));
@@ -105,8 +112,8 @@ export function fingerprintOf(error: string | null): string {
 
 /** Whether a fingerprint selects the error. Accepts those that releases up to 0.2.0 printed. */
 export function hasFingerprint(error: string | null, fingerprint: string): boolean {
-  const released = templateOf(error);
-  return digestOf(refine(released)) === fingerprint || digestOf(released.template) === fingerprint;
+  const legacy = templateOf(error);
+  return digestOf(refine(legacy)) === fingerprint || digestOf(legacy.template) === fingerprint;
 }
 
 /**

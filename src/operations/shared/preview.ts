@@ -1,5 +1,6 @@
-// Keeps a confirmed action to the rows that its dry run counted. The rows are recorded one by one: neither a count, an
-// id ceiling nor a time identifies them, because transactions commit out of order and old rows change status.
+// The command line and the dashboard do a dry run, ask the operator to confirm, and then act. A preview limits that
+// action to the rows that the dry run counted. It records them one by one: a count, a highest id or a time would not
+// identify them, because transactions commit out of order and old rows change status.
 import { coreOf, type Outbox } from "../../core.ts";
 import { isSupported } from "../../storage/backend.ts";
 import type { Instant } from "../../util/instant.ts";

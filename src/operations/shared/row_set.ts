@@ -6,7 +6,10 @@ import { isDeliveryId } from "../../storage/shared/keys.ts";
 /** Bounds the memory that decoding takes. Enough for over ten million rows. */
 const MAX_DECODED_BYTES = 64 * 1024 * 1024;
 
-/** Distinct row keys at eight bytes each. A `Set` would take ten times that, and fails beyond 16 million entries. */
+/**
+ * The keys of the rows in a preview, as a sorted array with eight bytes per key. A `Set` would take ten times that, and
+ * fails beyond 16 million entries. The caller must not add a key twice, or `size` counts it twice.
+ */
 export class RowSet {
   #values = new BigUint64Array(64);
   #size = 0;
@@ -40,7 +43,7 @@ export class RowSet {
     return values[low] === wanted;
   }
 
-  /** Returns URL-safe text. The deltas of a backlog's ids are small and repetitive, so they compress well. */
+  /** Returns URL-safe text. It compresses the differences between ids, which repeat: 70, 71, 72 become 70, 1, 1. */
   encode(): string {
     const deltas = this.#sorted().map((value, index, values) => value - (values[index - 1] ?? 0n));
     return deflateSync(`[${deltas.join()}]`).toString("base64url");

@@ -58,7 +58,7 @@ async function messageCounts({ storage: { samples } }: Core): Promise<ErrorCount
   return countRows(rows.map((row) => ({ ...row, owner: row.consumer, id: row.messageId })));
 }
 
-/** Counts single rows, without targets. A wrapper of release 0.2.0 may hide the counting queries. */
+/** The fallback for a storage wrapper written for 0.2.0, which lacks the counting queries. It reports no targets. */
 function countRows(rows: readonly FailureRow[]): ErrorCounts[] {
   return Array.from(Map.groupBy(rows, ({ owner, status }) => `${status} ${owner}`).values(), (own) => ({
     owner: own[0]!.owner,

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 
-/** A size that sets no limit. */
+/** Passed as the row limit of a dashboard query to get every row. */
 export const ALL_ROWS = 2 ** 31 - 1;
 
 /** The database's time in milliseconds since 1970. */
