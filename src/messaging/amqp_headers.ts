@@ -1,7 +1,10 @@
 import { isInstance } from "../util/realm.ts";
 import { fieldText } from "./content.ts";
 
-/** Starts the name of a header that stands in for one whose value the broker's client may have rounded. */
+/**
+ * A header whose number the broker's client may have rounded is renamed: `key` becomes `owed-inexact-key`. The rounded
+ * value is then never used as an id or key.
+ */
 export const INEXACT_PREFIX = "owed-inexact-";
 
 /** Converts amqplib's typed header values to text. Omits tables, arrays and decimals. */

@@ -1,3 +1,6 @@
+// Recognises CloudEvents and reads their attributes. In structured mode, the body is a JSON object with the attributes
+// and the data. In binary mode, the attributes are headers, such as `ce-id`, and the body is only the data.
+
 import { isEventId } from "../util/uuid.ts";
 import { mediaTypeOf, parseJson } from "./content.ts";
 import type { IncomingMessage } from "./subscription.ts";

@@ -1,4 +1,5 @@
-// Decodes bytes without loss: each function returns what was sent, or throws.
+// Decodes a message's bytes as JSON, text or base64 without loss: each function returns what was sent, or throws.
+// `fromDoubles` means that the sender is known to have serialized JavaScript numbers; see `quoteInexactNumbers`.
 import { Buffer, isUtf8 } from "node:buffer";
 import type { MessageData } from "../declaration/readings.ts";
 import type { DeadReason } from "../storage/inbox.ts";

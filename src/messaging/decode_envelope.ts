@@ -216,8 +216,9 @@ function metadataOfOwnFormat(fields: Readonly<Record<string, unknown>>): Metadat
 }
 
 /**
- * Recognizes our publishers by what they write in every format, so that a fired number always arrives as a number.
- * Released publishers send no explicit marker. A false match still yields numbers that print as they were sent.
+ * Whether owed published this message. Its numbers then came from JavaScript, and must arrive as numbers however long
+ * they are. Publishers send no explicit marker, so this looks for the fields that they write in every format. A false
+ * match still yields numbers that print as they were sent.
  */
 function isFromOwed({ id, version, correlationId, occurredAt }: Metadata): boolean {
   return typeof id === "string" && isEventId(id) && version !== undefined && typeof correlationId === "string" &&

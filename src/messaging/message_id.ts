@@ -11,7 +11,7 @@ export function messageIdOfVersion(eventId: string, version: number): string {
   return uuidv5(eventId, `version ${version}`);
 }
 
-/** Whether a UUID has the version of the ids above. Event ids have another. */
+/** Whether a UUID was derived by the functions above, which give version 5. Event ids have version 7. */
 export function isDerivedMessageId(uuid: string): boolean {
   return uuid[14] === "5";
 }

@@ -5,7 +5,7 @@ import { logger } from "../util/log.ts";
 const log = logger(["publishing"]);
 const MIN_WAIT_MS = 1_000;
 const MAX_WAIT_MS = 30_000;
-/** How long after its first confirm a topic is still limited. */
+/** How long after a suspended topic's first confirmed message the number of messages in flight stays limited. */
 const RAMP_UP_MS = 30_000;
 
 interface Suspension {
@@ -13,7 +13,7 @@ interface Suspension {
   readonly waitMs: number;
   readonly until: number;
   /** The maximum number of unconfirmed messages once the wait is over. */
-  window: number;
+  maxInFlight: number;
   inFlight: number;
   recoveredAt?: number;
 }
@@ -38,9 +38,9 @@ export class TopicBreaker {
   throwIfSuspended(topic: string): void {
     const suspension = this.#suspensions.get(topic);
     if (suspension === undefined) return;
-    const { until, inFlight, window, recoveredAt = Infinity, error } = suspension;
+    const { until, inFlight, maxInFlight, recoveredAt = Infinity, error } = suspension;
     if (this.#now() >= recoveredAt + RAMP_UP_MS) this.#suspensions.delete(topic);
-    else if (this.#now() < until || inFlight >= window) throw error;
+    else if (this.#now() < until || inFlight >= maxInFlight) throw error;
   }
 
   /** Calls `send` synchronously unless the topic is suspended, and records the result. */
@@ -51,7 +51,7 @@ export class TopicBreaker {
     try {
       await send();
       if (suspension) {
-        suspension.window++;
+        suspension.maxInFlight++;
         suspension.recoveredAt ??= this.#now();
       }
     } catch (error) {
@@ -68,7 +68,7 @@ export class TopicBreaker {
   #suspend(topic: string, error: TopicUnavailable, previous: Suspension | undefined): void {
     const isRepeat = previous !== undefined && previous.recoveredAt === undefined;
     const waitMs = isRepeat ? Math.min(previous.waitMs * 2, MAX_WAIT_MS) : MIN_WAIT_MS;
-    this.#suspensions.set(topic, { error, waitMs, until: this.#now() + waitMs, window: 1, inFlight: 0 });
+    this.#suspensions.set(topic, { error, waitMs, until: this.#now() + waitMs, maxInFlight: 1, inFlight: 0 });
     log.warn("topic {topic} of publisher {receiver} is unavailable ({error}); suspending it for {seconds} s", {
       topic,
       receiver: this.#receiver,

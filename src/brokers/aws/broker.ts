@@ -83,7 +83,7 @@ export function snsBroker(sns: AwsSns, options: SnsBrokerOptions = {}): Broker {
       signal.throwIfAborted();
       const { id, topic } = message;
       if (settings.arnOf) return await sender.send(settings.arnOf(topic), message, signal);
-      // Calls keep their order, because all await the same promise.
+      // Concurrent sends to a topic keep their order, because they all await the same declaration.
       if (!declared.has(topic)) declared.set(topic, subscribedTopic(sns, settings, topic));
       const declaring = declared.get(topic)!;
       try {

@@ -20,7 +20,8 @@ export class Deleter {
       return await request(this.#sqs, "deleteMessage", { QueueUrl: this.#url, ReceiptHandle: receiptHandle });
     }
     const abandoned = new AbortController();
-    // Allows for the request in flight and this one. Otherwise a stop would wait for every batch to time out in turn.
+    // The limit covers the request in flight and then this message's own. Without it, a shutdown during an outage would
+    // wait for every queued batch to time out in turn.
     await replyWithin(2 * timeouts.silenceMs, "a delete", this.#batcher.add(receiptHandle, abandoned.signal))
       .finally(() => abandoned.abort());
   }

@@ -43,7 +43,8 @@ export class QueueReader {
   async keepPolling(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#running.size >= this.#options.concurrency) await untilAborted(Promise.race(this.#running), signal);
-      // Stopping waits for the poll, so it is short. SQS would still give messages to an abandoned one, and hide them.
+      // The long poll is kept short because a shutdown waits for it. It cannot be abandoned instead: SQS would still
+      // give it messages, which would stay hidden until their visibility timeout.
       else await this.poll(Math.ceil(timeouts.pingMs / 1000));
     }
   }

@@ -1,3 +1,5 @@
+// Names, finds and creates the SNS topics and SQS queues that publishers and consumers use.
+
 import { createHash } from "node:crypto";
 import { requireFlag } from "../../util/validation.ts";
 import { isMissingQueue } from "./causes.ts";

@@ -13,7 +13,7 @@ import { digestOf, isFifo } from "./resources.ts";
 const MAX_MESSAGE_BYTES = 1_048_576;
 /** What a topic takes by default in one request. A larger message is sent alone. */
 const MAX_BATCH_BYTES = 262_144;
-/** Each entry weighs at least this much, which limits a batch to ten. */
+/** Each entry counts as at least this many bytes, so that the byte limit also keeps a batch to ten entries. */
 const MIN_WEIGHT = Math.floor(MAX_BATCH_BYTES / MAX_MESSAGES);
 /** Concurrent requests per topic or queue. A key always uses the same one, which keeps its messages in call order. */
 const PARTITIONS = 8;
@@ -85,8 +85,8 @@ export class Sender {
       if (items.length === 1 || causeOf(error) !== "rejected") {
         return items.map(({ message }) => failureOf(this.#name, message, error));
       }
-      // AWS rejects a whole batch for some faults of one entry, so send each alone. After a wider failure, later
-      // messages must not overtake the one that it held back.
+      // AWS rejects a whole batch for some faults of one entry, so send each alone. If the broker or topic becomes
+      // unavailable meanwhile, fail the rest too, so that they do not overtake the message that failed.
       const results: unknown[] = [];
       for (const item of items) {
         const wider = results.find((result) => result instanceof BrokerUnavailable);

@@ -120,7 +120,8 @@ function queueFinder(sqs: AwsSqs, options: SqsSubscriptionOptions): (queue: Queu
   const settings = resolveTopicSettings(options, ATTEMPT);
   return async ({ topic, name }) => {
     const arn = settings.arnOf?.(topic) ?? await declareTopic(sns, settings, topic);
-    // One SNS topic for everything needs one queue, named after the consumer, or each message would come many times.
+    // If one SNS topic carries every topic, the consumer gets a single queue, named after it. With a queue per topic,
+    // it would receive each message once per queue.
     const queue = typeof topicArn === "string" ? name.split(".")[0]! : name;
     return await declareQueue(sqs, sns, awsName(settings.prefix, queue, isFifo(arn)), arn);
   };

@@ -130,7 +130,7 @@ class Sender {
     return errors.map((error, i) => error === undefined ? undefined : this.#failureOf(messages[i]!, error));
   }
 
-  /** Kafka rejects a whole batch for one record, so this resends the rejected ones in halves until it is alone. */
+  /** Kafka rejects a whole batch for one bad record, so this resends rejected records in halves to isolate it. */
   async #sendAndIsolate(topic: string, messages: readonly OutgoingMessage[]): Promise<readonly unknown[]> {
     const errors = [...await this.#connection.send(topic, messages.map(recordOf))];
     if (messages.length === 1) return errors;
@@ -138,7 +138,7 @@ class Sender {
     const middle = Math.ceil(rejected.length / 2);
     for (const half of [rejected.slice(0, middle), rejected.slice(middle)]) {
       if (half.length === 0) continue;
-      // Stop at a wider failure, so that later messages do not overtake the ones that it held back.
+      // After a failure of the topic or connection, fail the rest too, so that they do not overtake earlier messages.
       const wider = errors.find((error) => error !== undefined && !isAboutMessage(error));
       const results = wider ? half.map(() => wider) : await this.#sendAndIsolate(topic, half.map((i) => messages[i]!));
       for (const [n, i] of half.entries()) errors[i] = results[n];

@@ -10,7 +10,7 @@ interface Connection {
   readonly protocol?: { readonly lastError?: unknown };
 }
 
-/** Each connection's last error when it last worked. */
+/** The `lastError` that each connection had at its last successful ping. That error cannot explain a later failure. */
 const staleErrors = new WeakMap<Connection, unknown>();
 
 /**

@@ -99,7 +99,8 @@ export function natsSubscription(
         try {
           current ??= await open();
           requireOpenedClient(current);
-          // At startup a failure is fatal, so a client that is reconnecting gets its own timeout.
+          // Skip the ping at startup, where a failure is fatal. It would fail at once for a client that is
+          // reconnecting, whereas the requests below wait for the client's own timeout.
           if (hasStarted) await ping(current);
           const declared = await declare(current, settings, queues, ackWaitMs);
           hasStarted = true;
@@ -261,7 +262,8 @@ async function consumeOne(
   finished.abort();
   await heartbeat;
   if (!isReceived) {
-    // The server holds a message until ackWait if it offers it again to an abandoned pull. info() discards those pulls.
+    // The server could offer the released message to an abandoned pull, where it would be stuck until ackWait. So wait
+    // for this worker's pulls to end, then call info(), which makes the server discard them.
     await Promise.allSettled(openPulls);
     await waitBriefly(consumer.info());
   }
@@ -300,7 +302,7 @@ async function next(consumer: PullConsumer, signal: AbortSignal): Promise<Messag
 
 /** A pull cannot be cancelled, only abandoned. A message that the server is sending to it may then wait for ackWait. */
 async function endPull(consumer: PullConsumer, pull: Pull, ended: Promise<void>): Promise<void> {
-  // While there is a backlog, the answer is on its way.
+  // If the consumer has a backlog, the server is about to answer this pull, so wait for that message.
   await waitBriefly(consumer.info().then(({ num_pending }) => num_pending > 0 ? ended : undefined));
   // Closing alone would drop a message in transit.
   if (pull.sub) await waitBriefly(pull.sub.drain());

@@ -1,3 +1,6 @@
+// Workarounds for `amqplib`, shared by the RabbitMQ publisher, subscription and task queue. Most need the client's
+// private members, which `checkPrivateMembers` lists.
+
 import type { Logger } from "../../util/log.ts";
 import { checkMembers } from "../../util/lost_guards.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";

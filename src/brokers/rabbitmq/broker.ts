@@ -219,7 +219,7 @@ class Sender {
     const watching = new AbortController();
     const ping = async (): Promise<void> => {
       const confirms = this.#confirms;
-      // The reply may be queued behind many messages.
+      // The reply may be queued behind many messages, so a failed ping is ignored if confirms arrived meanwhile.
       await this.#declareExchange().catch((error) => this.#confirms > confirms || Promise.reject(error));
     };
     keepPinging(ping, watching.signal).catch((error) => {

@@ -94,13 +94,13 @@ export function rabbitmqSubscription(
       const consume = async (status: SubscriptionStatus) => {
         const channel = await openInTime(open);
         const consumer = new ChannelConsumer(channel, { receive, concurrency, signal });
-        // A channel that cannot be replaced is left to its heartbeat.
+        // Ping only a channel that can be replaced. Any other relies on AMQP heartbeats to detect a silent connection.
         const watching = canReopen ? consumer.watch() : Promise.resolve();
         try {
           const subscribing = consumer.subscribe(exchange, queues);
           await Promise.race([subscribing, watching.then(() => subscribing)]);
           status.up();
-          // Running handlers may delay the end for minutes.
+          // Report a failure at once: `consumer.ended` waits for running handlers, which may take minutes.
           void consumer.stopped.then((failure) => failure && canReopen && status.down(failure));
           await consumer.ended;
           if (!signal.aborted) throw await consumer.stopped;

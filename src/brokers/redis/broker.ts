@@ -113,7 +113,7 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
           );
       const connecting = connected ??= ping(client);
       const writing = connecting.then(() => writer ? writer.write(add) : add());
-      // Also if the caller has stopped waiting.
+      // Make the next send test the connection, even if this caller has stopped waiting for the result.
       writing.catch(() => {
         if (connected === connecting) connected = undefined;
       });
@@ -153,7 +153,7 @@ async function ping(client: RedisClient): Promise<void> {
     await callWithTimeout(client, "PING");
   } catch (error) {
     const cause = causeOf(error);
-    // The user, a proxy or a wrapper may not allow the command.
+    // These causes prove no outage: the Redis user, a proxy or a client wrapper may just not allow PING.
     if (cause === "misconfigured" || cause === "unknown") return;
     if (cause === "noReply") reconnect(client);
     throw withFailureCause(new Error(describeRedisError(error)), beforeSending(cause));

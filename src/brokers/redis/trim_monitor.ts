@@ -4,8 +4,10 @@ import { callWithTimeout, describeRedisError, type RedisClient } from "./broker.
 const log = logger(["consuming"]);
 const REPORT_EVERY_MS = 5000;
 
-// Returns how many entries were removed before the group read them, or -1 if its position was trimmed and Redis has no
-// counter (before 7.0). Advances the group's read counter, but not its position, so that one worker reports each loss.
+// A Lua script that returns how many entries of stream KEYS[1] were trimmed before group ARGV[1] read them. If 100 were
+// added, 60 remain and the group has read 30, it lost 10. Returns -1 if the group's position was trimmed and Redis has
+// no counters (before 7.0). The script advances the group's read counter, but not its position, so that only one worker
+// reports each loss.
 const COUNT_DROPPED = `
 local function map(list)
   local result = {}

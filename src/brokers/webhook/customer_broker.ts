@@ -54,7 +54,7 @@ export interface CustomerWebhookBrokerOptions {
 }
 
 const OPTIONS = ["name", "timeout", "onGone", "allowAddress", "resolve"];
-/** A suspension outlasts a change of URL, so a wrong Retry-After must not make it long. */
+/** The cap on Retry-After. A target stays suspended even if its URL is corrected, so the wait must not be long. */
 const MAX_WAIT_SECONDS = 3_600;
 /** Headers that would change a request's destination or framing. */
 const RESERVED_HEADER = /^(host|content-length|transfer-encoding|connection|keep-alive|upgrade|expect|te|trailer)$/i;

@@ -78,7 +78,7 @@ export class GuardedClient {
       result = await this.#postTo(addresses[0]!, request, addresses.length > 1);
       if ("status" in result || result.retry === undefined) break;
       if (result.retry === "next address") addresses.shift();
-      // The request itself may be what resets each pooled connection.
+      // Resend only once, because the request itself may be what resets each pooled connection.
       else if (++resends > 1) break;
     }
     return result;

@@ -1,3 +1,6 @@
+// Decides which IP addresses customers' webhooks may be sent to, so that a customer's URL cannot reach the internal
+// network (server-side request forgery).
+
 import { BlockList, isIP } from "node:net";
 
 /** From IANA's registries of special-purpose addresses. */
