@@ -11,16 +11,20 @@ interface PostgresJsHandle {
   readonly options: { readonly parsers: object; readonly serializers: object };
 }
 
-type Root = (handle: unknown, original: unknown) => unknown;
+type ClientWrapper = (handle: unknown, original: unknown) => unknown;
 
 const withBegin = (handle: unknown) => ({ begin: (work: (handle: unknown) => unknown) => work(handle) });
 
-const pgRoot: Root = (handle) => hasMethods(handle, "query", "release") && !hasMethods(handle, "execute") && handle;
+const wrapPgClient: ClientWrapper = (handle) =>
+  hasMethods(handle, "query", "release") && !hasMethods(handle, "execute") && handle;
 
-/** By session kind: makes a root client whose next transaction is `handle`, or false if that is of another driver. */
-const ROOTS: Readonly<Record<string, Root>> = {
-  NodePgSession: pgRoot,
-  NeonSession: pgRoot,
+/**
+ * By the class name of Drizzle's session: wraps `handle`, the outbox's open transaction, as a driver client. When
+ * Drizzle begins a transaction on that client, it gets `handle`. Returns false if `handle` is of another driver.
+ */
+const CLIENT_WRAPPERS: Readonly<Record<string, ClientWrapper>> = {
+  NodePgSession: wrapPgClient,
+  NeonSession: wrapPgClient,
   MySql2Session: (handle) => hasMethods<{ promise(): unknown }>(handle, "promise") && handle.promise(),
   BunSQLSession: (handle) => hasMethods(handle, "beginDistributed") && withBegin(handle),
   PgliteSession: (handle) => hasMethods(handle, "query", "exec", "sql") && { transaction: withBegin(handle).begin },
@@ -55,8 +59,8 @@ export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, u
       "Cannot use drizzle-orm/neon-http: it cannot keep a transaction open; use drizzle-orm/neon-serverless with a Pool",
     );
   }
-  const root = ROOTS[kind];
-  if (session === undefined || root === undefined) {
+  const wrapClient = CLIENT_WRAPPERS[kind];
+  if (session === undefined || wrapClient === undefined) {
     throw new TypeError(
       "Cannot make a Drizzle adapter: pass a database on postgres.js, pg, Neon's Pool, Bun.sql, PGlite, libSQL or mysql2",
     );
@@ -66,7 +70,7 @@ export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, u
     anyDriver: true,
     join: joinDrizzle,
     transaction(handle, work) {
-      const client = root(handle, session.client);
+      const client = wrapClient(handle, session.client);
       if (!client) throw new TypeError("Cannot use Drizzle on this storage: create the storage from db.$client");
       return Object.create(session, { client: { value: client } }).transaction(work);
     },

@@ -1,4 +1,7 @@
-/** The driver connections that an ORM gets in place of one from its pool. */
+/**
+ * Wraps the connection of one of the outbox's transactions so that an ORM can use it like one from its pool. The ORM's
+ * own `BEGIN`, `COMMIT`, `ROLLBACK` and `release()` do nothing, because the outbox owns the transaction.
+ */
 import { hasMethods, LENT_CLIENT } from "../firing/join_orm.ts";
 import { boundaryIn, type DatabaseKind } from "../storage/shared/boundaries.ts";
 import type { LentConnection } from "./adapter.ts";
@@ -40,7 +43,7 @@ function lentPg(client: PgHandle, skips: Skips): LentConnection {
   const query = (...args: unknown[]): unknown => {
     const callback = args.at(-1);
     if (typeof callback !== "function") return run(args);
-    // The guard tracks failed statements by their promises.
+    // Always use the promise form, because the storage detects a failed statement by its rejected promise.
     run(args.slice(0, -1)).then((result) => callback(null, result), (error) => callback(error));
   };
   const lent = { ...IGNORED, query, [LENT_CLIENT]: client };

@@ -13,8 +13,12 @@ const lendingPools = new WeakSet<object>();
 const probedConnections = new WeakSet<object>();
 
 /**
- * An ORM transaction that runs inside one of the outbox's. The outbox keeps the connection, so fencing and timeouts work
- * as without an ORM. The ORM's transaction ends last, so that its after-commit hooks see the real outcome.
+ * Lends the connection of one of the outbox's transactions to an ORM, which runs its own transaction on it. The outbox
+ * keeps control of the connection, so fencing and timeouts work as without an ORM.
+ *
+ * A loan is `starting` until the ORM sends its `BEGIN`, which is skipped, and then `begun`. It is `open` once the ORM
+ * has provided its transaction object, and `ended` once the outbox has committed or rolled back. The ORM's transaction
+ * ends only then, so that its after-commit hooks see the real outcome.
  */
 export class Loan<Trx> {
   readonly #adapter: OrmAdapter<Trx, unknown>;

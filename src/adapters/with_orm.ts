@@ -93,7 +93,7 @@ async function lendAcknowledgement<Trx>(
   };
 }
 
-/** A backend's transaction with the ORM's as its client. A joined transaction has no loan. */
+/** A storage transaction whose `client` is the ORM's transaction. It has no `Loan` if the application opened it. */
 class OrmTransaction<Trx> implements StorageTransaction<Trx> {
   readonly wrapped: StorageTransaction;
   readonly client: Trx;

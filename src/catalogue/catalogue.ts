@@ -171,7 +171,7 @@ function eventOf(event: AnyEventDefinition, receivers: readonly Receiver[]): Cat
   return Object.assign({}, ...parts, { receivers: receivers.map(receiverOf) });
 }
 
-// Likewise for receiver options.
+// How each receiver option is catalogued. As with `eventOptions`, a missing one is a compile error.
 const policies: {
   readonly [Option in keyof ReceiverPolicy]-?: (policy: ReceiverPolicy) => Partial<CataloguedDelivery>;
 } = {

@@ -1,3 +1,6 @@
+// Finds the breaking changes between two catalogues in how events are published: their topics, versions, keys and
+// formats. `compare.ts` covers the events' own declarations.
+
 import { publishedTopic } from "../declaration/event.ts";
 import type { Catalogue, CataloguedEvent, CataloguedPublishing } from "./catalogue.ts";
 import { compareSchemas } from "./compare_schemas.ts";

@@ -47,7 +47,7 @@ function normalize(given: unknown): JsonSchema | null {
   return schema;
 }
 
-/** Keywords whose members are named by the user. */
+/** Keywords whose members are named by the user, so a member called "default" is a field and must be kept. */
 const NAMED = new Set(["properties", "patternProperties", "definitions", "$defs", "dependencies"]);
 /** Keywords that contain data rather than subschemas. */
 const VALUES = new Set(["const", "enum", "examples", "required"]);

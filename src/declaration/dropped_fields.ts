@@ -3,7 +3,7 @@ import type { AnyEventDefinition } from "./event.ts";
 import { redact } from "./redact.ts";
 import { watchValidation } from "./watched_validation.ts";
 
-/** Rules out most keys that are data: addresses, ids, dates and tokens. */
+/** Matches keys that look like field names and so may be logged. Rules out most addresses, ids, dates and tokens. */
 const FIELD_NAME = /^(?!.*(?:\d.*){4})[\p{L}_$][\p{L}\d_$-]{0,39}$/u;
 
 /**
@@ -26,19 +26,21 @@ export async function droppedFields(
       input.forEach((element, i) => visit(element, childOf(output, i), childOf(redacted, i), `${path}[]`));
     }
     if (!isPlainObject(input)) return;
-    const { declared, read, isListed } = usages.get(input)!;
-    // An object that the schema never looked into may live on in an instance or a closure.
+    const { declared, read, isEnumerated } = usages.get(input)!;
+    // The schema never looked into this object, but may have kept it whole in a class instance or a closure.
     if (declared.size === 0 && read.size === 0 && !isPlainObject(output)) return;
-    const mayBeRecord = isListed && (declared.size === 0 || [...read].some((key) => !declared.has(key)));
+    const mayBeRecord = isEnumerated && (declared.size === 0 || [...read].some((key) => !declared.has(key)));
     const isPrivate = !isPlainObject(redacted);
     const addsNoKey = isPlainObject(output) && Object.keys(output).every((key) => Object.hasOwn(input, key));
     for (const [key, value] of Object.entries(input)) {
       if (value === undefined) continue;
       const isIgnored = !read.has(key);
-      // A field that was read has been dropped only if nothing took its place. Tidying up empty values hides nothing.
-      const isOmitted = (isListed && !declared.has(key) ? addsNoKey : onlyOmits) && value !== null && value !== "";
-      // A record reads all its keys. A transform can ask for a key that is data, so declared keys are screened too.
-      const isField = isListed === undefined ? isIgnored : declared.has(key) || !mayBeRecord;
+      // A field that the schema read may have been renamed, so it counts as dropped only if the output gained nothing
+      // in its place. Removing a null or an empty string is not reported.
+      const isOmitted = (isEnumerated && !declared.has(key) ? addsNoKey : onlyOmits) && value !== null && value !== "";
+      // Name the key only if it is a field name. A record's keys are data, such as email addresses, and must not be
+      // logged. A transform can also ask for such a key, so declared keys must match `FIELD_NAME` too.
+      const isField = isEnumerated === undefined ? isIgnored : declared.has(key) || !mayBeRecord;
       const isShown = isField && !isPrivate && FIELD_NAME.test(key);
       const inner = `${path}${path && "."}${isShown ? key : "*"}`;
       if (!hasChild(output, key) && (isIgnored || isOmitted)) paths.add(inner);

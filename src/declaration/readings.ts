@@ -1,4 +1,9 @@
-// Chooses how a handler reads data that has several readings: long decimals, and JSON labelled as text or bytes.
+// Chooses the form in which a handler gets data that can be read in several ways. Each form is a "reading".
+//
+// The JSON number 33.3333333333333333 has more digits than a JavaScript number holds. Its exact reading is a string
+// with every digit, and its rounded reading is a number. The event's schema decides, field by field: one declared as a
+// string keeps the digits, and one declared as a number is rounded. Likewise, JSON that was labelled as text or bytes
+// is parsed only if the schema rejects it unparsed.
 import { isDeepStrictEqual } from "node:util";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
@@ -83,18 +88,20 @@ export function payloadFor(
 }
 
 /**
- * A schema's `.catch()` and an upgrade's `+` accept text, but compute something else from it. Replaces the parts of
- * `result` that differ when the same digits are given as numbers and as text.
+ * Repairs the parts of `result` where exact text was accepted but mishandled: a schema's `.catch(0)` replaces a string
+ * with 0, and an upgrade's `a + b` concatenates strings. `fromNumbers` and `fromText` are the results for the same
+ * rounded digits, given as numbers and as text. Where they disagree, the value from numbers is used.
  */
 function corrected(result: unknown, fromNumbers: unknown, fromText: unknown): unknown {
   if (isDeepStrictEqual(fromNumbers, fromText)) return result;
   if (typeof fromNumbers === "number") return Number(fromText) === fromNumbers ? result : fromNumbers;
-  // `BigInt()` of a large number has other digits than were sent.
+  // Keep the bigint that was made from text. One made from a rounded number has the wrong last digits.
   if (typeof result === "bigint" && typeof fromNumbers === "bigint" && Number(result) === Number(fromNumbers)) {
     return result;
   }
   if (!isContainer(result) || !isContainer(fromNumbers) || !isContainer(fromText)) {
-    // A fallback value does not depend on the digits. Instances may hold theirs in private fields.
+    // If exact and rounded text gave the same value, it is a fallback that ignores the digits. Otherwise keep it: it
+    // may be a class instance that holds the digits in private fields.
     return result === fromText ? fromNumbers : result;
   }
   const inner = (key: string | number): unknown => corrected(result[key], fromNumbers[key], fromText[key]);
@@ -119,7 +126,7 @@ async function firstAccepted(
     try {
       return { reading: next.value, result: await decodeJson(event, next.value as Json, event.version) };
     } catch (error) {
-      if (distance(error) < distance(closest)) closest = error;
+      if (distanceFromSchema(error) < distanceFromSchema(closest)) closest = error;
       const issues = error instanceof PayloadUndecodable ? error.issues : [];
       next = candidates.next(
         issues.map(({ path = [] }) => Array.from(path, (part) => typeof part === "object" ? part.key : part)),
@@ -129,11 +136,14 @@ async function firstAccepted(
   throw closest;
 }
 
-function distance(error: unknown): number {
+function distanceFromSchema(error: unknown): number {
   return error instanceof PayloadUndecodable && error.path !== "" ? error.issues.length : Infinity;
 }
 
-/** Rounds as few decimals as possible, so that a field declared as text keeps its digits beside one declared a number. */
+/**
+ * Yields the readings to try, rounding as few decimals as possible. It starts with every long decimal as text, then
+ * rounds those that the schema rejects. So a field declared as text keeps its digits beside one declared a number.
+ */
 function* readings(exact: unknown, rounded: unknown): Readings {
   if (exact === undefined || rounded === undefined) {
     if (exact !== rounded) yield exact === undefined ? rounded : exact;

@@ -12,7 +12,10 @@ export function redact(definition: AnyEventDefinition | undefined, payload: unkn
   return (definition?.private ?? []).flatMap(readingsOf).reduce(redactPath, payload);
 }
 
-/** Splits a path into steps. A key may itself contain path syntax, such as `a[0]`, so the literal reading applies too. */
+/**
+ * Splits a private path into steps, in up to two ways that are both redacted. `a[0].b` is parsed as `a`, `0`, `b`. A
+ * key may itself contain path syntax, so it is also taken literally, as `a[0]`, `b`.
+ */
 function readingsOf(path: string): string[][] {
   const literal = path.replaceAll("[]", ".[]").split(".").filter((step) => step !== "");
   const parsed = Array.from(path.trim().replaceAll("?.", ".").matchAll(STEP), stepOf);

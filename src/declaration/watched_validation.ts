@@ -9,12 +9,12 @@ import type { StandardSchema } from "./schema.ts";
 
 /** How a schema used one object of a payload. */
 export interface Usage {
-  /** The keys that it asked for before it listed any. They come from the schema, whereas a record's keys are data. */
+  /** The keys that the schema asked for by name, before any enumeration. These are its fields, not a record's keys. */
   readonly declared: Set<PropertyKey>;
   /** The keys whose values it read, or passed on in its output. */
   readonly read: Set<string>;
-  /** Whether it listed the keys. Undefined if only reads were watched, which also leaves `declared` empty. */
-  isListed: boolean | undefined;
+  /** Whether the schema enumerated the keys. Undefined if only reads were watched, which leaves `declared` empty. */
+  isEnumerated: boolean | undefined;
 }
 
 type Usages = Map<object, Usage>;
@@ -46,7 +46,7 @@ async function validateCopy(
 function watched(value: unknown, usages: Usages, detail: Detail): unknown {
   if (Array.isArray(value)) return value.map((element) => watched(element, usages, detail));
   if (!isPlainObject(value)) return value;
-  const usage: Usage = { declared: new Set(), read: new Set(), isListed: undefined };
+  const usage: Usage = { declared: new Set(), read: new Set(), isEnumerated: undefined };
   usages.set(value, usage);
   const copy = {};
   // Accessors keep recording in the clone that ArkType makes before it deletes or transforms a field.
@@ -59,18 +59,18 @@ function watched(value: unknown, usages: Usages, detail: Detail): unknown {
     Object.defineProperty(copy, key, { get, set: (next) => field = next, enumerable: true, configurable: true });
   }
   if (detail === "reads") return copy;
-  usage.isListed = false;
+  usage.isEnumerated = false;
   return new Proxy(copy, {
     get(target, key): unknown {
-      if (!usage.isListed) usage.declared.add(key);
+      if (!usage.isEnumerated) usage.declared.add(key);
       return Reflect.get(target, key);
     },
     has(target, key): boolean {
-      if (!usage.isListed) usage.declared.add(key);
+      if (!usage.isEnumerated) usage.declared.add(key);
       return Reflect.has(target, key);
     },
     ownKeys(target): (string | symbol)[] {
-      usage.isListed = true;
+      usage.isEnumerated = true;
       return Reflect.ownKeys(target);
     },
   });
