@@ -129,7 +129,7 @@ function isBareWord(argument: string | undefined): argument is string {
 }
 
 function unknownCommand(word: string): UsageError {
-  // The closest spelling is the opposite command.
+  // By spelling alone, "unpause" would suggest "pause", which does the opposite.
   const hint = /^un-?pause$/i.test(word)
     ? ' (did you mean the command "resume"?)'
     : didYouMean(word, commandNames, "the command ");

@@ -1,4 +1,7 @@
-/** Any other first argument implies `run`. Separate from commands.ts because the commands import this list. */
+/**
+ * The commands' names. Any other first argument implies `run`. This is separate from `commands.ts` to avoid an import
+ * cycle, because the commands use this list.
+ */
 export const commandNames: readonly string[] = [
   "run",
   "migrate",

@@ -59,7 +59,7 @@ function loadNamedFiles(paths: readonly string[]): void {
     variables = new Map([...variables, ...expandVariables(readNamedFile(path), inherited, variables)]);
   }
   for (const [name, value] of variables) {
-    // What Deno's permissions hide, the application cannot read either.
+    // Skip variables that Deno's permissions deny. The application could not read them either.
     if (!maySet(name)) continue;
     const current = inherited(name);
     if (!current) {
@@ -95,7 +95,8 @@ function isBunAsNode(): boolean {
 function loadBunFiles(): void {
   const variables = environmentOfBun();
   const added = Object.keys(variables).filter((name) => process.env[name] === undefined);
-  // A deployment that has a database keeps it: it may hold owed deliveries, and the files may be a developer's.
+  // Take the database from the files only if none is in use yet. The current one may hold owed deliveries, and the
+  // files may be a developer's.
   const setsDatabase = added.includes("DATABASE_URL") && !POSTGRES_ADDRESS.some(readVariable) &&
     (!existsSync(DEFAULT_FILE) || isDefault(variables.DATABASE_URL));
   const ignored = setsDatabase ? [] : added.filter((name) => SELECTS_DATABASE.test(name));

@@ -1,3 +1,7 @@
+// Parses the ids that an operator pipes to a command, often from psql or a spreadsheet. Delivery ids are plain numbers,
+// so a misread list would change the wrong rows. Ambiguous input is therefore rejected: `1,234` could be one id or two,
+// and `17<tab>3` could be an id and its attempt count.
+
 import { byId } from "../storage/shared/claimed.ts";
 import { UsageError } from "./exit_codes.ts";
 
@@ -94,7 +98,8 @@ async function couldBeFormattedNumber(line: Line, { unknown }: IdFormat): Promis
   if (spaced === "") return false;
   // `1 234` is far more likely one id than two, even if that delivery no longer exists.
   if (unknown === undefined || / 0|\b\d\d? /.test(spaced) || /["']\d+ \d/.test(line.text)) return true;
-  // `echo $ids` prints the same as a spreadsheet, so the database decides.
+  // `101 102` may be two ids from `echo $ids`, or 101102 from a spreadsheet. It is taken as two only if both exist in
+  // the database and 101102 does not.
   const joined = [...new Set(spaced.replaceAll(/ (?=\d{3})/g, "").match(/\d+/g))];
   return (await unknown(joined)).length < joined.length || (await unknown(spaced.match(/\d+/g)!)).length > 0;
 }

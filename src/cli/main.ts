@@ -15,7 +15,7 @@ import { printVerbatim } from "./output.ts";
  * @param app the application to use when the command line names none
  */
 export async function main(args: readonly string[], app?: unknown): Promise<number> {
-  // Removed first, since a program may call this many times.
+  // Remove each listener before adding it, since a program may call `main` many times.
   process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
@@ -45,5 +45,5 @@ function ignoreClosedPipe(error: { code?: unknown }): void {
   if (error.code !== "EPIPE") throw error;
 }
 
-/** A relay must outlive the reader of its log, and has nowhere else to report the failure. */
+/** Ignores errors on stderr: a relay must keep running if its log's reader exits, and has nowhere to report that. */
 function ignoreLogFailure(): void {}

@@ -1,3 +1,6 @@
+// Finds the outboxes that a command works on: those exported by the module named as APP, those built into a custom
+// executable, or a fallback.
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -127,14 +130,17 @@ export async function openApps(
   return alone(appOf(requireOutbox(await build(exported, opened.storage, name), name), name, opened, "own"));
 }
 
-/** An application's own process prints commands with a placeholder. An entry point with a built-in one fills it in. */
+/**
+ * Commands suggested in an application's logs have a placeholder for APP, because it does not know its module's path.
+ * If one is pasted unchanged, use the built-in application, or else ask for the path.
+ */
 function withoutPlaceholder(app: string | undefined): string | undefined {
   if (app !== MODULE_PLACEHOLDER) return app;
   if (builtIn !== undefined) return undefined;
   throw new UsageError(`Replace ${app} with the path of the module that exports your outbox, such as ./outbox.ts`);
 }
 
-/** A module's URL may hold a token, in its user name or its query. */
+/** How suggested commands name the module. A URL with a user name or query may hold a token, so it is not printed. */
 function printableModule(app: string): string {
   if (isUrl(app)) return /\/\/[^/]*@|\?/.test(app) ? MODULE_PLACEHOLDER : app;
   return app.startsWith("-") ? `./${app}` : app;

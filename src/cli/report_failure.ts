@@ -22,7 +22,7 @@ export function reportFailure(thrown: unknown): number {
 export function formatError(error: unknown): string {
   const detail = textOf(error);
   const cause = isError(error) && error.cause !== undefined ? textOf(error.cause) : "";
-  // Only the advice for a database that did not respond can be continued.
+  // The hint continues the sentence of one particular message, so it is added only to that one.
   const isUnreachable = error instanceof DatabaseUnreachable && detail.endsWith("can be reached from here");
   const hint = isUnreachable && currentOutboxName() === undefined ? ", and that DATABASE_URL is right" : "";
   return redactSecrets(cause === "" || detail.includes(cause) ? detail + hint : `${detail}${hint} (${plain(cause)})`);

@@ -1,3 +1,5 @@
+// Reports ids, receivers and event names on the command line that do not exist, so that a typo is noticed.
+
 import { coreOf } from "../core.ts";
 import { type KnownNames, knownNames, unknownIds } from "../operations/inspect/lookups.ts";
 import type { DeliveryMatch } from "../storage/event_log.ts";

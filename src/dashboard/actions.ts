@@ -1,3 +1,6 @@
+// The changes that an operator can make in the dashboard. A GET request previews an action with a dry run
+// (`pages/confirm.ts`), and the form's POST performs it.
+
 import { cancelDeliveries } from "../operations/recover/cancel.ts";
 import { changeDeadMessages } from "../operations/recover/dead_messages.ts";
 import { erase } from "../operations/remove/erase.ts";
@@ -17,7 +20,9 @@ const log = logger(["dashboard"]);
 const DELIVERY_SELECTORS = ["receiver", "target", "delivery"];
 const MESSAGE_SELECTORS = ["consumer", "fingerprint", "message"];
 
-/** A paced action runs inside its request, which proxies commonly end after 30 seconds. */
+/**
+ * The longest that a rate-limited action may take. It runs in its request, which proxies often end after 30 seconds.
+ */
 const MAX_PACED_SECONDS = 20;
 const MAX_SHOWN_MESSAGES = 5;
 
@@ -208,7 +213,7 @@ export async function perform(
   context: PageContext,
 ): Promise<ActionResult & { readonly url: string }> {
   const { actor, fields, core } = context;
-  // The previewed ids would select other rows here.
+  // Row ids repeat among outboxes, so a preview from another one would select unrelated rows.
   if ((fields.previewedIn ?? core.name) !== core.name) {
     throw new RequestError(403, "This was previewed in another outbox. Preview the action again.");
   }

@@ -79,7 +79,7 @@ export function createDashboard(
   outbox: Outbox | Readonly<Record<string, Outbox>>,
   options: CreateDashboardOptions,
 ): (request: Request, server?: unknown) => Promise<Response>;
-/** The same for one outbox. `Parameters` reads this last signature. */
+/** The same for one outbox. This overload is last because TypeScript's `Parameters<>` uses the last signature. */
 export function createDashboard(
   outbox: Outbox,
   options: CreateDashboardOptions,
@@ -181,10 +181,10 @@ function chooseOutbox(app: App, outboxes: readonly Choice[]): void {
   const names = outboxes.flatMap(({ core }) => core.name ?? []);
   app.use(async (c, next) => {
     const { search, searchParams } = new URL(c.req.url);
-    // Two values match no name, since `authorize` may have read either.
+    // A repeated `outbox` parameter is joined so that it matches no name: `authorize` may have checked either value.
     const asked = searchParams.has("outbox") ? searchParams.getAll("outbox").join() : undefined;
     const name = names.length === 0 ? undefined : asked ?? (names[1] ? undefined : names[0]);
-    // A redirect, so that `authorize` sees the name of every outbox that is shown.
+    // Redirect to the first outbox instead of just showing it, so that `authorize` sees its name in the URL.
     if (name === undefined && names.length > 0 && c.req.method !== "POST") {
       return c.redirect(urlWithin(search, names[0]!));
     }
@@ -219,7 +219,8 @@ function addPages(app: App): void {
       try {
         if (c.req.method === "POST") {
           const { url, count, causedEventIds = [] } = await perform(name, action, context);
-          // The list is too long for a URL, and the key that found it is gone.
+          // Show the remaining caused events instead of redirecting. Their ids do not fit in a URL, and cannot be
+          // looked up again now that the key is erased.
           if (causedEventIds.length > 0) return c.html(layout(erasedPage(count, causedEventIds, url), viewer));
           return c.redirect(url, 303);
         }

@@ -1,7 +1,8 @@
-// Keeps a browser within one outbox. It is done to the finished response, so that no page can forget it.
+// Keeps the chosen outbox selected as the user navigates, by adding `outbox=NAME` to every link, form and redirect. It
+// rewrites the finished response, so that no page can forget the parameter.
 import { html } from "hono/html";
 
-/** Users' text has no raw `<` or `"`, so it cannot match these. */
+/** These match only our own markup, because `<` and `"` are escaped in interpolated text. */
 const RELATIVE_URL = /\b(href|action)="\?/g;
 const GET_FORM = /<form\b(?![^>]*\b(action=|id="switcher"))[^>]*>/g;
 

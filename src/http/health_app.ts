@@ -58,7 +58,7 @@ export function createHealthApp(
   outbox: Outbox | Readonly<Record<string, Outbox>>,
   options?: CreateHealthAppOptions,
 ): HealthApp;
-/** The same for one outbox. `Parameters` reads this last signature. */
+/** The same for one outbox. This overload is last because TypeScript's `Parameters<>` uses the last signature. */
 export function createHealthApp(outbox: Outbox, options?: CreateHealthAppOptions): HealthApp;
 export function createHealthApp(
   outbox: Outbox | Readonly<Record<string, Outbox>>,

@@ -39,7 +39,8 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
     rights: cached(() => missingRights(core), PRIVILEGES_MAX_AGE_MS),
   };
   const gauges = cached(() => gaugeSnapshot(core), maxAgeMs);
-  // Start tracking now, so the first request can use durations measured by a relay.
+  // `POST /deliver` uses receivers' recent durations to decide what fits its deadline. Start recording them now, so
+  // that the first request can use those measured by a relay.
   if (token !== undefined) deliveryStateOf(core).trackDurations();
   return {
     name,

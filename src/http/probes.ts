@@ -55,7 +55,10 @@ export async function checkReadiness(
   return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
 }
 
-/** Comes first, because a worker knows the cause where the probe's own query would only time out, or succeed. */
+/**
+ * Describes a database outage that a worker in this process has met. Readiness checks this first, because the worker
+ * knows the cause, whereas the probe's own query might only time out, or even succeed.
+ */
 function findDatabaseOutage({ liveness: { databaseError } }: Core): string | undefined {
   if (!(databaseError instanceof DatabaseUnreachable)) return undefined;
   return `work is waiting for the database (${errorType(databaseError)})`;
@@ -64,7 +67,8 @@ function findDatabaseOutage({ liveness: { databaseError } }: Core): string | und
 function findPermanentError(core: Core): string | undefined {
   const { liveness } = core;
   const { databaseCheck } = core;
-  // Only a relay repeats the check, and so notices the repair.
+  // Report a failed database check only if a relay runs here. Nothing else repeats the check, so the probe would keep
+  // failing after the repair.
   if (liveness.relays.length > 0 && databaseCheck.fatal) return databaseCheck.fatal.what;
   const error = liveness.databaseError;
   return error === undefined ? undefined : `the database rejects the relay's statements with ${errorType(error)}`;

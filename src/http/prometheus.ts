@@ -10,7 +10,7 @@ export type MetricLabels = Readonly<Record<string, string | number>>;
 
 /** A metric and its series. */
 export abstract class MetricFamily<Value = unknown> {
-  /** By their formatted labels. */
+  /** The values, keyed by their formatted labels, such as `receiver="mail"`. */
   protected readonly series: Map<string, Value> = new Map();
 
   constructor(
@@ -116,7 +116,7 @@ export class Histogram extends MetricFamily<HistogramSeries> {
   }
 }
 
-/** The format has an escape for line feeds only, so other control characters become the text of theirs. */
+/** Escapes a label's value. The format can escape line feeds, but other control characters must be spelled out. */
 function labelText(value: string): string {
   return escapeEachLine(value).replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n");
 }

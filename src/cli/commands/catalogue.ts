@@ -72,7 +72,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     if (isWanted) {
       const readers = includeConsumers ? { seen: await consumersSeen(outbox) } : {};
       const byShell = shellCommand(output ?? "", ["--format", format], ...includeConsumers ? ["--seen"] : []);
-      await put(renderCatalogue(declared, format, readers), output, byShell);
+      await writeCatalogue(renderCatalogue(declared, format, readers), output, byShell);
     }
     if (before === undefined) return exitCodes.ok;
     const broken = compared(before, declared, against!);
@@ -83,8 +83,8 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   }
 }
 
-/** `byShell` is the equivalent shell redirection, suggested when write permission is missing. */
-async function put(text: string, file: string | undefined, byShell: string): Promise<void> {
+/** Prints the text, or writes it to `file`. `byShell` is the redirection to suggest if writing is not permitted. */
+async function writeCatalogue(text: string, file: string | undefined, byShell: string): Promise<void> {
   if (file === undefined) return await printLines(text.trimEnd().split("\n"));
   try {
     await writeFile(file, text);

@@ -105,7 +105,8 @@ async function executeResume(args: InferValue<typeof resumeParser>): Promise<voi
   });
 }
 
-// A target without a pause is handled here, because `resume` would need the application's declarations to check it.
+// Resumes a receiver, target or lane. The case without a pause is handled here, because `resume` would then check the
+// name against the application's declarations, which the command may not have loaded.
 async function resumeIn(app: App, target: PauseTarget, dryRun: boolean): Promise<Resumed> {
   const pauses = await listPauses(app.outbox);
   if ("receiver" in target) {

@@ -67,7 +67,7 @@ async function explainNone(outbox: Outbox, options: RetryNowOptions): Promise<vo
   if (hasScheduled) printNotice("owed: scheduled deliveries run early only with --include-scheduled");
 }
 
-/** Without a receiver, any pause may hold some of the deliveries. */
+/** Warns if a pause keeps retried deliveries from starting. Without a receiver filter, any receiver's pause may. */
 async function warnIfPaused(outbox: Outbox, { receivers, target }: RetryNowOptions): Promise<void> {
   const [first, ...others] = (await listPauses(outbox)).filter((pause) =>
     receivers?.some((key) => affects(pause, key, target)) ??

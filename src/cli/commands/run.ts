@@ -161,7 +161,7 @@ async function start(args: RunArguments): Promise<Apps> {
 async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): Promise<void> {
   const served = servedLanes(app.outbox, args);
   requireKnownLane(app, served);
-  // Several are checked as each starts to deliver, so that none waits for another's database.
+  // With several outboxes, each checks its migrations when it starts to deliver, so none waits for another's database.
   if (!isOneOfSeveral) await requireMigrated(app);
   await rejectForeignDeliveries(app);
   log.info("worker {worker} is delivering for {app} in {database}", {

@@ -64,7 +64,7 @@ function messageGroups(context: PageContext, { groups, omitted }: ErrorGroups): 
     const { owner: consumer, status, fingerprint, examples } = group;
     return groupItem(context, group, {
       id: `consumer ${consumer}`,
-      // The samples say "failed" for both kinds of row, but a message's own status is "parked".
+      // The query reports a message that awaits a retry as "failed", like a delivery, but its status is "parked".
       heading: [badge(status === "failed" ? "parked" : status), consumer, muted(plural(group.count, "message"))],
       actions: [
         link("Inspect", "message", { id: examples[0] }),

@@ -14,8 +14,10 @@ const SECTIONS = {
 };
 
 /**
- * A form's value, which must be submitted unchanged; preformatted text, which keeps its lines; or a control character
- * other than the line breaks of the templates, which come before indentation. Users' text has no raw `<` or `"`.
+ * The parts of a rendered page that `layout` treats specially when it makes control characters visible: a form's value,
+ * which must be submitted unchanged; a `<pre>` block, which keeps its line breaks; and any other character outside
+ * printable ASCII, except the templates' own line breaks, which are followed by indentation. Interpolated text cannot
+ * imitate the first two, because its `<` and `"` are escaped.
  */
 const PART = /value="[^"]*"|<pre\b.*?<\/pre>|(?!\n+ )[^ -~]/gsu;
 
@@ -120,7 +122,7 @@ function navigation({ section }: Page, { actor, readOnly, canSignOut }: Viewer):
   `;
 }
 
-/** Leads to the same section of another outbox. Ids and filters stay behind, since they mean other rows there. */
+/** A menu that opens the same section of another outbox. It drops ids and filters, which mean other rows there. */
 function switcher({ section = "overview" }: Page, { outbox, outboxes = [] }: Viewer): Html {
   if (outboxes.length < 2) return html`<div class="row">${muted("Outbox")} <strong>${outbox}</strong></div>`;
   const options = outboxes.map((name) => html`<option ${name === outbox && "selected"}>${name}</option>`);
