@@ -77,8 +77,8 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
   }
 
   /**
-   * Leases a consumer's oldest parked messages that are due. Skips locked rows. MySQL has no `returning`, so the locking
-   * read computes each row's new values, and an update then writes them.
+   * Leases a consumer's oldest parked messages that are due. Skips locked rows. MySQL has no `returning`, so the
+   * locking read computes each row's new values, and an update then writes them.
    *
    * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
    * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.

@@ -21,6 +21,7 @@ import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
 import { runningAmong } from "./statements/fragments/running.ts";
 import { sampleQueries } from "./statements/samples.ts";
+import { strandedQueries } from "./statements/stranded.ts";
 import { targetQueries } from "./statements/targets.ts";
 
 /** The quick queries on which delivery depends, and which must not wait for receivers' transactions. */
@@ -68,7 +69,7 @@ export function mysqlRunner(connections: Connections): Runner {
       return {
         run: (name, args) => rows(name, args) as Promise<never>,
         rows,
-        values: async (name, ...args) => (await rows(name, ...args)).map(([value]) => value),
+        values: async (name, ...args: unknown[]) => (await rows(name, ...args)).map(([value]) => value),
       };
     },
     session(what, route, within) {
@@ -103,6 +104,7 @@ function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
     countReopen: async (session, { deliveries }) => [await countReopen(session, tables, deliveries)],
     ...sampleQueries(tables),
     ...erasureQueries(tables),
+    ...strandedQueries(tables),
     ...backlogQueries(tables),
     ...limitQueries(tables),
     ...relayQueries(tables),

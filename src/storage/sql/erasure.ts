@@ -1,9 +1,9 @@
-import type { ErasureCounts, MessageReference, StorageErasure } from "../erasure.ts";
+import type { MessageReference, StorageErasure } from "../erasure.ts";
 import { ERASURE_MARKS } from "../shared/erased.ts";
 import { text } from "./columns.ts";
 import { ALL_EVENTS } from "./event_log.ts";
+import type { OrderPosition } from "./queries/erasure.ts";
 import { Reader } from "./reader.ts";
-import { parsed } from "./rows.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";
 
@@ -12,15 +12,10 @@ export const ERASURE_ROWS = 2000;
 
 const WHAT = "erase or clean up rows";
 
-/** A scanned position, how many stranded deliveries it has, and 1 if it ends a full page. */
-type StrandedRow<Position> = readonly [position: Position, deliveries: number, isLast: 0 | 1];
-
-type OrderPosition = [receiver: string, orderKey: string, id: string];
-
 /** Implements `StorageErasure`. */
 export function erasureOn(runner: Runner): StorageErasure {
   const db = runner.dialect;
-  const on = runner.on(WHAT);
+  const queries = runner.on(WHAT);
   const scanReader = new Reader(runner, WHAT);
   const indexReader = new Reader(runner, WHAT, "byIndexes");
   return {
@@ -36,20 +31,30 @@ export function erasureOn(runner: Runner): StorageErasure {
       });
       return events.map(({ id }) => id);
     },
-    erasedEvents: (state, after, limit, now) =>
-      parsed(on.values("erasedEvents", String(ERASURE_MARKS[state]), after ?? ALL_EVENTS.above, limit, now)),
-    effects: (ids) => parsed(on.values("effectsOfErased", ids)),
-    count: async (ids, now) => (await parsed<ErasureCounts>(on.values("countErasure", ids, now)))[0]!,
-    async eraseEvents(ids, now, state = "unfinished") {
-      for (let cancelled = 0;;) {
-        const cleared = await on.values("eraseEvents", ids, now, String(ERASURE_MARKS[state]));
-        cancelled += cleared.filter((row) => Number(row) === 1).length;
+    async erasedEvents(state, after, limit, now) {
+      const afterId = after ?? ALL_EVENTS.above;
+      const events = await queries.run("erasedEvents", { mark: ERASURE_MARKS[state], afterId, limit, now });
+      return events.map(({ id }) => id);
+    },
+    async effects(eventIds) {
+      const effects = await queries.run("effectsOfErased", { eventIds });
+      return effects.map(({ id }) => id);
+    },
+    async count(eventIds, now) {
+      const [counts] = await queries.run("countErasure", { eventIds, now });
+      return counts!;
+    },
+    async eraseEvents(eventIds, now, state = "unfinished") {
+      let cancelled = 0;
+      while (true) {
+        const cleared = await queries.run("eraseEvents", { eventIds, mark: ERASURE_MARKS[state], now });
+        cancelled += cleared.filter(({ isNewlyCancelled }) => isNewlyCancelled).length;
         if (cleared.length < ERASURE_ROWS) return cancelled;
       }
     },
-    async finishEvents(ids, digests) {
-      const mark = String(ERASURE_MARKS[digests ? "unlisted" : "finished"]);
-      await on.values("finishErasure", ids, mark, digests?.key ?? null, digests?.actor ?? null);
+    async finishEvents(eventIds, digests) {
+      const mark = digests ? ERASURE_MARKS.unlisted : ERASURE_MARKS.finished;
+      await queries.run("finishErasure", { eventIds, mark, key: digests?.key ?? null, actor: digests?.actor ?? null });
     },
     /** A search by key scans the inbox and the dead letters. A search by message id uses their indexes. */
     findMessages(by) {
@@ -65,7 +70,9 @@ export function erasureOn(runner: Runner): StorageErasure {
         dead: db.ofEachConsumer("dead_messages", "message", isListed),
       });
     },
-    eraseMessages: async (messages, now) => void await on.values("eraseMessages", JSON.stringify(messages), now),
+    async eraseMessages(messages, now) {
+      await queries.run("eraseMessages", { messages, now });
+    },
     /** Finds the consumers that have stored a rank for this key. */
     async findRanks(key) {
       const ranks = await indexReader.rows({
@@ -77,21 +84,26 @@ export function erasureOn(runner: Runner): StorageErasure {
       });
       return ranks.map(({ consumer }) => consumer);
     },
-    eraseRanks: async (key, consumers) => void await on.values("eraseRanks", key, consumers),
+    async eraseRanks(key, consumers) {
+      await queries.run("eraseRanks", { key, consumers });
+    },
     async cancelStranded(after, now) {
-      const from: OrderPosition = after === null ? ["", "", "0"] : JSON.parse(after);
-      const { found, last } = await pageOf<OrderPosition>(on.values("strandedInOrder", ...from));
-      const ids = found.map(([[, , id]]) => id);
-      const cancelled = ids.length === 0 ? [] : await on.values("cancelStranded", ids, now);
-      return { deliveries: cancelled.length, next: last && JSON.stringify(last) };
+      const page = await queries.run("strandedInOrder", decodeCursor(after));
+      const ids = page.filter(({ isStranded }) => isStranded).map(({ id }) => id);
+      const cancelled = ids.length === 0 ? [] : await queries.run("cancelStranded", { ids, now });
+      const last = page.find(({ endsFullPage }) => endsFullPage);
+      return { deliveries: cancelled.length, next: last ? encodeCursor(last) : null };
     },
     async pruneStranded({ retentionMs, below, after, dryRun }, now) {
-      const page = on.values("strandedEvents", after ?? ALL_EVENTS.above, below, retentionMs, now);
-      const { found, last: next } = await pageOf<string>(page);
-      if (dryRun) return { deliveries: found.reduce((sum, [, count]) => sum + count, 0), next };
+      const page = await queries.run("strandedEvents", { above: after ?? ALL_EVENTS.above, below, retentionMs, now });
+      const next = page.find(({ endsFullPage }) => endsFullPage)?.eventId ?? null;
+      if (dryRun) return { deliveries: page.reduce((sum, { expiredDeliveries }) => sum + expiredDeliveries, 0), next };
+
+      // The event that ends the page may still exist. Its count is then 0, and its deliveries must stay.
+      const eventIds = page.filter(({ expiredDeliveries }) => expiredDeliveries > 0).map(({ eventId }) => eventId);
       let deliveries = 0;
-      for (let hasMore = found.length > 0; hasMore;) {
-        const deleted = await on.values("pruneStranded", found.map(([id]) => id), retentionMs, now);
+      for (let hasMore = eventIds.length > 0; hasMore;) {
+        const deleted = await queries.run("pruneStranded", { eventIds, retentionMs, now });
         deliveries += deleted.length;
         hasMore = deleted.length >= ERASURE_ROWS;
       }
@@ -100,11 +112,15 @@ export function erasureOn(runner: Runner): StorageErasure {
   };
 }
 
-async function pageOf<Position>(
-  values: Promise<readonly unknown[]>,
-): Promise<{ found: StrandedRow<Position>[]; last: Position | null }> {
-  const rows = await parsed<StrandedRow<Position>>(values);
-  return { found: rows.filter(([, count]) => count > 0), last: rows.find(([, , isLast]) => isLast)?.[0] ?? null };
+function encodeCursor({ receiverKey, orderKey, id }: OrderPosition): string {
+  return JSON.stringify([receiverKey, orderKey, id]);
+}
+
+/** Null stands for the position before every delivery. */
+function decodeCursor(cursor: string | null): OrderPosition {
+  if (cursor === null) return { receiverKey: "", orderKey: "", id: "0" };
+  const [receiverKey, orderKey, id] = JSON.parse(cursor);
+  return { receiverKey, orderKey, id };
 }
 
 /** Reads the messages of two row sources, both with the alias `message`. One that is in both is returned once. */

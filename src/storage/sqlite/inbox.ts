@@ -36,8 +36,8 @@ export class SqliteInbox extends SqlInbox implements StorageInbox {
     const { failure } = SqliteTransaction.of(tx).state;
     if (failure) throw new WorkFailed(failure.cause);
     if (this.#database.location?.kind !== "remote") return;
-    // A remote server drops a transaction whose handler is too slow. At COMMIT that would look like an outage, which uses
-    // no attempt, and the handler would be retried without limit. So a statement tests the transaction first.
+    // A remote server drops a transaction whose handler is too slow. At COMMIT that would look like an outage, which
+    // uses no attempt, and the handler would be retried without limit. So a statement tests the transaction first.
     await this.#runner.inside(tx, (within) => within.run([{ sql: "select 1", args: [] }])).catch((error) => {
       // Other errors are not the handler's failure; the commit reports them.
       if (isExpired(error)) throw new WorkFailed(error);

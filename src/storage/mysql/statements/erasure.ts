@@ -1,283 +1,353 @@
-/** Erases events and messages, and ends deliveries whose event was deleted by hand. */
+/**
+ * The queries that erase personal data from events, deliveries and consumed messages.
+ *
+ * An event is erased in two steps. `eraseEvents` marks it and clears its data and that of its deliveries, but skips
+ * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
+ * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `shared/erased.ts`.
+ */
 import type { MessageReference } from "../../erasure.ts";
-import {
-  DELETED_REASON,
-  ERASED_PAYLOAD,
-  ERASED_REASON,
-  ERASED_SUFFIX,
-  ERASED_TEXT,
-  ERASURE_MARKS,
-} from "../../shared/erased.ts";
+import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../shared/erased.ts";
+import { countIf, instant, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { ErasureQueries } from "../../sql/queries/erasure.ts";
+import type { PersonalDataQueries } from "../../sql/queries/erasure.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
-import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, columns, micros, raw, sql, type SqlText } from "../sql.ts";
-import { rememberSuccesses } from "./successes.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { deleteIds, idsOf, type IndexSearch, lockFirst } from "./batches.ts";
-import { isFree, jsonRows, lockRows, updateRows } from "./fragments.ts";
+import { select } from "../select.ts";
+import type { MysqlQueries, MysqlSession } from "../session.ts";
+import { clock, raw, sql, type SqlText } from "../sql.ts";
+import { lockFirst } from "./fragments/index_search.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { deleteIds, idsOf, lockRows, updateRows } from "./fragments/rows.ts";
 
 /** How often an erasure tries to lock an event. */
 const LOCK_TRIES = 5;
 
-const IS_ERASED = sql`(coalesce(e.retention_seconds, 0) < 0 and e.name like ${`%${ERASED_SUFFIX}`})`;
+type QueryGroup<Name extends keyof PersonalDataQueries> = MysqlQueries<Pick<PersonalDataQueries, Name>>;
 
-/** Whether delivery `d` remains to be erased. */
-const REMAINS = sql`(d.failures is not null or d.order_key is not null or d.target not in ('', ${ERASED_TEXT})
-  or if(d.status = 'succeeded', d.last_error is not null,
-    d.status <> 'cancelled' or not (d.last_error <=> ${ERASED_REASON})))`;
-
-// A digest would confirm a guessed target. The id keeps an event's rows distinct.
-const CLEAR = sql`d.failures = null, d.order_key = null, d.target_digest = if(d.target = '', '', lpad(d.id, 64, '0')),
-  d.target = if(d.target = '', '', ${ERASED_TEXT})`;
-
-const IS_UNPROCESSED = raw("d.status in ('parked', 'claimed', 'dead')");
-
-type ErasureQueryGroup<Name extends keyof ErasureQueries> = MysqlQueries<Pick<ErasureQueries, Name>>;
-
-/** Implements `ErasureQueries`. */
-export function erasureQueries(tables: MysqlTables): MysqlQueries<ErasureQueries> {
-  return { ...eventQueries(tables), ...messageQueries(tables), ...strandedQueries(tables) };
+/** Implements `PersonalDataQueries`. */
+export function erasureQueries(tables: MysqlTables): MysqlQueries<PersonalDataQueries> {
+  return { ...progressQueries(tables), ...eventQueries(tables), ...consumerQueries(tables) };
 }
 
-function eventQueries(tables: MysqlTables): ErasureQueryGroup<
-  | "erasedEvents"
-  | "effectsOfErased"
-  | "countErasure"
-  | "eraseEvents"
-  | "finishErasure"
-> {
+/** The queries that find what is left to erase. They lock nothing. */
+function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effectsOfErased" | "countErasure"> {
   const { events, deliveries } = tables;
-  const findEvents = async (session: MysqlSession, index: string, condition: SqlText): Promise<string[]> =>
-    idsOf(
-      await session.query(sql`select ${columns("e.id")} from ${events} e force index (${raw(index)})
-      where ${condition}`),
-    );
-  const { unfinished, finished } = ERASURE_MARKS;
-  const precedes = (mark: string): SqlText => sql`e.retention_seconds between ${unfinished} and ${BigInt(mark) - 1n}`;
-  const lacks = (mark: string): SqlText => sql`(not ${IS_ERASED} or ${precedes(mark)})`;
-  const unmarked = (session: MysqlSession, ids: List, mark: string): Promise<string[]> =>
-    findEvents(session, "primary", sql`e.id in (${ids}) and ${lacks(mark)}`);
-  const nothingRemains = sql`(select 1 from ${deliveries} d force index (event)
-    where d.event_id = e.id and ${REMAINS} limit 1) is null`;
-
-  /** Marks the events that it can lock. Returns the others. */
-  async function markLocked(tx: MysqlSession, ids: List, mark: string): Promise<string[]> {
-    const locked = await lockEventsAndKeys(tx, tables, ids);
-    if (locked.length === 0) return [...ids];
-    await deleteDedupeKeys(tx, tables, locked);
-    await tx.execute(sql`update ${events} e force index (primary)
-      set e.name = if(${IS_ERASED}, e.name, concat(e.name, ${ERASED_SUFFIX})),
-        e.retention_seconds = ${BigInt(mark)}, e.delete_when = null,
-        e.payload = ${ERASED_PAYLOAD}, e.actor_label = null, e.scope = null, e.trace = null, e.correlation_id = null,
-        e.causation_id = null, e.dedupe_key = null,
-        e.suppressed_reason = if(e.suppressed_reason is null, null, ${ERASED_TEXT})
-      where e.id in (${locked}) and ${lacks(mark)}`);
-    return ids.filter((id) => !locked.includes(id));
-  }
-
-  /**
-   * Replays, requeues and prunes lock an event briefly, so this waits for them, holding no lock that could deadlock. It
-   * does not wait for a dedupe key, which a duplicate fire holds until the application's transaction ends.
-   */
-  async function markAll(session: MysqlSession, eventIds: List, mark: string): Promise<void> {
-    let ids = await unmarked(session, eventIds, mark);
-    for (let tries = 0; tries < LOCK_TRIES && ids.length > 0; tries++) {
-      for (const id of tries === 0 ? [] : ids) {
-        await session.query(sql`select ${columns("1")} from ${events} e where e.id = ${id} for share`);
-      }
-      const missed = await session.atomically((tx) => markLocked(tx, ids, mark));
-      ids = missed.length === 0 ? [] : await unmarked(session, missed, mark);
-    }
-  }
-
   return {
-    // Reads a range of the index, from the entry that the previous event has or had.
-    async erasedEvents(session, mark, after, limit, now) {
-      const [previous] = await session.query(
-        sql`select ${columns("e.recorded_at")} from ${events} e where e.id = ${after}`,
-      );
-      const offset = BigInt(mark) * 1_000_000n;
-      const from = BigInt(previous?.[0] ?? 0) + offset;
-      const page = sql`e.has_retention = 1 and (e.expires_at = ${from} and e.id > ${after} or e.expires_at > ${from})
-        and e.expires_at < ${clock(now)} + ${offset + 2_000_000n} and e.retention_seconds = ${BigInt(mark)}
-        order by e.expires_at, e.id limit ${limit}`;
-      return jsonRows(await findEvents(session, "retention", page));
-    },
-
-    effectsOfErased: async (session, ids) =>
-      jsonRows(await findEvents(session, "causation", sql`e.causation_id in (${ids}) and not ${IS_ERASED}`)),
-
-    async countErasure(session, ids, now) {
-      const isUnfinished = sql`(e.id is not null and coalesce(e.retention_seconds, 0) <> ${finished})`;
-      const isIdle = isFree(clock(now));
-      const count = (condition: SqlText): SqlText => sql`count(case when ${condition} then 1 end)`;
-      // An event that could not be locked counts as a remaining row, or the erasure would seem complete.
-      const ofEvents = columns(count(isUnfinished), count(sql`not ${IS_ERASED} and ${nothingRemains}`));
-      const ofDeliveries = columns(
-        count(sql`${REMAINS} or ${isUnfinished}`),
-        count(REMAINS),
-        count(sql`d.status not in ('succeeded', 'cancelled') and ${isIdle}`),
-        count(sql`not ${isIdle}`),
-      );
-      const [row] = await session.query(sql`select ${ofDeliveries} from ${deliveries} d force index (event)
-        left join ${events} e on e.id = d.event_id where d.event_id in (${ids})`);
-      const [own] = await session.query(
-        sql`select ${ofEvents} from ${events} e force index (primary) where e.id in (${ids})`,
-      );
-      const [all, remaining, cancellable, running] = row!.map(Number);
-      const [open, intact] = own!.map(Number);
-      return jsonRows([{ events: open, deliveries: all, remaining: remaining! + intact!, cancellable, running }]);
-    },
-
-    async eraseEvents(session, ids, now, mark) {
-      await markAll(session, ids, mark);
-      // Excludes an event that is locked, or was committed just now. A leased row is not even locked: a renewal would
-      // skip it, and its worker would take the claim for lost.
-      const remaining = ofEvents(
-        deliveries,
-        ids,
-        sql`${REMAINS} and ${isFree(clock(now))}
-          and coalesce((select ${IS_ERASED} from ${events} e where e.id = d.event_id), true)`,
-      );
-      return await session.atomically(async (tx) => {
-        const rows = await lockFirst(tx, remaining, ERASURE_ROWS, columns("d.id", "d.status"));
-        const { succeeded = [], other = [] } = Object.groupBy(rows, ([, is]) => is === "succeeded" ? is : "other");
-        await updateRows(tx, deliveries, idsOf(succeeded), sql`d.last_error = null, ${CLEAR}`);
-        await updateRows(tx, deliveries, idsOf(other), sql`${cancel(ERASED_REASON, now)}, ${CLEAR}`);
-        return rows.map(([, status]) => [status === "succeeded" || status === "cancelled" ? 0 : 1]);
+    /**
+     * Reads a page of the events with a mark. The index `retention` sorts events by `expires_at`, which is
+     * `recorded_at` plus the retention. So a mark's events lie between 1970 plus the mark and the present plus the
+     * mark. The range has a margin of two seconds.
+     */
+    async erasedEvents(session, { mark, afterId, limit, now }) {
+      const [previous] = await select(session, {
+        sql: (columns) => sql`select ${columns} from ${events} event where event.id = ${afterId}`,
+        columns: { recordedAt: instant("event.recorded_at") },
+      });
+      const markInMicros = BigInt(mark) * 1_000_000n;
+      // Where the previous page ended. That event may have another mark by now. If it is gone, the search starts again.
+      const afterExpiry = (previous?.recordedAt ?? 0n) + markInMicros;
+      return await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${events} event force index (retention)
+          where event.has_retention = 1
+            and (event.expires_at = ${afterExpiry} and event.id > ${afterId} or event.expires_at > ${afterExpiry})
+            and event.expires_at < ${clock(now)} + ${markInMicros + 2_000_000n}
+            and event.retention_seconds = ${mark}
+          order by event.expires_at, event.id
+          limit ${limit}`,
+        columns: { id: text("event.id") },
       });
     },
 
-    finishErasure: (session, ids, mark, key, actor) =>
+    /** Finds the events that these events caused, and that are not erased. */
+    effectsOfErased: (session, { eventIds }) =>
+      select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${events} effect force index (causation)
+          where effect.causation_id in (${eventIds}) and not ${isErased("effect")}`,
+        columns: { id: text("effect.id") },
+      }),
+
+    /**
+     * Computes `ErasureCounts`. `markEvents` may fail to lock an event. If that event has no delivery left to erase, it
+     * counts as remaining itself, or the erasure would seem complete.
+     */
+    async countErasure(session, { eventIds, now }) {
+      const isUnfinished = sql`(event.id is not null
+        and coalesce(event.retention_seconds, 0) <> ${ERASURE_MARKS.finished})`;
+      const isIdle = hasNoLiveLease("delivery", clock(now));
+      const [deliveryCounts] = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${deliveries} delivery force index (event)
+          left join ${events} event on event.id = delivery.event_id
+          where delivery.event_id in (${eventIds})`,
+        columns: {
+          deliveries: countIf(sql`${needsErasing("delivery")} or ${isUnfinished}`),
+          remaining: countIf(needsErasing("delivery")),
+          cancellable: countIf(sql`delivery.status not in ('succeeded', 'cancelled') and ${isIdle}`),
+          running: countIf(sql`not ${isIdle}`),
+        },
+      });
+      const [eventCounts] = await select(session, {
+        sql: (columns) =>
+          sql`
+          select ${columns}
+          from ${events} event force index (primary)
+          where event.id in (${eventIds})`,
+        columns: {
+          unfinished: countIf(isUnfinished),
+          remaining: countIf(sql`not ${isErased("event")} and ${hasNoDeliveryToErase(tables, "event")}`),
+        },
+      });
+      const remaining = deliveryCounts!.remaining + eventCounts!.remaining;
+      return [{ events: eventCounts!.unfinished, ...deliveryCounts!, remaining }];
+    },
+  };
+}
+
+/** The queries that erase events and their deliveries. */
+function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishErasure"> {
+  const { events, deliveries } = tables;
+  return {
+    /**
+     * Marks the events, and then clears a batch of their deliveries and cancels those that have not succeeded. Skips
+     * locked rows. A row with a live lease is not even locked: a renewal would skip it, and its worker would conclude
+     * that it had lost the claim.
+     */
+    async eraseEvents(session, { eventIds, mark, now }) {
+      await markEvents(session, tables, eventIds, mark);
+      // False for an event that has no mark, because it was locked or has only just been committed.
+      const isEventErasedOrDeleted = sql`coalesce(
+        (select ${isErased("event")} from ${events} event where event.id = delivery.event_id), true
+      )`;
+      return await session.atomically(async (tx) => {
+        const locked = await lockFirst(tx, {
+          table: deliveries,
+          alias: "delivery",
+          index: "event",
+          where: sql`delivery.event_id in (${eventIds})
+            and ${needsErasing("delivery")}
+            and ${hasNoLiveLease("delivery", clock(now))}
+            and ${isEventErasedOrDeleted}`,
+          orderBy: "delivery.event_id",
+          limit: ERASURE_ROWS,
+          columns: { id: text("delivery.id"), status: text("delivery.status") },
+        });
+        await updateRows(tx, {
+          table: deliveries,
+          alias: "delivery",
+          ids: idsOf(locked.filter(({ status }) => status === "succeeded")),
+          set: sql`delivery.last_error = null, ${clearPersonalData("delivery")}`,
+        });
+        await updateRows(tx, {
+          table: deliveries,
+          alias: "delivery",
+          ids: idsOf(locked.filter(({ status }) => status !== "succeeded")),
+          set: sql`${cancelWithReason("delivery", ERASED_REASON, now)}, ${clearPersonalData("delivery")}`,
+        });
+        return locked.map(({ status }) => ({ isNewlyCancelled: status !== "succeeded" && status !== "cancelled" }));
+      });
+    },
+
+    /** Replaces the key, actor and mark of the events whose deliveries are all erased. Locks only those events. */
+    finishErasure: (session, { eventIds, mark, key, actor }) =>
       session.atomically(async (tx) => {
         // The optimizer would scan the table for a very long list.
-        for (let start = 0; start < ids.length; start += ERASURE_ROWS) {
-          const isListed = sql`e.id in (${ids.slice(start, start + ERASURE_ROWS)})`;
-          const done = await findEvents(tx, "primary", sql`${isListed} and ${precedes(mark)} and ${nothingRemains}`);
-          if (done.length === 0) continue;
-          await tx.execute(sql`update ${events} e force index (primary)
-            set e.key = ${key}, e.actor = ${actor}, e.retention_seconds = ${BigInt(mark)}
-            where e.id in (${done}) and ${precedes(mark)}`);
+        for (let start = 0; start < eventIds.length; start += ERASURE_ROWS) {
+          const ready = await select(tx, {
+            sql: (columns) =>
+              sql`
+              select ${columns}
+              from ${events} event force index (primary)
+              where event.id in (${eventIds.slice(start, start + ERASURE_ROWS)})
+                and ${hasEarlierMark("event", mark)}
+                and ${hasNoDeliveryToErase(tables, "event")}`,
+            columns: { id: text("event.id") },
+          });
+          if (ready.length === 0) continue;
+          await tx.execute(sql`
+            update ${events} event force index (primary)
+            set event.key = ${key}, event.actor = ${actor}, event.retention_seconds = ${mark}
+            where event.id in (${idsOf(ready)}) and ${hasEarlierMark("event", mark)}`);
         }
         return [];
       }),
   };
 }
 
-function messageQueries(
-  { inbox, deadMessages, ranks }: MysqlTables,
-): ErasureQueryGroup<"eraseMessages" | "eraseRanks"> {
-  /** Never waits: a handler's transaction may hold the row. */
-  async function lockMessages(tx: MysqlSession, table: SqlText, messages: MessageReference[]): Promise<string[]> {
-    const found = await tx.query(sql`select ${columns("d.id")} from ${table} d force index (message)
-      where (d.message_id, d.consumer) in (${messages.map(([consumer, id]) => sql`(${id}, ${consumer})`)})`);
-    return idsOf(await lockRows(tx, table, idsOf(found), columns("d.id")));
+/**
+ * Marks and clears events, and gives up on those that stay locked. Replays, requeues and prunes lock an event briefly,
+ * so this waits for them between its tries, while it holds no lock that could deadlock. It does not wait for a dedupe
+ * key, which a duplicate fire holds until the application's transaction ends.
+ */
+async function markEvents(session: MysqlSession, tables: MysqlTables, eventIds: List, mark: number): Promise<void> {
+  let unmarked = await findUnmarked(session, tables, eventIds, mark);
+  for (let tries = 0; tries < LOCK_TRIES && unmarked.length > 0; tries++) {
+    if (tries > 0) await waitForLocks(session, tables, unmarked);
+    const skipped = await session.atomically((tx) => markUnlessLocked(tx, tables, unmarked, mark));
+    unmarked = skipped.length === 0 ? [] : await findUnmarked(session, tables, skipped, mark);
   }
+}
 
+async function findUnmarked(session: MysqlSession, { events }: MysqlTables, ids: List, mark: number): Promise<List> {
+  const unmarked = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${events} event force index (primary)
+      where event.id in (${ids}) and ${needsMark("event", mark)}`,
+    columns: { id: text("event.id") },
+  });
+  return idsOf(unmarked);
+}
+
+/** Waits for each event's lock in turn. Each read commits by itself, which releases the lock again. */
+async function waitForLocks(session: MysqlSession, { events }: MysqlTables, ids: List): Promise<void> {
+  for (const id of ids) {
+    await select(session, {
+      sql: (columns) => sql`select ${columns} from ${events} event where event.id = ${id} for share`,
+      columns: { found: integer("1") },
+    });
+  }
+}
+
+/** Marks and clears the events that it can lock without waiting, and frees their dedupe keys. Returns the others. */
+async function markUnlessLocked(tx: MysqlSession, tables: MysqlTables, ids: List, mark: number): Promise<List> {
+  const locked = await lockEventsAndKeys(tx, tables, ids);
+  if (locked.length === 0) return ids;
+  await deleteDedupeKeys(tx, tables, locked);
+  await tx.execute(sql`
+    update ${tables.events} event force index (primary)
+    set event.name = if(${isErased("event")}, event.name, concat(event.name, ${ERASED_SUFFIX})),
+      event.retention_seconds = ${mark}, event.delete_when = null,
+      event.payload = ${ERASED_PAYLOAD}, event.actor_label = null, event.scope = null, event.trace = null,
+      event.correlation_id = null, event.causation_id = null, event.dedupe_key = null,
+      event.suppressed_reason = if(event.suppressed_reason is null, null, ${ERASED_TEXT})
+    where event.id in (${locked}) and ${needsMark("event", mark)}`);
+  return ids.filter((id) => !locked.includes(id));
+}
+
+/** The queries that erase what consumers have stored. They skip locked rows, which a handler's transaction may hold. */
+function consumerQueries({ inbox, deadMessages, ranks }: MysqlTables): QueryGroup<"eraseMessages" | "eraseRanks"> {
   return {
-    async eraseMessages(session, json, now) {
-      const messages: MessageReference[] = JSON.parse(json);
+    /**
+     * Clears inbox rows, which stay to deduplicate. An owed or dead message is discarded, and its deduplication window
+     * starts now. That also ends its claim, so a running attempt cannot store its error afterwards.
+     */
+    async eraseMessages(session, { messages, now }) {
       if (messages.length === 0) return [];
-      // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
-      // discarded message starts now.
-      const clear = sql`d.key = null, d.body = null, d.headers = null, d.last_error = null, d.failures = null,
-        d.leased_until = null, d.completed_at = if(${IS_UNPROCESSED}, ${clock(now)}, d.completed_at),
-        d.status = if(${IS_UNPROCESSED}, 'discarded', d.status)`;
+      const isOwedOrDead = sql`message.status in ('parked', 'claimed', 'dead')`;
       await session.atomically(async (tx) => {
-        await updateRows(tx, inbox, await lockMessages(tx, inbox, messages), clear);
+        await updateRows(tx, {
+          table: inbox,
+          alias: "message",
+          ids: await lockMessages(tx, inbox, messages),
+          // The status comes last, because later assignments would see its new value.
+          set: sql`message.key = null, message.body = null, message.headers = null,
+            message.last_error = null, message.failures = null, message.leased_until = null,
+            message.completed_at = if(${isOwedOrDead}, ${clock(now)}, message.completed_at),
+            message.status = if(${isOwedOrDead}, 'discarded', message.status)`,
+        });
         await deleteIds(tx, deadMessages, await lockMessages(tx, deadMessages, messages));
       });
       return [];
     },
 
-    eraseRanks: (session, key, consumers) =>
+    /** Deletes these consumers' ranks for a key. A delete cannot skip a locked row, so a read locks each row first. */
+    eraseRanks: (session, { key, consumers }) =>
       session.atomically(async (tx) => {
         for (const consumer of consumers) {
-          const rank = sql`${ranks} r where r.key = ${key} and r.consumer = ${consumer}`;
-          const locked = await tx.query(sql`select ${columns("1")} from ${rank} for update skip locked`);
-          if (locked.length > 0) await tx.execute(sql`delete from ${rank}`);
+          const isThisRank = sql`\`key\` = ${key} and consumer = ${consumer}`;
+          const locked = await select(tx, {
+            sql: (columns) => sql`select ${columns} from ${ranks} where ${isThisRank} for update skip locked`,
+            columns: { found: integer("1") },
+          });
+          if (locked.length > 0) await tx.execute(sql`delete from ${ranks} where ${isThisRank}`);
         }
         return [];
       }),
   };
 }
 
-function strandedQueries(
-  tables: MysqlTables,
-): ErasureQueryGroup<"strandedInOrder" | "cancelStranded" | "strandedEvents" | "pruneStranded"> {
-  const { events, deliveries } = tables;
-  const isStranded = sql`(select 1 from ${events} e where e.id = p.event_id) is null`;
-  const isExpired = (retentionMs: number, now: Now): SqlText =>
-    sql`d.completed_at < ${clock(now)} - ${micros(retentionMs)}`;
-
-  return {
-    // Leaves out leased rows, which the index sorts first. Once a lease lapses, the next claim cancels the row.
-    async strandedInOrder(session, receiver, orderKey, id) {
-      const pageOf = (phase: string): SqlText =>
-        sql`(select d.receiver_key, d.order_key, d.id, d.event_id from ${deliveries} d force index (ordered)
-          where d.order_phase = ${phase} and d.is_waiting = 1
-            and (d.receiver_key > ${receiver} or d.receiver_key = ${receiver}
-              and (d.queue_key > ${orderKey} or d.queue_key = ${orderKey} and d.id > ${BigInt(id)}))
-          order by d.receiver_key, d.queue_key, d.is_waiting, d.id limit ${ERASURE_ROWS})`;
-      const rows = await session.query(sql`select ${columns(isStranded, "p.receiver_key", "p.order_key", "p.id")}
-        from (${pageOf("owed")} union all ${pageOf("blocking")}) p
-        order by p.receiver_key, p.order_key, p.id limit ${ERASURE_ROWS}`);
-      return jsonRows(
-        rows.map(([stranded, ...position], index) => [position, Number(stranded), Number(index === ERASURE_ROWS - 1)])
-          .filter(([, stranded, isLast]) => stranded || isLast),
-      );
-    },
-
-    cancelStranded: (session, ids, now) =>
-      session.atomically(async (tx) => {
-        const isOpen = sql`d.status in ('pending', 'failed', 'dead') and ${isFree(clock(now))}`;
-        const rows = await lockRows(tx, deliveries, ids, columns("d.id"), isOpen);
-        await updateRows(tx, deliveries, idsOf(rows), cancel(DELETED_REASON, now));
-        return rows;
-      }),
-
-    async strandedEvents(session, above, below, retentionMs, now) {
-      const expired = sql`if(${isStranded}, (select count(*) from ${deliveries} d force index (event)
-        where d.event_id = p.event_id and ${isExpired(retentionMs, now)}), 0)`;
-      const rows = await session.query(sql`select ${columns("p.event_id", expired, "p.scanned")} from (
-          select s.event_id, count(*) as scanned from (
-            select d.event_id from ${deliveries} d force index (event)
-            where d.event_id > ${above} and d.event_id < ${below} order by d.event_id limit ${ERASURE_ROWS}) s
-          group by s.event_id) p
-        order by p.event_id`);
-      const isFull = rows.reduce((sum, [, , scanned]) => sum + Number(scanned), 0) === ERASURE_ROWS;
-      return jsonRows(
-        rows.map(([eventId, count], index) => [eventId, Number(count), Number(isFull && index === rows.length - 1)])
-          .filter(([, count, isLast]) => count || isLast),
-      );
-    },
-
-    pruneStranded: (session, eventIds, retentionMs, now) =>
-      session.atomically(async (tx) => {
-        const expired = ofEvents(deliveries, eventIds, isExpired(retentionMs, now));
-        const selected = columns("d.id", "d.status", "d.receiver_key", "d.completed_at");
-        const rows = await lockFirst(tx, expired, ERASURE_ROWS, selected);
-        const successes = rows.filter(([, status]) => status === "succeeded");
-        await rememberSuccesses(
-          tx,
-          tables,
-          successes.map(([, , receiver, at]) => ({ receiverKey: receiver!, succeededAt: BigInt(at!) })),
-        );
-        await deleteIds(tx, deliveries, idsOf(rows));
-        return rows;
-      }),
-  };
+/** Locks the messages' rows in `inbox` or `dead_messages`, and returns their ids. Skips locked rows. */
+async function lockMessages(tx: MysqlSession, table: SqlText, messages: readonly MessageReference[]): Promise<List> {
+  const keys = messages.map(([consumer, messageId]) => sql`(${messageId}, ${consumer})`);
+  const columns = { id: text("message.id") };
+  const found = await select(tx, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${table} message force index (message)
+      where (message.message_id, message.consumer) in (${keys})`,
+    columns,
+  });
+  return idsOf(await lockRows(tx, { table, alias: "message", ids: idsOf(found), columns }));
 }
 
-function ofEvents(table: SqlText, eventIds: List, condition: SqlText): IndexSearch {
-  return { table, index: "event", condition: sql`d.event_id in (${eventIds}) and ${condition}`, order: "d.event_id" };
+/**
+ * Assignments that cancel a delivery. An owed one also loses its `claimed_by`, so that a worker whose lease has expired
+ * learns that it lost the claim when it settles. That assignment comes first, to see the old `completed_at`.
+ */
+export function cancelWithReason(alias: string, reason: string, now: Now): SqlText {
+  const delivery = raw(alias);
+  return sql`${delivery}.claimed_by = if(${delivery}.completed_at is null, null, ${delivery}.claimed_by),
+    ${delivery}.leased_until = null,
+    ${delivery}.completed_at = coalesce(${delivery}.completed_at, ${clock(now)}),
+    ${delivery}.status = 'cancelled',
+    ${delivery}.last_error = ${reason}`;
 }
 
-/** Clears the claim of an owed row, so that a late settlement is classified as lost. */
-function cancel(reason: string, now: Now): SqlText {
-  return sql`d.claimed_by = if(d.completed_at is null, null, d.claimed_by), d.leased_until = null,
-    d.completed_at = coalesce(d.completed_at, ${clock(now)}), d.status = 'cancelled', d.last_error = ${reason}`;
+/** Whether an event's erasure has begun. The retention alone does not tell, because a prune also makes it negative. */
+function isErased(alias: string): SqlText {
+  const event = raw(alias);
+  return sql`(coalesce(${event}.retention_seconds, 0) < 0 and ${event}.name like ${`%${ERASED_SUFFIX}`})`;
+}
+
+/** Whether an event has a mark that precedes this one. */
+function hasEarlierMark(alias: string, mark: number): SqlText {
+  return sql`${raw(alias)}.retention_seconds between ${ERASURE_MARKS.unfinished} and ${mark - 1}`;
+}
+
+/** Whether an event has yet to reach this mark. */
+function needsMark(alias: string, mark: number): SqlText {
+  return sql`(not ${isErased(alias)} or ${hasEarlierMark(alias, mark)})`;
+}
+
+/** Whether a delivery is not yet as an erasure leaves it: cleared, and cancelled unless it has succeeded. */
+function needsErasing(alias: string): SqlText {
+  const delivery = raw(alias);
+  return sql`(${delivery}.failures is not null
+    or ${delivery}.order_key is not null
+    or ${delivery}.target not in ('', ${ERASED_TEXT})
+    or if(${delivery}.status = 'succeeded',
+      ${delivery}.last_error is not null,
+      ${delivery}.status <> 'cancelled' or not (${delivery}.last_error <=> ${ERASED_REASON})))`;
+}
+
+function hasNoDeliveryToErase({ deliveries }: MysqlTables, eventAlias: string): SqlText {
+  return sql`(
+    select 1
+    from ${deliveries} remaining force index (event)
+    where remaining.event_id = ${raw(eventAlias)}.id and ${needsErasing("remaining")}
+    limit 1
+  ) is null`;
+}
+
+/**
+ * Assignments that clear a delivery, apart from its last error. A target's digest would confirm a guess of that target.
+ * The row's id replaces it, to keep an event's rows unique.
+ */
+function clearPersonalData(alias: string): SqlText {
+  const delivery = raw(alias);
+  return sql`${delivery}.failures = null,
+    ${delivery}.order_key = null,
+    ${delivery}.target_digest = if(${delivery}.target = '', '', lpad(${delivery}.id, 64, '0')),
+    ${delivery}.target = if(${delivery}.target = '', '', ${ERASED_TEXT})`;
 }

@@ -1,6 +1,6 @@
 /**
- * The queries with which a consumer processes messages. `storage/inbox.ts` describes the statuses, and `../inbox.ts` has
- * the claims.
+ * The queries with which a consumer processes messages. `storage/inbox.ts` describes the statuses, and `../inbox.ts`
+ * has the claims.
  *
  * MySQL has no partial indexes, so the index `queue` holds two generated columns instead. While a message is owed, its
  * `phase` is `owed` and its `queue_at` is its due time. Afterwards `queue_at` is the time at which it ended.
@@ -160,8 +160,8 @@ function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMe
 function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | "outrankMessage"> {
   return {
     /**
-     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction ends,
-     * so the messages of a key take turns. A read does the waiting, for the same reason as in `insertMessage`.
+     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction
+     * ends, so the messages of a key take turns. A read does the waiting, for the same reason as in `insertMessage`.
      */
     async rankMessage(tx, { consumer, key, rank, messageId, now }) {
       async function lockRank(): Promise<bigint | undefined> {

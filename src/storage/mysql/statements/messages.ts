@@ -24,8 +24,8 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
   const { inbox, deadMessages, consumersSeen } = tables;
   return {
     /**
-     * Moves dead messages' content back to their inbox rows, and parks those for an immediate retry. Keeps `claimed_at`,
-     * which the next claim must exceed to get a new fence.
+     * Moves dead messages' content back to their inbox rows, and parks those for an immediate retry. Keeps
+     * `claimed_at`, which the next claim must exceed to get a new fence.
      */
     replayMessages: (session, { ids, now }) =>
       session.atomically(async (tx) => {
@@ -60,8 +60,8 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
       }),
 
     /**
-     * Parks gaps for an immediate retry. Each is checked again under its lock, because a slow worker may have settled the
-     * message since it was listed.
+     * Parks gaps for an immediate retry. Each is checked again under its lock, because a slow worker may have settled
+     * the message since it was listed.
      */
     reconcileMessages: (session, { ids, now }) =>
       session.atomically(async (tx) => {
@@ -85,8 +85,9 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
       }),
 
     /**
-     * Deletes a consumer's oldest rows whose deduplication window has ended. Skips locked rows. In the phase `finished`,
-     * `queue_at` is when the row ended. Dead rows are not in that phase: they stay, so that a redelivery is a duplicate.
+     * Deletes a consumer's oldest rows whose deduplication window has ended. Skips locked rows. In the phase
+     * `finished`, `queue_at` is when the row ended. Dead rows are not in that phase: they stay, so that a redelivery is
+     * a duplicate.
      */
     pruneMessages: (session, { consumer, windowMs, limit, now }) =>
       session.atomically(async (tx) => {

@@ -1,252 +1,367 @@
-import {
-  DELETED_REASON,
-  ERASED_PAYLOAD,
-  ERASED_REASON,
-  ERASED_SUFFIX,
-  ERASED_TEXT,
-  ERASURE_MARKS,
-} from "../../shared/erased.ts";
+/**
+ * The statements that erase personal data from events, deliveries and consumed messages.
+ *
+ * An event is erased in two steps. `eraseEvents` marks it and clears its data and that of its deliveries, but skips
+ * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
+ * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `shared/erased.ts`.
+ */
+import type { MessageReference } from "../../erasure.ts";
+import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../shared/erased.ts";
+import { countIf, flag, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
+import type { List } from "../../sql/queries/query.ts";
+import { optional } from "../../sql/statement.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
 import { expiryOf } from "./fragments/retention.ts";
-import { clock, type Schema } from "./fragments.ts";
-import { rememberFrom } from "./successes.ts";
+import * as parameter from "./parameter.ts";
+import { type SomeStatements, statement } from "./statement.ts";
 
 /** The columns of `history` that hold no personal data. */
 const KEPT_COLUMNS = `id, event_id, available_at, owed_since, claimed_at, succeeded_at, due_at, attempts, max_attempts,
-    lapses, receiver_key, claimed_by`;
+  lapses, receiver_key, claimed_by`;
 
-/** Builds a schema's statements for `StorageErasure`. */
-export function erasureStatements({ owed, named }: Schema) {
-  const listed = (type: string, parameter = 1): string =>
-    `any(array(select v::${type} from json_array_elements_text($${parameter}::text::json) v))`;
-  const isErased = `(coalesce(e.retention_seconds, 0) < 0 and e.name like '%${ERASED_SUFFIX}')`;
-  const { unfinished, finished } = ERASURE_MARKS;
-  // COALESCE rules out a scan of `events_own_retention`.
-  const precedes = (mark: string): string => `coalesce(e.retention_seconds, 0) between ${unfinished} and ${mark} - 1`;
-  const hasEvent = (id: string, condition = "true"): string =>
-    `exists (select from ${owed}.events e where e.id = ${id} and ${condition} offset 0)`;
-  // Excludes an event that was committed after the events were marked.
-  const marked = `any(array(
-    select v::uuid from json_array_elements_text($1::text::json) v where not ${
-    hasEvent("v::uuid", `not ${isErased}`)
-  }))`;
+const MESSAGES: parameter.Type<readonly MessageReference[]> = parameter.json((messages) =>
+  messages.map(([consumer, messageId]) => ({ consumer, message_id: messageId }))
+);
 
-  const isIdle = `(d.leased_until is null or d.leased_until <= ${clock(2)})`;
-  const hasData = (d: string): string =>
-    `${d}.failures is not null or ${d}.order_key is not null or ${d}.target not in ('', '${ERASED_TEXT}')`;
-  const deliveryRemains = `(d.status <> 'cancelled' or d.last_error is distinct from '${ERASED_REASON}' or ${
-    hasData("d")
-  })`;
-  const successRemains = `(h.last_error is not null or ${hasData("h")})`;
-  // The digest must stay unique among an event's rows, and a hash would confirm a guessed target.
-  const erasedTarget = (d: string): string =>
-    `case when ${d}.target = '' then '' else '${ERASED_TEXT}' end, case when ${d}.target <> '' then int8send(${d}.id) end`;
-  // Clears the claim of an owed row, so that a late settlement is classified as lost.
-  const cancel = (reason: string): string =>
-    `status = 'cancelled', last_error = '${reason}', completed_at = coalesce(d.completed_at, ${clock(2)}),
-    claimed_by = case when d.completed_at is not null then d.claimed_by end, leased_until = null`;
+/** Builds the statements of erasures. `owed` is the schema's quoted name. */
+export function erasureStatements(owed: string) {
+  return { ...progressStatements(owed), ...eventStatements(owed), ...consumerStatements(owed) };
+}
 
-  // Never waits: replays and settlements lock these two tables in opposite orders.
-  const lockedMessages = (table: string, strength: string): string =>
-    `any(array(
-  select m.id from json_array_elements($1::text::json) r cross join lateral (
-    select m.id from ${owed}.${table} m where m.consumer = r ->> 0 and m.message_id = r ->> 1
-    for ${strength} skip locked) m))`;
-
-  const orderedPage = (condition: string): string =>
-    `(
-    select d.receiver_key, d.order_key, d.id, d.event_id from ${owed}.deliveries d
-    where ${condition} and d.order_key is not null
-      and (d.receiver_key, d.order_key, d.id) > ($1::text, $2::text, $3::text::bigint)
-    order by 1, 2, 3 limit ${ERASURE_ROWS})`;
-  const eventPage = (table: string): string =>
-    `(
-    select event_id from ${owed}.${table} where event_id > $1::text::uuid and event_id < $2::text::uuid
-    order by 1 limit ${ERASURE_ROWS})`;
-  const isExpired = (column: string, retention: number): string =>
-    `coalesce(${column}, 'infinity') < ${
-      clock(retention + 1)
-    } - $${retention}::text::float8 * interval '1 millisecond'`;
-
+/** The statements that find what is left to erase. They lock nothing. */
+function progressStatements(owed: string) {
   return {
-    // Reads a range of `events_own_retention`, from the entry that the previous event has or had.
-    erasedEvents: named(
-      "erased_events",
-      `
-select to_json(e.id)::text from ${owed}.events e where e.retention_seconds = $1::text::bigint
-  and (${expiryOf("e")}, e.id) > (coalesce((
-    select ${expiryOf("e")} from (
-      select recorded_at, $1::text::bigint as retention_seconds from ${owed}.events where id = $2::text::uuid) e),
-    $1::text::bigint * 1000000), $2::text::uuid)
-  and ${expiryOf("e")} < (extract(epoch from ${clock(4)})::bigint + $1::text::bigint + 2) * 1000000
-order by ${expiryOf("e")}, e.id limit $3::int`,
-    ),
+    /**
+     * Reads a page of the events with a mark. The index `events_own_retention` sorts events by their expiry, which is
+     * `recorded_at` plus the retention, in microseconds. So a mark's events lie between 1970 plus the mark and the
+     * present plus the mark. The range has two more seconds, which cover the rounding of the present.
+     */
+    erasedEvents: statement({
+      name: "erased_events",
+      parameters: { mark: parameter.bigint, afterId: parameter.uuid, limit: parameter.integer, now: parameter.clock },
+      sql: ({ mark, afterId, limit, now }, columns) => {
+        // Where the previous page ended. That event may have another mark by now. If it is gone, this is null.
+        const previousExpiry = `(
+          select ${expiryOf("previous")}
+          from (
+            select last_seen.recorded_at, ${mark} as retention_seconds
+            from ${owed}.events last_seen
+            where last_seen.id = ${afterId}
+          ) previous
+        )`;
+        return `
+          select ${columns}
+          from ${owed}.events event
+          where event.retention_seconds = ${mark}
+            and (${expiryOf("event")}, event.id) > (coalesce(${previousExpiry}, ${mark} * 1000000), ${afterId})
+            and ${expiryOf("event")} < (extract(epoch from ${now})::bigint + ${mark} + 2) * 1000000
+          order by ${expiryOf("event")}, event.id
+          limit ${limit}`;
+      },
+      columns: { id: text("event.id") },
+    }),
 
-    effectsOfErased: named(
-      "effects_of_erased",
-      `select to_json(e.id)::text from ${owed}.events e where e.causation_id = ${listed("text")} and not ${isErased}`,
-    ),
+    /** Finds the events that these events caused, and that are not erased. */
+    effectsOfErased: statement({
+      name: "effects_of_erased",
+      parameters: { eventIds: parameter.array("text") },
+      sql: ({ eventIds }, columns) => `
+        select ${columns}
+        from ${owed}.events effect
+        where effect.causation_id = any(${eventIds}) and not ${isErased("effect")}`,
+      columns: { id: text("effect.id") },
+    }),
 
-    countErasure: named(
-      "count_erasure",
-      `
-with unfinished as materialized (
-  select e.id from ${owed}.events e
-  where e.id = ${listed("uuid")} and coalesce(e.retention_seconds, 0) <> ${finished}),
-r as (
-  select d.event_id, ${deliveryRemains} as remains, d.status <> 'cancelled' as is_open, ${isIdle} as is_idle
-  from ${owed}.deliveries d where d.event_id = ${listed("uuid")}
-  union all
-  select h.event_id, ${successRemains}, false, true from ${owed}.history h where h.event_id = ${listed("uuid")})
-select json_build_object('events', (select count(*) from unfinished),
-  'deliveries', count(*) filter (where remains or event_id in (select id from unfinished)),
-  'remaining', count(*) filter (where remains), 'cancellable', count(*) filter (where is_open and is_idle),
-  'running', count(*) filter (where not is_idle))::text from r`,
-    ),
+    /** Computes `ErasureCounts`, over both `deliveries` and the successes that have moved to `history`. */
+    countErasure: statement({
+      name: "count_erasure",
+      parameters: { eventIds: parameter.array("uuid"), now: parameter.clock },
+      sql: ({ eventIds, now }, columns) => `
+        with unfinished as materialized (
+          select event.id
+          from ${owed}.events event
+          where event.id = any(${eventIds}) and coalesce(event.retention_seconds, 0) <> ${ERASURE_MARKS.finished}
+        ),
+        all_deliveries as (
+          select delivery.event_id,
+            ${deliveryNeedsErasing("delivery")} as needs_erasing,
+            delivery.status <> 'cancelled' as needs_cancelling,
+            ${hasNoLiveLease("delivery", now)} as is_idle
+          from ${owed}.deliveries delivery
+          where delivery.event_id = any(${eventIds})
+          union all
+          select success.event_id, ${successNeedsErasing("success")}, false as needs_cancelling, true as is_idle
+          from ${owed}.history success
+          where success.event_id = any(${eventIds})
+        )
+        select ${columns} from all_deliveries`,
+      columns: {
+        events: integer("(select count(*) from unfinished)"),
+        deliveries: countIf("needs_erasing or event_id in (select unfinished.id from unfinished)"),
+        remaining: countIf("needs_erasing"),
+        cancellable: countIf("needs_cancelling and is_idle"),
+        running: countIf("not is_idle"),
+      },
+    }),
+  } satisfies SomeStatements;
+}
 
+/** The statements that erase events and their deliveries. */
+function eventStatements(owed: string) {
+  return {
     eraseEvents: [
-      // Locks in id order, like replay and requeue. They either finish first, and the next statement sees their rows,
-      // or find the mark. Events that are already marked are locked too, which keeps a prune away from their rows.
-      // $2 is selected only because the server needs every parameter's type.
-      named(
-        "mark_erased",
-        `
-with l as materialized (select e.id, $2::text from ${owed}.events e where e.id = ${
-          listed("uuid")
-        } order by e.id for no key update)
-update ${owed}.events e set name = case when ${isErased} then e.name else e.name || '${ERASED_SUFFIX}' end,
-  retention_seconds = $3::text::bigint, delete_when = null,
-  payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
-  causation_id = null, dedupe_key = null,
-  suppressed_reason = case when e.suppressed_reason is not null then '${ERASED_TEXT}' end
-where e.id = any(array(select id from l)) and (not ${isErased} or ${precedes("$3::text::bigint")})`,
-      ),
-      // A leased row is not even locked: a renewal would skip it, and its worker would take the claim for lost.
-      named(
-        "erase_undelivered",
-        `
-with c as materialized (
-  select d.id, d.status from ${owed}.deliveries d where d.event_id = ${marked} and ${deliveryRemains} and ${isIdle}
-  limit ${ERASURE_ROWS} for no key update skip locked),
-u as (
-  update ${owed}.deliveries d set ${cancel(ERASED_REASON)},
-    failures = null, order_key = null, running_key = null, (target, target_digest) = row(${erasedTarget("d")})
-  where d.id = any(array(select id from c)))
-select (status <> 'cancelled')::int::text from c`,
-      ),
-      // Deletes and reinserts, since the relay's role lacks UPDATE on `history`.
-      named(
-        "erase_successes",
-        `
-with gone as (
-  delete from ${owed}.history h where h.ctid = any(array(
-    select h.ctid from ${owed}.history h where h.event_id = ${marked} and ${successRemains} limit ${ERASURE_ROWS}))
-  returning h.*)
-insert into ${owed}.history (${KEPT_COLUMNS}, target, target_digest)
-select ${KEPT_COLUMNS}, ${erasedTarget("gone")} from gone returning '0'`,
-      ),
+      /**
+       * Marks and clears the events. Locks them in id order, as replays and requeues do. Those either finish first, and
+       * the next statement sees their deliveries, or they find the mark. Events that already have the mark are locked
+       * too, which keeps a prune away from their deliveries.
+       */
+      statement({
+        name: "mark_erased",
+        parameters: { eventIds: parameter.array("uuid"), mark: parameter.bigint },
+        sql: ({ eventIds, mark }) => `
+          with locked as materialized (
+            select event.id
+            from ${owed}.events event
+            where event.id = any(${eventIds})
+            order by event.id
+            for no key update
+          )
+          update ${owed}.events event
+          set name = case when ${isErased("event")} then event.name else event.name || '${ERASED_SUFFIX}' end,
+            retention_seconds = ${mark}, delete_when = null,
+            payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null,
+            correlation_id = null, causation_id = null, dedupe_key = null,
+            suppressed_reason = case when event.suppressed_reason is not null then '${ERASED_TEXT}' end
+          where event.id = any(array(select locked.id from locked))
+            and (not ${isErased("event")} or ${hasEarlierMark("event", mark)})`,
+      }),
+
+      /**
+       * Cancels and clears a batch of the deliveries that have not succeeded. Skips locked rows. A row with a live
+       * lease is not even locked: a renewal would skip it, and its worker would conclude that it had lost the claim.
+       */
+      statement({
+        name: "erase_undelivered",
+        parameters: { eventIds: parameter.json<List>(), now: parameter.clock },
+        sql: ({ eventIds, now }, columns) => `
+          with locked as materialized (
+            select delivery.id, delivery.status
+            from ${owed}.deliveries delivery
+            where delivery.event_id = any(${erasedOrDeletedAmong(owed, eventIds)})
+              and ${deliveryNeedsErasing("delivery")}
+              and ${hasNoLiveLease("delivery", now)}
+            limit ${ERASURE_ROWS}
+            for no key update skip locked
+          ),
+          cleared as (
+            update ${owed}.deliveries delivery
+            set ${cancelWithReason("delivery", ERASED_REASON, now)},
+              failures = null, order_key = null, running_key = null,
+              target = ${erasedTarget("delivery")},
+              target_digest = ${erasedTargetDigest("delivery")}
+            where delivery.id = any(array(select locked.id from locked))
+          )
+          select ${columns} from locked`,
+        columns: { isNewlyCancelled: flag("locked.status <> 'cancelled'") },
+      }),
+
+      /**
+       * Clears a batch of successes. It deletes and reinserts them, because the relay's role cannot update `history`.
+       */
+      statement({
+        name: "erase_successes",
+        parameters: { eventIds: parameter.json<List>() },
+        sql: ({ eventIds }, columns) => `
+          with deleted as (
+            delete from ${owed}.history success
+            where success.ctid = any(array(
+              select remaining.ctid
+              from ${owed}.history remaining
+              where remaining.event_id = any(${erasedOrDeletedAmong(owed, eventIds)})
+                and ${successNeedsErasing("remaining")}
+              limit ${ERASURE_ROWS}
+            ))
+            returning success.*
+          )
+          insert into ${owed}.history (${KEPT_COLUMNS}, target, target_digest)
+          select ${KEPT_COLUMNS}, ${erasedTarget("deleted")}, ${erasedTargetDigest("deleted")}
+          from deleted
+          returning ${columns}`,
+        columns: { isNewlyCancelled: flag("false") },
+      }),
     ],
 
-    // One snapshot covers both tables, so a success that moves between them is not missed.
-    finishErasure: named(
-      "finish_erasure",
-      `
-update ${owed}.events e set key = $3::text, actor = $4::text, retention_seconds = $2::text::bigint
-where e.id = any(array(
-  select e.id from ${owed}.events e where e.id = ${listed("uuid")} and ${precedes("$2::text::bigint")}
-    and not exists (select from ${owed}.deliveries d where d.event_id = e.id and ${deliveryRemains} offset 0)
-    and not exists (select from ${owed}.history h where h.event_id = e.id and ${successRemains} offset 0)
-  order by e.id for no key update))`,
-    ),
+    /**
+     * Replaces the key, actor and mark of the events whose deliveries are all erased. Locks them in id order. One
+     * snapshot covers both `deliveries` and `history`, so a success that moves between them is not missed. `offset 0`
+     * forces an index lookup for each event.
+     */
+    finishErasure: statement({
+      name: "finish_erasure",
+      parameters: {
+        eventIds: parameter.array("uuid"),
+        mark: parameter.bigint,
+        key: optional(parameter.text),
+        actor: optional(parameter.text),
+      },
+      sql: ({ eventIds, mark, key, actor }) => `
+        update ${owed}.events event
+        set key = ${key}, actor = ${actor}, retention_seconds = ${mark}
+        where event.id = any(array(
+          select marked.id
+          from ${owed}.events marked
+          where marked.id = any(${eventIds})
+            and ${hasEarlierMark("marked", mark)}
+            and not exists (
+              select
+              from ${owed}.deliveries delivery
+              where delivery.event_id = marked.id and ${deliveryNeedsErasing("delivery")}
+              offset 0
+            )
+            and not exists (
+              select
+              from ${owed}.history success
+              where success.event_id = marked.id and ${successNeedsErasing("success")}
+              offset 0
+            )
+          order by marked.id
+          for no key update
+        ))`,
+    }),
+  } satisfies SomeStatements;
+}
 
+/** The statements that erase what consumers have stored. */
+function consumerStatements(owed: string) {
+  return {
     eraseMessages: [
-      // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
-      // discarded message starts now.
-      named(
-        "erase_inbox",
-        `
-update ${owed}.inbox d set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
-  status = case when d.completed_at is null or d.status = 'dead' then 'discarded' else d.status end,
-  completed_at = case when d.completed_at is null or d.status = 'dead' then ${clock(2)} else d.completed_at end
-where d.id = ${lockedMessages("inbox", "no key update")}`,
-      ),
-      named(
-        "erase_dead_messages",
-        `delete from ${owed}.dead_messages d where d.id = ${lockedMessages("dead_messages", "update")}`,
-      ),
+      /**
+       * Clears inbox rows, which stay to deduplicate. An owed or dead message is discarded, and its deduplication
+       * window starts now. That also ends its claim, so a running attempt cannot store its error afterwards.
+       */
+      statement({
+        name: "erase_inbox",
+        parameters: { messages: MESSAGES, now: parameter.clock },
+        sql: ({ messages, now }) => {
+          const isOwedOrDead = "message.completed_at is null or message.status = 'dead'";
+          return `
+            update ${owed}.inbox message
+            set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
+              status = case when ${isOwedOrDead} then 'discarded' else message.status end,
+              completed_at = case when ${isOwedOrDead} then ${now} else message.completed_at end
+            where message.id = any(${lockMessages(`${owed}.inbox`, messages, "no key update")})`;
+        },
+      }),
+
+      /** Deletes the content of those messages that are dead. */
+      statement({
+        name: "erase_dead_messages",
+        parameters: { messages: MESSAGES },
+        sql: ({ messages }) => `
+          delete from ${owed}.dead_messages dead
+          where dead.id = any(${lockMessages(`${owed}.dead_messages`, messages, "update")})`,
+      }),
     ],
 
-    // Overwrites the row, since the relay's role lacks DELETE on `ranks`.
-    eraseRanks: named(
-      "erase_ranks",
-      `
-update ${owed}.ranks r set key = '${ERASED_TEXT} ' || gen_random_uuid(), rank = 0, message_id = ''
-where r.key = $1::text and r.consumer = any(array(
-  select r.consumer from ${owed}.ranks r where r.key = $1::text and r.consumer = ${listed("text", 2)}
-  for update skip locked))`,
-    ),
+    /** Gives a key's ranks a random key instead, because the relay's role cannot delete them. Skips locked rows. */
+    eraseRanks: statement({
+      name: "erase_ranks",
+      parameters: { key: parameter.text, consumers: parameter.array("text") },
+      sql: ({ key, consumers }) => `
+        update ${owed}.ranks erased
+        set key = '${ERASED_TEXT} ' || gen_random_uuid(), rank = 0, message_id = ''
+        where erased.key = ${key}
+          and erased.consumer = any(array(
+            select locked.consumer
+            from ${owed}.ranks locked
+            where locked.key = ${key} and locked.consumer = any(${consumers})
+            for update skip locked
+          ))`,
+    }),
+  } satisfies SomeStatements;
+}
 
-    // Merges `deliveries_ordered` and `deliveries_blocking`.
-    strandedInOrder: named(
-      "stranded_in_order",
-      `
-with page as materialized (
-  select *, row_number() over () = ${ERASURE_ROWS} as is_last, not ${hasEvent("p.event_id")} as is_stranded from (
-    ${orderedPage("d.completed_at is null")} union all ${orderedPage("d.status = 'dead' and d.passed_at is null")}
-    order by 1, 2, 3 limit ${ERASURE_ROWS}) p)
-select json_build_array(json_build_array(receiver_key, order_key, id::text), is_stranded::int, is_last::int)::text
-from page where is_stranded or is_last`,
-    ),
+/**
+ * Assignments that cancel a delivery. An owed one also loses its `claimed_by`, so that a worker whose lease has expired
+ * learns that it lost the claim when it settles. `reason` is constant text without quotes.
+ */
+export function cancelWithReason(delivery: string, reason: string, now: string): string {
+  return `status = 'cancelled',
+    last_error = '${reason}',
+    completed_at = coalesce(${delivery}.completed_at, ${now}),
+    claimed_by = case when ${delivery}.completed_at is not null then ${delivery}.claimed_by end,
+    leased_until = null`;
+}
 
-    cancelStranded: named(
-      "cancel_stranded",
-      `
-update ${owed}.deliveries d set ${cancel(DELETED_REASON)}
-where d.id = any(array(
-  select d.id from ${owed}.deliveries d
-  where d.id = ${listed("bigint")} and d.status in ('pending', 'failed', 'dead') and ${isIdle}
-  for no key update skip locked))
-returning '1'`,
-    ),
+/** Whether an event's erasure has begun. The retention alone does not tell, because a prune also makes it negative. */
+function isErased(event: string): string {
+  return `(coalesce(${event}.retention_seconds, 0) < 0 and ${event}.name like '%${ERASED_SUFFIX}')`;
+}
 
-    strandedEvents: named(
-      "stranded_events",
-      `
-with page as materialized (
-  select p.event_id, row_number() over () as n from (
-    ${eventPage("deliveries")} union all ${eventPage("history")} order by 1 limit ${ERASURE_ROWS}) p),
-ids as materialized (
-  select event_id, max(n) = ${ERASURE_ROWS} as is_last, not ${hasEvent("page.event_id")} as is_stranded
-  from page group by event_id)
-select json_build_array(event_id, case when is_stranded then
-    (select count(*) from ${owed}.deliveries d where d.event_id = ids.event_id and ${isExpired("d.completed_at", 3)})
-    + (select count(*) from ${owed}.history h where h.event_id = ids.event_id and ${isExpired("h.succeeded_at", 3)})
-  else 0 end, is_last::int)::text
-from ids where is_stranded or is_last`,
-    ),
+/** Whether an event has a mark that precedes this one. COALESCE rules out a scan of `events_own_retention`. */
+function hasEarlierMark(event: string, mark: string): string {
+  return `coalesce(${event}.retention_seconds, 0) between ${ERASURE_MARKS.unfinished} and ${mark} - 1`;
+}
 
-    pruneStranded: [
-      named(
-        "remember_stranded",
-        `with past as (select * from ${owed}.history h where h.event_id = ${listed("uuid")})${
-          rememberFrom(owed, "past")
-        }`,
-      ),
-      named(
-        "prune_stranded",
-        `
-with ended as (
-  delete from ${owed}.deliveries d where d.id = any(array(
-    select d.id from ${owed}.deliveries d where d.event_id = ${listed("uuid")} and ${isExpired("d.completed_at", 2)}
-    limit ${ERASURE_ROWS} for update skip locked))
-  returning '1'::text),
-past as (
-  delete from ${owed}.history h where h.ctid = any(array(
-    select h.ctid from ${owed}.history h where h.event_id = ${listed("uuid")} and ${isExpired("h.succeeded_at", 2)}
-    limit ${ERASURE_ROWS}))
-  returning '1'::text)
-table ended union all table past`,
-      ),
-    ],
-  };
+/**
+ * An array of those ids in a JSON list whose event is erased or was deleted by hand. It leaves out an event that was
+ * committed too late for this transaction to mark it.
+ */
+function erasedOrDeletedAmong(owed: string, eventIds: string): string {
+  return `array(
+    select listed.event_id::uuid
+    from json_array_elements_text(${eventIds}) listed(event_id)
+    where not exists (
+      select
+      from ${owed}.events intact
+      where intact.id = listed.event_id::uuid and not ${isErased("intact")}
+      offset 0
+    )
+  )`;
+}
+
+/** Whether a row of `deliveries` is not yet as an erasure leaves it. */
+function deliveryNeedsErasing(delivery: string): string {
+  return `(${delivery}.status <> 'cancelled'
+    or ${delivery}.last_error is distinct from '${ERASED_REASON}'
+    or ${mayHavePersonalData(delivery)})`;
+}
+
+/** Whether a row of `history` is not yet as an erasure leaves it. */
+function successNeedsErasing(success: string): string {
+  return `(${success}.last_error is not null or ${mayHavePersonalData(success)})`;
+}
+
+function mayHavePersonalData(delivery: string): string {
+  return `(${delivery}.failures is not null
+    or ${delivery}.order_key is not null
+    or ${delivery}.target not in ('', '${ERASED_TEXT}'))`;
+}
+
+function erasedTarget(delivery: string): string {
+  return `case when ${delivery}.target = '' then '' else '${ERASED_TEXT}' end`;
+}
+
+/** A target's digest would confirm a guess of that target. The row's id replaces it, to keep an event's rows unique. */
+function erasedTargetDigest(delivery: string): string {
+  return `case when ${delivery}.target <> '' then int8send(${delivery}.id) end`;
+}
+
+/**
+ * Locks the rows of a `MESSAGES` parameter in `inbox` or `dead_messages`, and gives their ids as an array. Skips locked
+ * rows: replays and settlements lock the two tables in opposite orders, so waiting could deadlock with one of them.
+ */
+function lockMessages(table: string, messages: string, strength: "update" | "no key update"): string {
+  return `array(
+    select locked.id
+    from json_array_elements(${messages}) listed(reference)
+    cross join lateral (
+      select candidate.id
+      from ${table} candidate
+      where candidate.consumer = listed.reference ->> 'consumer'
+        and candidate.message_id = listed.reference ->> 'message_id'
+      for ${strength} skip locked
+    ) locked
+  )`;
 }

@@ -1,8 +1,8 @@
 /**
  * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
  *
- * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction. If
- * the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
+ * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
  * `holdMessage` inserts a row that is committed before the handler runs.
  *
  * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
@@ -120,8 +120,8 @@ function arrivalStatements(owed: string) {
     }),
 
     /**
-     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction ends.
-     * So the messages of a key take turns, and each is compared with the last committed rank.
+     * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction
+     * ends. So the messages of a key take turns, and each is compared with the last committed rank.
      */
     rankMessage: statement({
       name: "rank_message",
@@ -244,8 +244,8 @@ function arrivalStatements(owed: string) {
 function retryStatements(owed: string) {
   return {
     /**
-     * Leases a consumer's oldest parked messages that are due. Skips locked rows. It scans the index `inbox_owed`, which
-     * also holds the few messages whose status is `claimed`.
+     * Leases a consumer's oldest parked messages that are due. Skips locked rows. It scans the index `inbox_owed`,
+     * which also holds the few messages whose status is `claimed`.
      *
      * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
      * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.
@@ -328,7 +328,8 @@ function retryStatements(owed: string) {
 
     /**
      * Records a message's outcome, if its claim still holds. Waits for the row's lock. Only a parked message keeps its
-     * content. That of a dead message moves to `dead_messages` from `held`, which has the row as it was before the update.
+     * content. That of a dead message moves to `dead_messages` from `held`, which has the row as it was before the
+     * update.
      */
     settleMessage: statement({
       name: "settle_message",

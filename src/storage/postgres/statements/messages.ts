@@ -73,8 +73,8 @@ export function messageStatements(owed: string) {
     }),
 
     /**
-     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again under
-     * the row's lock, because a slow worker may have settled the message since it was listed.
+     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again
+     * under the row's lock, because a slow worker may have settled the message since it was listed.
      */
     reconcileMessages: statement({
       name: "reconcile_messages",

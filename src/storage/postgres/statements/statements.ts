@@ -18,6 +18,7 @@ import { pruneTargetStatements } from "./prune_targets.ts";
 import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
 import { migrationStatements } from "./migrations.ts";
 import { schemaOf } from "./fragments.ts";
+import { strandedStatements } from "./stranded.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
@@ -68,7 +69,8 @@ export function statementsOf(name: string) {
     ...operationStatements(owed),
     ...sampleStatements(owed),
     ...queryStatements(owed),
-    ...erasureStatements(schema),
+    ...erasureStatements(owed),
+    ...strandedStatements(owed),
     ...inboxStatements(owed),
     ...messageStatements(owed),
     ...lookupStatements(owed),

@@ -1,142 +1,283 @@
-import {
-  DELETED_REASON,
-  ERASED_PAYLOAD,
-  ERASED_REASON,
-  ERASED_SUFFIX,
-  ERASED_TEXT,
-  ERASURE_MARKS,
-} from "../../shared/erased.ts";
+/**
+ * The statements that erase personal data from events, deliveries and consumed messages.
+ *
+ * An event is erased in two steps. `eraseEvents` marks it and clears its data and that of its deliveries, but skips
+ * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
+ * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `shared/erased.ts`.
+ */
+import type { MessageReference } from "../../erasure.ts";
+import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../shared/erased.ts";
+import { countIf, flag, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
+import { optional } from "../../sql/statement.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
 import { expiryOf } from "./fragments/retention.ts";
-import { nowOr, type Tables } from "./fragments.ts";
+import * as parameter from "./parameter.ts";
+import { shapeOf } from "./shapes.ts";
+import { type SomeStatements, statement } from "./statement.ts";
+import type { Tables } from "./tables.ts";
 
-/** The statements of `StorageErasure`. */
+const MESSAGES = shapeOf<MessageReference>()({
+  consumer: ([consumer]) => consumer,
+  messageId: ([, messageId]) => messageId,
+});
+
+/** Builds the statements of erasures. */
 export function erasureStatements(tables: Tables) {
-  const { events, deliveries, successes, inbox, deadMessages, ranks, eventIndex, orderedIndex, blockingIndex } = tables;
-  const listed = "(select value from json_each(?1))";
-  const ofEvents = `${deliveries} indexed by ${eventIndex} where event_id in ${listed}`;
-  const isErased = `(coalesce(retention_seconds, 0) < 0 and name glob '*${ERASED_SUFFIX}')`;
-  const { unfinished, finished } = ERASURE_MARKS;
-  const precedes = (mark: string): string => `retention_seconds between ${unfinished} and ${mark} - 1`;
-  const previous = (column: string): string => `(select ${column} from ${events} where id = ?2)`;
-  const erasedWhere = (range: string, order: string): string =>
-    `select json_quote(id) as row from (
-      select id from ${events} indexed by ${tables.expiryIndex}
-      where retention_seconds = cast(?1 as integer) and ${range} order by ${order} limit ?3)`;
-  const sameExpiry = `${expiryOf(events)} = ${previous("recorded_at")} + ?1 * 1000000 and rowid > ${previous("rowid")}`;
-  const laterExpiry = `${expiryOf(events)} > coalesce(${previous("recorded_at")}, -1) + ?1 * 1000000
-        and ${expiryOf(events)} < ${nowOr(4)} + (?1 + 2) * 1000000`;
-  const isStranded = (id: string): string => `not exists (select 1 from ${events} e where e.id = ${id})`;
+  return { ...progressStatements(tables), ...eventStatements(tables), ...consumerStatements(tables) };
+}
 
-  const isIdle = `(leased_until is null or leased_until <= ${nowOr(2)})`;
-  const remains = `(failures is not null or order_key is not null or target not in ('', '${ERASED_TEXT}')
-      or iif(status = 'succeeded', last_error is not null, status <> 'cancelled' or last_error is not '${ERASED_REASON}'))`;
-  // The digest must stay unique among an event's rows, and a hash would confirm a guessed target.
-  const clear = `failures = null, order_key = null, target = iif(target = '', '', '${ERASED_TEXT}'),
-      target_digest = iif(target = '', x'', cast(cast(id as text) as blob))`;
-  // Clears the claim of an owed row, so that a late settlement is classified as lost.
-  const cancel = (reason: string): string =>
-    `status = 'cancelled', last_error = '${reason}', completed_at = coalesce(completed_at, ${nowOr(2)}),
-      claimed_by = iif(completed_at is null, null, claimed_by), leased_until = null`;
-  const remaining = (condition: string): string =>
-    `(select id from ${ofEvents} and ${remains} and ${condition} order by event_id, receiver_key, target_digest
-      limit ${ERASURE_ROWS})`;
-  const undelivered = remaining(`status <> 'succeeded' and ${isIdle}`);
-
-  const referenced = (table: string): string =>
-    `(select m.id from json_each(?1) r cross join ${table} m on m.consumer = r.value ->> 0 and m.message_id = r.value ->> 1)`;
-  const isUnprocessed = "completed_at is null or status = 'dead'";
-
-  const orderedPage = (index: string, condition: string): string => `
-      select receiver_key, order_key, id, event_id from ${deliveries} indexed by ${index}
-      where ${condition} and order_key is not null and (receiver_key, order_key, id) > (?1, ?2, cast(?3 as integer))`;
-  const isExpired = (retention: number): string => `completed_at < ${nowOr(retention + 1)} - ?${retention} * 1000`;
-
+/** The statements that find what is left to erase. */
+function progressStatements({ events, deliveries, eventIndex, expiryIndex }: Tables) {
   return {
-    // Reads a range of `events_own_retention`, from the entry that the previous event has or had. The index is searched
-    // by rowid only among equal expiries, which the events of one transaction share.
-    erasedEvents: `${erasedWhere(sameExpiry, "rowid")}
-    union all ${erasedWhere(laterExpiry, `${expiryOf(events)}, rowid`)} limit ?3`,
-    effectsOfErased: `select json_quote(id) as row from ${events} where causation_id in ${listed} and not ${isErased}`,
-    countErasure: `
-    with unfinished as materialized (
-      select id from ${events} where id in ${listed} and retention_seconds is not ${finished})
-    select json_object('events', (select count(*) from unfinished),
-      'deliveries', count(*) filter (where ${remains} or event_id in unfinished),
-      'remaining', count(*) filter (where ${remains}),
-      'cancellable', count(*) filter (where status <> 'succeeded' and status <> 'cancelled' and ${isIdle}),
-      'running', count(*) filter (where not ${isIdle})) as row
-    from ${ofEvents}`,
+    /**
+     * Reads a page of the events with a mark. The index `events_own_retention` sorts events by their expiry, which is
+     * `recorded_at` plus the retention, and then by rowid. So a mark's events lie between 1970 plus the mark and the
+     * present plus the mark. The range has a margin of two seconds.
+     *
+     * The page starts where the previous page's last event was under this mark, or at the beginning if that event is
+     * gone. The events of one transaction share an expiry, and SQLite seeks to a rowid only among equal expiries. So
+     * one search reads the rest of that expiry, and a second reads the later ones.
+     */
+    erasedEvents: statement({
+      parameters: { mark: parameter.integer, afterId: parameter.text, limit: parameter.integer, now: parameter.clock },
+      sql: ({ mark, afterId, limit, now }, columns) => {
+        const previousTime = `(select previous.recorded_at from ${events} previous where previous.id = ${afterId})`;
+        const previousRowid = `(select previous.rowid from ${events} previous where previous.id = ${afterId})`;
+        return `
+          select ${columns}
+          from (
+            select event.id
+            from ${events} event indexed by ${expiryIndex}
+            where event.retention_seconds = cast(${mark} as integer)
+              and ${expiryOf("event")} = ${previousTime} + ${mark} * 1000000
+              and event.rowid > ${previousRowid}
+            order by event.rowid
+            limit ${limit}
+          )
+          union all
+          select ${columns}
+          from (
+            select event.id
+            from ${events} event indexed by ${expiryIndex}
+            where event.retention_seconds = cast(${mark} as integer)
+              and ${expiryOf("event")} > coalesce(${previousTime}, -1) + ${mark} * 1000000
+              and ${expiryOf("event")} < ${now} + (${mark} + 2) * 1000000
+            order by ${expiryOf("event")}, event.rowid
+            limit ${limit}
+          )
+          limit ${limit}`;
+      },
+      columns: { id: text("id") },
+    }),
 
+    /** Finds the events that these events caused, and that are not erased. */
+    effectsOfErased: statement({
+      parameters: { eventIds: parameter.list },
+      sql: ({ eventIds }, columns) => `
+        select ${columns}
+        from ${events} effect
+        where effect.causation_id in (select value from json_each(${eventIds})) and not ${isErased("effect")}`,
+      columns: { id: text("effect.id") },
+    }),
+
+    /** Computes `ErasureCounts`. */
+    countErasure: statement({
+      parameters: { eventIds: parameter.list, now: parameter.clock },
+      sql: ({ eventIds }, columns) => `
+        with unfinished as materialized (
+          select event.id
+          from ${events} event
+          where event.id in (select value from json_each(${eventIds}))
+            and event.retention_seconds is not ${ERASURE_MARKS.finished}
+        )
+        select ${columns}
+        from ${deliveries} delivery indexed by ${eventIndex}
+        where delivery.event_id in (select value from json_each(${eventIds}))`,
+      columns: ({ now }) => ({
+        events: integer("(select count(*) from unfinished)"),
+        deliveries: countIf(`${needsErasing("delivery")} or delivery.event_id in unfinished`),
+        remaining: countIf(needsErasing("delivery")),
+        cancellable: countIf(
+          `delivery.status not in ('succeeded', 'cancelled') and ${hasNoLiveLease("delivery", now)}`,
+        ),
+        running: countIf(`not ${hasNoLiveLease("delivery", now)}`),
+      }),
+    }),
+  } satisfies SomeStatements;
+}
+
+/** The statements that erase events and their deliveries. `not indexed` makes an update find its rows by their ids. */
+function eventStatements({ events, deliveries, eventIndex }: Tables) {
+  return {
     eraseEvents: [
-      `
-      update ${events} set name = iif(${isErased}, name, name || '${ERASED_SUFFIX}'),
-        retention_seconds = cast(?3 as integer), delete_when = null,
-        payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null, correlation_id = null,
-        causation_id = null, dedupe_key = null, suppressed_reason = iif(suppressed_reason is null, null, '${ERASED_TEXT}')
-      where id in ${listed} and (not ${isErased} or ${precedes("?3")})`,
-      // RETURNING sees only new values, so the previous statuses are read first.
-      `
-      with c as materialized (select id, status from ${deliveries} where id in ${undelivered})
-      update ${deliveries} not indexed set ${cancel(ERASED_REASON)}, ${clear} where id in (select id from c)
-      returning id in (select id from c where status <> 'cancelled') as row`,
-      `
-      update ${deliveries} not indexed set last_error = null, ${clear} where id in ${remaining("status = 'succeeded'")}
-      returning 0 as row`,
+      /** Marks and clears the events. A mark only ever advances. */
+      statement({
+        parameters: { eventIds: parameter.list, mark: parameter.integer },
+        sql: ({ eventIds, mark }) => `
+          update ${events} as event
+          set name = iif(${isErased("event")}, event.name, event.name || '${ERASED_SUFFIX}'),
+            retention_seconds = ${mark}, delete_when = null,
+            payload = '${ERASED_PAYLOAD}', actor_label = null, scope = null, trace = null,
+            correlation_id = null, causation_id = null, dedupe_key = null,
+            suppressed_reason = iif(event.suppressed_reason is null, null, '${ERASED_TEXT}')
+          where event.id in (select value from json_each(${eventIds}))
+            and (not ${isErased("event")} or ${hasEarlierMark("event", mark)})`,
+      }),
+
+      /**
+       * Cancels and clears a batch of the deliveries that have not succeeded and have no live lease. RETURNING sees
+       * only the new values, so `batch` keeps the previous statuses.
+       */
+      statement({
+        parameters: { eventIds: parameter.list, now: parameter.clock },
+        sql: ({ eventIds, now }, columns) => `
+          with batch as materialized (
+            select chosen.id, chosen.status
+            from ${deliveries} chosen
+            where chosen.id in (
+              select remaining.id
+              from ${deliveries} remaining indexed by ${eventIndex}
+              where remaining.event_id in (select value from json_each(${eventIds}))
+                and ${needsErasing("remaining")}
+                and remaining.status <> 'succeeded'
+                and ${hasNoLiveLease("remaining", now)}
+              order by remaining.event_id, remaining.receiver_key, remaining.target_digest
+              limit ${ERASURE_ROWS}
+            )
+          )
+          update ${deliveries} as delivery not indexed
+          set ${cancelWithReason("delivery", ERASED_REASON, now)}, ${clearPersonalData("delivery")}
+          where delivery.id in (select batch.id from batch)
+          returning ${columns}`,
+        columns: { isNewlyCancelled: flag("id in (select batch.id from batch where batch.status <> 'cancelled')") },
+      }),
+
+      /** Clears a batch of the deliveries that have succeeded. */
+      statement({
+        parameters: { eventIds: parameter.list },
+        sql: ({ eventIds }, columns) => `
+          update ${deliveries} as delivery not indexed
+          set last_error = null, ${clearPersonalData("delivery")}
+          where delivery.id in (
+            select remaining.id
+            from ${deliveries} remaining indexed by ${eventIndex}
+            where remaining.event_id in (select value from json_each(${eventIds}))
+              and ${needsErasing("remaining")}
+              and remaining.status = 'succeeded'
+            order by remaining.event_id, remaining.receiver_key, remaining.target_digest
+            limit ${ERASURE_ROWS}
+          )
+          returning ${columns}`,
+        columns: { isNewlyCancelled: flag("false") },
+      }),
     ],
 
-    finishErasure: `
-    update ${events} as e set key = ?3, actor = ?4, retention_seconds = cast(?2 as integer)
-    where id in ${listed} and ${precedes("?2")}
-      and not exists (select 1 from ${deliveries} indexed by ${eventIndex} where event_id = e.id and ${remains})`,
+    /** Replaces the key, actor and mark of the events whose deliveries are all erased. */
+    finishErasure: statement({
+      parameters: {
+        eventIds: parameter.list,
+        mark: parameter.integer,
+        key: optional(parameter.text),
+        actor: optional(parameter.text),
+      },
+      sql: ({ eventIds, mark, key, actor }) => `
+        update ${events} as event
+        set key = ${key}, actor = ${actor}, retention_seconds = ${mark}
+        where event.id in (select value from json_each(${eventIds}))
+          and ${hasEarlierMark("event", mark)}
+          and not exists (
+            select 1
+            from ${deliveries} delivery indexed by ${eventIndex}
+            where delivery.event_id = event.id and ${needsErasing("delivery")}
+          )`,
+    }),
+  } satisfies SomeStatements;
+}
 
+/** The statements that erase what consumers have stored. */
+function consumerStatements({ inbox, deadMessages, ranks }: Tables) {
+  return {
     eraseMessages: [
-      // Ending the row breaks the fence, so a running attempt cannot store its error. The deduplication window of a
-      // discarded message starts now.
-      `
-      update ${inbox} set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
-        status = iif(${isUnprocessed}, 'discarded', status),
-        completed_at = iif(${isUnprocessed}, ${nowOr(2)}, completed_at)
-      where id in ${referenced(inbox)}`,
-      `delete from ${deadMessages} where id in ${referenced(deadMessages)}`,
+      /**
+       * Clears inbox rows, which stay to deduplicate. An owed or dead message is discarded, and its deduplication
+       * window starts now. That also ends its claim, so a running attempt cannot store its error afterwards.
+       */
+      statement({
+        parameters: { messages: MESSAGES, now: parameter.clock },
+        sql: ({ messages, now }) => `
+          update ${inbox}
+          set key = null, body = null, headers = null, last_error = null, failures = null, leased_until = null,
+            status = iif(completed_at is null or status = 'dead', 'discarded', status),
+            completed_at = iif(completed_at is null or status = 'dead', ${now}, completed_at)
+          where id in (${rowIdsOf(inbox, messages)})`,
+      }),
+
+      /** Deletes the content of those messages that are dead. */
+      statement({
+        parameters: { messages: MESSAGES },
+        sql: ({ messages }) => `delete from ${deadMessages} where id in (${rowIdsOf(deadMessages, messages)})`,
+      }),
     ],
 
-    eraseRanks: `delete from ${ranks} where key = ?1 and consumer in (select value from json_each(?2))`,
+    /** Deletes these consumers' ranks for a key. */
+    eraseRanks: statement({
+      parameters: { key: parameter.text, consumers: parameter.list },
+      sql: ({ key, consumers }) => `
+        delete from ${ranks}
+        where key = ${key} and consumer in (select value from json_each(${consumers}))`,
+    }),
+  } satisfies SomeStatements;
+}
 
-    // Merges the indexes of owed and of blocking rows.
-    strandedInOrder: `
-    with page as materialized (
-      select *, row_number() over () = ${ERASURE_ROWS} as is_last, ${isStranded("p.event_id")} as is_stranded from (
-        ${orderedPage(orderedIndex, "completed_at is null")}
-        union all ${orderedPage(blockingIndex, "status = 'dead' and passed_at is null")}
-        order by 1, 2, 3 limit ${ERASURE_ROWS}) p)
-    select json_array(json_array(receiver_key, order_key, cast(id as text)), is_stranded, is_last) as row
-    from page where is_stranded or is_last`,
-    cancelStranded: `
-    update ${deliveries} not indexed set ${cancel(DELETED_REASON)}
-    where id in ${listed} and status in ('pending', 'failed', 'dead') and ${isIdle} returning 1 as row`,
-    strandedEvents: `
-    with page as materialized (
-      select event_id, row_number() over () as n from (
-        select event_id from ${deliveries} indexed by ${eventIndex} where event_id > ?1 and event_id < ?2
-        order by 1 limit ${ERASURE_ROWS})),
-    ids as materialized (
-      select event_id, max(n) = ${ERASURE_ROWS} as is_last, ${isStranded("page.event_id")} as is_stranded
-      from page group by event_id)
-    select json_array(event_id, iif(is_stranded, (
-      select count(*) from ${deliveries} indexed by ${eventIndex} where event_id = ids.event_id and ${
-      isExpired(3)
-    }), 0),
-      is_last) as row
-    from ids where is_stranded or is_last`,
-    pruneStranded: [
-      `
-      insert into ${successes} (receiver_key, last_succeeded_at)
-      select receiver_key, max(completed_at) from ${ofEvents} and status = 'succeeded' group by receiver_key
-      on conflict (receiver_key) do update set last_succeeded_at = max(last_succeeded_at, excluded.last_succeeded_at)`,
-      `
-      delete from ${deliveries} where id in (select id from ${ofEvents} and ${isExpired(2)} limit ${ERASURE_ROWS})
-      returning 1 as row`,
-    ],
-  };
+/**
+ * Assignments that cancel a delivery. An owed one also loses its `claimed_by`, so that a worker whose lease has expired
+ * learns that it lost the claim when it settles. `reason` is constant text without quotes.
+ */
+export function cancelWithReason(delivery: string, reason: string, now: string): string {
+  return `status = 'cancelled',
+    last_error = '${reason}',
+    completed_at = coalesce(${delivery}.completed_at, ${now}),
+    claimed_by = iif(${delivery}.completed_at is null, null, ${delivery}.claimed_by),
+    leased_until = null`;
+}
+
+/** Whether an event's erasure has begun. The retention alone does not tell, because a prune also makes it negative. */
+function isErased(event: string): string {
+  return `(coalesce(${event}.retention_seconds, 0) < 0 and ${event}.name glob '*${ERASED_SUFFIX}')`;
+}
+
+/** Whether an event has a mark that precedes this one. */
+function hasEarlierMark(event: string, mark: string): string {
+  return `${event}.retention_seconds between ${ERASURE_MARKS.unfinished} and ${mark} - 1`;
+}
+
+/** Whether a delivery is not yet as an erasure leaves it: cleared, and cancelled unless it has succeeded. */
+function needsErasing(delivery: string): string {
+  return `(${delivery}.failures is not null
+    or ${delivery}.order_key is not null
+    or ${delivery}.target not in ('', '${ERASED_TEXT}')
+    or iif(${delivery}.status = 'succeeded',
+      ${delivery}.last_error is not null,
+      ${delivery}.status <> 'cancelled' or ${delivery}.last_error is not '${ERASED_REASON}'))`;
+}
+
+/**
+ * Assignments that clear a delivery, apart from its last error. A target's digest would confirm a guess of that target.
+ * The row's id replaces it, to keep an event's rows unique.
+ */
+function clearPersonalData(delivery: string): string {
+  return `failures = null,
+    order_key = null,
+    target = iif(${delivery}.target = '', '', '${ERASED_TEXT}'),
+    target_digest = iif(${delivery}.target = '', x'', cast(cast(${delivery}.id as text) as blob))`;
+}
+
+/** Selects the ids that a `MESSAGES` parameter has in a table. `cross join` forces one lookup for each message. */
+function rowIdsOf(table: string, messages: string): string {
+  const { consumer, messageId } = MESSAGES.fieldsOf("listed.value");
+  return `
+    select message.id
+    from json_each(${messages}) listed
+    cross join ${table} message on message.consumer = ${consumer} and message.message_id = ${messageId}`;
 }

@@ -1,8 +1,8 @@
 /**
  * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
  *
- * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction. If
- * the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
+ * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
  * `holdMessage` inserts a row that is committed before the handler runs.
  *
  * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
@@ -281,8 +281,8 @@ function retryStatements({ inbox, inboxOwedIndex }: Tables) {
 
     /**
      * Finds how long it is until a parked message can be claimed, which takes both its due time and the end of any
-     * lease. In the order of due times, no message after the first unleased one can be sooner than that one. So only the
-     * leased messages before it are compared with it.
+     * lease. In the order of due times, no message after the first unleased one can be sooner than that one. So only
+     * the leased messages before it are compared with it.
      */
     nextMessage: statement({
       parameters: { consumer: parameter.text, now: parameter.clock },
@@ -352,7 +352,9 @@ function outcomeStatements({ inbox, deadMessages }: Tables) {
   });
 
   return {
-    /** Records an outcome, if its claim holds. Only a parked message keeps its content, so a dead one is copied first. */
+    /**
+     * Records an outcome, if its claim holds. Only a parked message keeps its content, so a dead one is copied first.
+     */
     settleMessage: ({ status }) => status === "dead" ? [copyToDeadMessages, recordOutcome] : [recordOutcome],
   } satisfies SomeStatements;
 }

@@ -73,7 +73,8 @@ export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, co
 
     /**
      * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again,
-     * because a slow worker may have settled the message since it was listed. `not indexed` finds the rows by their ids.
+     * because a slow worker may have settled the message since it was listed. `not indexed` finds the rows by their
+     * ids.
      */
     reconcileMessages: statement({
       parameters: { ids: parameter.list, now: parameter.clock },
@@ -88,8 +89,9 @@ export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, co
     }),
 
     /**
-     * Deletes a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery would add a
-     * second dead message. The index is named because, without statistics, SQLite would read all of the consumer's rows.
+     * Deletes a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery would add
+     * a second dead message. The index is named because, without statistics, SQLite would read all of the consumer's
+     * rows.
      */
     pruneMessages: statement({
       parameters: {

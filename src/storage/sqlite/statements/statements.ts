@@ -21,6 +21,7 @@ import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
 import { migrationStatements } from "./migrations.ts";
 import { tablesOf } from "./tables.ts";
+import { strandedStatements } from "./stranded.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
 import { nextDueStatements } from "./next_due.ts";
@@ -60,6 +61,7 @@ export function statementsFor(names: Names) {
     ...queryStatements(tables),
     ...nextDueStatements(tables),
     ...erasureStatements(tables),
+    ...strandedStatements(tables),
     ...lookupStatements(tables),
     ...inspectStatements(),
     ...pruneStatements(tables),
