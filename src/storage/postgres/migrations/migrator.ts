@@ -132,8 +132,8 @@ export class Migrator {
   }
 
   async #existing(on: Session): Promise<ExistingSchema> {
-    const rows = await on.run(this.statements.drawn, [this.schema], false);
-    return { label: this.#label, option: "schema", objects: new Set(rows.map(([name]) => String(name))) };
+    const rows = await query(runOn(on, false), this.statements.drawn, { schema: this.schema });
+    return { label: this.#label, option: "schema", objects: new Set(rows.map(({ label }) => label)) };
   }
 
   /** Takes the advisory lock. Logs before waiting, so that a hung holder does not block it silently. */
