@@ -12,7 +12,8 @@ describe("libSQL: schema inspection", () => {
     const sent = await libsqlTraffic(client, ({ operations }) => operations.inspect());
     const { text, values } = sent.find(({ text }) => text.includes("pragma_table_xinfo"))!;
     const { rows } = await client.execute({ sql: text, args: values });
-    const existing = rows.map((row) => String(row[0])).filter((part) => !/owed_migrations| sqlite_/.test(part));
+    const labels = rows.flatMap(({ row }): string[] => JSON.parse(String(row)));
+    const existing = labels.filter((part) => !/owed_migrations| sqlite_/.test(part));
     assert.deepEqual(expectedSchemaObjects(given.storage(client).migrations).toSorted(), existing.toSorted());
   });
 
