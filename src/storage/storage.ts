@@ -47,7 +47,9 @@ export interface Capabilities {
   readonly singleWriter: boolean;
   /** How many receivers may run at once. A higher setting is lowered to this, with a warning. */
   readonly maxConcurrency: number;
-  /** How many receivers' transactions may be open at once; others wait. Default: 1 for a single writer, else no limit. */
+  /**
+   * How many receivers' transactions may be open at once; others wait. Default: 1 for a single writer, else no limit.
+   */
   readonly maxTransactions?: number;
 }
 
@@ -218,9 +220,9 @@ export interface Migration {
  * The database of an outbox, created by `postgresStorage`, `mysqlStorage` or `libsqlStorage`. `Client` is the driver's
  * transaction type.
  *
- * You may call or wrap a storage. Optional members that a wrapper omits are taken from the storage whose `migrations` it
- * forwards. Third-party implementations are unsupported: the delivery guarantees depend on locking behaviour that these
- * types cannot express.
+ * You may call or wrap a storage. Optional members that a wrapper omits are taken from the storage whose `migrations`
+ * it forwards. Third-party implementations are unsupported: the delivery guarantees depend on locking behaviour that
+ * these types cannot express.
  */
 export interface Storage<Client = unknown> {
   /** The backend's name, for messages and logs only. */
@@ -423,7 +425,8 @@ export interface Storage<Client = unknown> {
   /**
    * Returns the migrations not yet applied.
    *
-   * @throws {MigrationsDiffer} when the database has a migration that this release does not know, or one whose text differs.
+   * @throws {MigrationsDiffer} when the database has a migration that this release does not know, or one whose text
+   * differs.
    */
   pendingMigrations(): Promise<Migration[]>;
 

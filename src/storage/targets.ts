@@ -103,7 +103,9 @@ export interface ClaimedTargets {
   readonly next: ReadonlyMap<string, string>;
 }
 
-/** Finds and claims due rows by target, without reading other targets' backlogs. Only rows without a target need a scan. */
+/**
+ * Finds and claims due rows by target, without reading other targets' backlogs. Only rows without a target need a scan.
+ */
 export interface StorageTargets {
   /** Whether the migration that indexes targets has been applied. The other methods require it. */
   isIndexed(within?: StorageTransaction): Promise<boolean>;
@@ -121,7 +123,9 @@ export interface StorageTargets {
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<RecentDelivery[]>;
-  /** Visits up to `window` targets that are owed anything, one index probe each. `after` is empty for the first step. */
+  /**
+   * Visits up to `window` targets that are owed anything, one index probe each. `after` is empty for the first step.
+   */
   sweep(
     receiver: TargetedReceiver,
     after: string,

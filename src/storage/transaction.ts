@@ -23,9 +23,13 @@ export interface StorageTransaction<Client = unknown> {
   readonly id?: string | undefined;
   /** Whether the owner has yet to end this joined transaction; undefined if the driver cannot tell. */
   readonly isOpen?: boolean | undefined;
-  /** Whether the owner still holds this joined transaction's connection, and the storage's pool has no other to spare. */
+  /**
+   * Whether the owner still holds this joined transaction's connection, and the storage's pool has no other to spare.
+   */
   readonly holdsFullPool?: boolean;
-  /** Whether this joined transaction is open and can commit. May send a statement, and throw if its client is closed. */
+  /**
+   * Whether this joined transaction is open and can commit. May send a statement, and throw if its client is closed.
+   */
   isStillOpen?(): Promise<boolean>;
   /** The backend's own transaction, if this one wraps it for an ORM. */
   readonly wrapped?: StorageTransaction;

@@ -1,6 +1,6 @@
 /**
- * The parts of the shared reads, as Postgres spells them; `Dialect` says what each returns. Postgres has no index hints,
- * so the row sources steer the planner with the idioms in `statements/fragments/planner.ts`.
+ * The parts of the shared reads, as Postgres spells them; `Dialect` says what each returns. Postgres has no index
+ * hints, so the row sources steer the planner with the idioms in `statements/fragments/planner.ts`.
  */
 import {
   type Dialect,
@@ -24,8 +24,8 @@ export function postgresDialect(owed: string): Dialect {
   const deliveries = table("deliveries");
 
   /**
-   * A row source of each matching `delivery`, including the successes, which have moved to `history`. The view over both
-   * tables lacks the system column `xmax`, which `isRunning` needs, so that is looked up by id.
+   * A row source of each matching `delivery`, including the successes, which have moved to `history`. The view over
+   * both tables lacks the system column `xmax`, which `isRunning` needs, so that is looked up by id.
    */
   function everyDelivery(condition: Sql): Sql {
     return sql`(
@@ -40,8 +40,8 @@ export function postgresDialect(owed: string): Dialect {
   }
 
   /**
-   * Reads a partial index for one receiver at a time, so that the plan does not depend on statistics. `select` also gets
-   * the alias of the current receiver, whose only column is `receiver_key`.
+   * Reads a partial index for one receiver at a time, so that the plan does not depend on statistics. `select` also
+   * gets the alias of the current receiver, whose only column is `receiver_key`.
    */
   function perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql, receiver: string) => Sql): Sql {
     const indexPredicate = phases === "owed" ? "completed_at is null" : "completed_at is not null";
@@ -59,9 +59,9 @@ export function postgresDialect(owed: string): Dialect {
   }
 
   /**
-   * The lowest id that a page of the newest matches can need. Postgres merges `deliveries` and `history` by id, for which
-   * it needs the next match of each. If `history` has none, every page would read all of it. But where `deliveries` alone
-   * fills the page, nothing below those rows is wanted from either table.
+   * The lowest id that a page of the newest matches can need. Postgres merges `deliveries` and `history` by id, for
+   * which it needs the next match of each. If `history` has none, every page would read all of it. But where
+   * `deliveries` alone fills the page, nothing below those rows is wanted from either table.
    */
   function lowestWantedId({ condition, limit }: Newest): Sql {
     return sql`coalesce((

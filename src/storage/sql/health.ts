@@ -23,8 +23,8 @@ export async function readHealth(runner: Runner, now?: Instant): Promise<HealthR
 }
 
 /**
- * Counts each receiver's deliveries, and lists the longest backlog first. Owed and ended rows are indexed apart, so they
- * are counted apart, and the counts are added up.
+ * Counts each receiver's deliveries, and lists the longest backlog first. Owed and ended rows are indexed apart, so
+ * they are counted apart, and the counts are added up.
  */
 function countsByReceiver(db: Dialect, isRunning: Sql, now?: Instant): Read<HealthRecord["receivers"][number]> {
   const isForLater = isScheduled(db, "delivery", now);

@@ -14,7 +14,7 @@ export function pausesOn(runner: Runner): StoragePauses {
       // Reading a missing table would abort the caller's transaction.
       hasTable ||= (await runner.on("read the pauses", within).run("hasPauses", {})).length > 0;
       if (!hasTable) return { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
-      // Reads every pause and the database's time. If there is no pause, the left join still returns a row for the time.
+      // Reads every pause and the database's time. Without any pause, the left join still returns a row for the time.
       const rows = await new Reader(runner, "read the pauses", "relay", within).rows({
         sql: (columns) =>
           sql`

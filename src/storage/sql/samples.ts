@@ -116,7 +116,9 @@ export function samplesOn(runner: Runner): StorageSamples {
       return byOwnerAndStatus(groups);
     },
 
-    /** Reads a receiver's first owed deliveries in claim order. Only their leases are examined, not the whole queue's. */
+    /**
+     * Reads a receiver's first owed deliveries in claim order. Only their leases are examined, not the whole queue's.
+     */
     head(receiverKey, size, now) {
       const selectHead = (columns: Sql): Sql =>
         sql`
