@@ -1,4 +1,5 @@
 import type { Queries } from "../sql/queries/all.ts";
+import { eventAt } from "../sql/rows.ts";
 import type { Columns, ReadRoute, Runner } from "../sql/runner.ts";
 import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
@@ -10,7 +11,6 @@ import { raw, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { backlogQueries } from "./statements/backlog.ts";
 import { erasureQueries } from "./statements/erasure.ts";
-import { eventOf } from "./statements/fragments.ts";
 import { inboxQueries } from "./statements/inbox.ts";
 import { limitQueries } from "./statements/limits.ts";
 import { messageQueries } from "./statements/messages.ts";
@@ -80,7 +80,7 @@ export function mysqlRunner(connections: Connections): Runner {
       };
     },
     instant: (column) => BigInt(column as string),
-    event: eventOf,
+    event: (row) => eventAt(row, 0, (column) => BigInt(column as string)),
   };
 }
 

@@ -152,11 +152,11 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "a prune of a target's pause",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/statements/batches.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/fragments/index_search.ts", RACES, [
     [
       "MySQL: a batch is rechecked under its locks",
-      "selected, search.condition)",
-      "selected)",
+      "{ ...search, ids }",
+      '{ ...search, ids, where: raw("true") }',
       "two claims of a message",
     ],
   ]),
