@@ -61,7 +61,10 @@ export async function acknowledge<Tx>(
   }
 }
 
-/** Writes a success before the work, which locks the row. Returns false if the lease is lost, expired or has lapsed before. */
+/**
+ * Writes a success before the work, which locks the row. Returns false if the lease is lost, expired or has lapsed
+ * before.
+ */
 async function writeSuccessFirst(
   tx: MysqlSession,
   { deliveries }: MysqlTables,
@@ -206,8 +209,8 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 
   /**
-   * Ends the session and waits for its locks. The server keeps running a statement after the client disconnects. After a
-   * failover the same id can name another session, so this kills only a busy one of our own account.
+   * Ends the session and waits for its locks. The server keeps running a statement after the client disconnects. After
+   * a failover the same id can name another session, so this kills only a busy one of our own account.
    */
   async #killSession({ connection: { threadId } }: ManagedTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");

@@ -1,6 +1,6 @@
 /**
- * Writes a fire in the caller's transaction. MySQL inserts into one table per statement, and leaves a transaction usable
- * after a statement fails. So this code must itself keep an event from committing without its deliveries.
+ * Writes a fire in the caller's transaction. MySQL inserts into one table per statement, and leaves a transaction
+ * usable after a statement fails. So this code must itself keep an event from committing without its deliveries.
  */
 import type { Instant } from "../../util/instant.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
@@ -47,7 +47,9 @@ export async function append(
   });
 }
 
-/** Deletes events that this transaction wrote. Goes by primary keys, because deleting a range would block other fires. */
+/**
+ * Deletes events that this transaction wrote. Goes by primary keys, because deleting a range would block other fires.
+ */
 export async function retract(
   session: MysqlSession,
   { events, deliveries, dedupeKeys }: MysqlTables,
@@ -151,8 +153,8 @@ function eventRow(event: NewEvent, recordedAt: SqlText): SqlText {
 }
 
 /**
- * Inserts rows of `deliveryRow`. The join writes no delivery whose event was not written. It also makes `owed_since` equal
- * the event's `recorded_at`, by which `waitingSince` tells a fire's deliveries from those that are added later.
+ * Inserts rows of `deliveryRow`. The join writes no delivery whose event was not written. It also makes `owed_since`
+ * equal the event's `recorded_at`, by which `waitingSince` tells a fire's deliveries from those that are added later.
  * `available_at` is never in the past, where a claim's cursor could skip the row.
  */
 function insertDeliveries({ events, deliveries }: MysqlTables, rows: readonly SqlText[]): SqlText {

@@ -1,6 +1,6 @@
 /**
- * Claims the deliveries of unordered receivers. Each function says how to find candidates, with reads that take no locks.
- * `claimRows` then locks them, checks them again and leases them.
+ * Claims the deliveries of unordered receivers. Each function says how to find candidates, with reads that take no
+ * locks. `claimRows` then locks them, checks them again and leases them.
  */
 import type { ClaimedDelivery } from "../records.ts";
 import { isDeliveryId, targetDigest } from "../shared/keys.ts";
@@ -102,7 +102,9 @@ export function quotasAfter(quotas: readonly TargetQuota[], claimed: readonly Cl
   return quotas.map((quota) => ({ ...quota, limit: quota.limit - (byTarget.get(quota.target)?.length ?? 0) }));
 }
 
-/** Selects one target's candidates. The due time is tested again on the index's own column, so that it ends the scan. */
+/**
+ * Selects one target's candidates. The due time is tested again on the index's own column, so that it ends the scan.
+ */
 function oldestOfTarget(
   { deliveries }: MysqlTables,
   { receiver, ignoreBackoff, now }: ClaimTargetsRequest,

@@ -1,6 +1,6 @@
 /**
- * Locks events that are about to be deleted or erased. A fire that finds its dedupe key taken keeps a shared lock on the
- * key, and reports the key's event as the original. So an event may go only once its key is locked too.
+ * Locks events that are about to be deleted or erased. A fire that finds its dedupe key taken keeps a shared lock on
+ * the key, and reports the key's event as the original. So an event may go only once its key is locked too.
  */
 import { Buffer } from "node:buffer";
 import { mapped, text } from "../sql/columns.ts";
@@ -47,7 +47,10 @@ export async function lockEventsAndKeys(
   return idsOf(lockedEvents);
 }
 
-/** Frees the dedupe keys of events that `lockEventsAndKeys` returned. It reads the events, so call it before they change. */
+/**
+ * Frees the dedupe keys of events that `lockEventsAndKeys` returned. It reads the events, so call it before they
+ * change.
+ */
 export async function deleteDedupeKeys(
   tx: MysqlSession,
   tables: MysqlTables,

@@ -2,8 +2,8 @@
  * Dedupe keys and serialized keys. Each is a row, found by the key's digest, on whose lock other transactions wait.
  *
  * If the row's inserter rolls back, InnoDB turns the lock of each waiting transaction into one on the gap around the
- * row, in which unrelated keys would then wait too. So a transaction first inserts a guard row on either side of the key.
- * The primary key is `(digest, slot)`, so the three rows sort together:
+ * row, in which unrelated keys would then wait too. So a transaction first inserts a guard row on either side of the
+ * key. The primary key is `(digest, slot)`, so the three rows sort together:
  *
  *     (digest, 00 + random bytes)   guard
  *     (digest, 01)                  the key itself, in `KEY_SLOT`

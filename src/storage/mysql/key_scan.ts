@@ -72,8 +72,8 @@ export function priorityKeyColumns(delivery: string, scan: number): ColumnsOf<Fo
 }
 
 /**
- * The first `limit` keys whose candidates meet a condition on the row `delivery`. The join reads the keys in their given
- * order, so it needs no sort and stops at the limit.
+ * The first `limit` keys whose candidates meet a condition on the row `delivery`. The join reads the keys in their
+ * given order, so it needs no sort and stops at the limit.
  */
 export async function headsOf(
   session: MysqlSession,

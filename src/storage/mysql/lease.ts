@@ -26,8 +26,8 @@ const MAX_ROUNDS = 128;
 const TURN_DELAYS_MS: readonly number[] = [1, 5, 20];
 
 /**
- * A claimable delivery's count of lapses once it is claimed again. A lease that is still set has lapsed: its worker died
- * or hung. That is counted, unless the row was parked and so never started.
+ * A claimable delivery's count of lapses once it is claimed again. A lease that is still set has lapsed: its worker
+ * died or hung. That is counted, unless the row was parked and so never started.
  */
 const LAPSES_AFTER_CLAIM = sql`delivery.lapses + (delivery.leased_until is not null and not ${isParked("delivery")})`;
 
@@ -40,7 +40,9 @@ export interface ClaimContext {
   readonly session: MysqlSession;
   /** For a write that should commit at once. It is `session` if the caller holds a connection of a full pool. */
   readonly pool: MysqlSession;
-  /** The ids that the caller's transaction is delivering. `skip locked` would not skip them, as the locks are its own. */
+  /**
+   * The ids that the caller's transaction is delivering. `skip locked` would not skip them, as the locks are its own.
+   */
   readonly acknowledged: readonly string[];
 }
 
@@ -117,8 +119,8 @@ export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise
 }
 
 /**
- * Moves a claim from the relay that put the delivery in a task queue to the worker that received the task. Waits for the
- * row's lock and then checks the fence, so if the queue sends the task twice, only one worker gets it.
+ * Moves a claim from the relay that put the delivery in a task queue to the worker that received the task. Waits for
+ * the row's lock and then checks the fence, so if the queue sends the task twice, only one worker gets it.
  */
 export async function takeOver(
   session: MysqlSession,
@@ -159,8 +161,8 @@ export async function takeOver(
 
 /**
  * Leases while it has each receiver's *turn*: the lock on the receiver's row in `ordered_turns`. The candidates are
- * checked after that lock, in a newer snapshot that includes every earlier claim, so two claims cannot start two rows of
- * one key. It never waits for the lock. It tries a few times, and then goes ahead with the receivers that it has.
+ * checked after that lock, in a newer snapshot that includes every earlier claim, so two claims cannot start two rows
+ * of one key. It never waits for the lock. It tries a few times, and then goes ahead with the receivers that it has.
  */
 async function leaseInTurn(
   context: ClaimContext,

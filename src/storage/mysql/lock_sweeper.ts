@@ -1,6 +1,6 @@
 /**
- * Keeps the `locks` table small. Each joined transaction commits a marker row to it, and each serialized key leaves a row.
- * The process that writes such rows also starts the sweeps.
+ * Keeps the `locks` table small. Each joined transaction commits a marker row to it, and each serialized key leaves a
+ * row. The process that writes such rows also starts the sweeps.
  */
 import { errorType, logger } from "../../util/log.ts";
 import { isError } from "../../util/realm.ts";

@@ -135,8 +135,8 @@ function waitColumns(delivery: string, now: Instant | undefined): ColumnsOf<Wait
 }
 
 /**
- * The shortest of the waits, in milliseconds. Ignores an expired lease whose row is locked: that delivery is still in its
- * receiver's transaction and cannot be claimed, so counting it would cause a busy loop.
+ * The shortest of the waits, in milliseconds. Ignores an expired lease whose row is locked: that delivery is still in
+ * its receiver's transaction and cannot be claimed, so counting it would cause a busy loop.
  */
 async function shortestWait(
   session: MysqlSession,

@@ -6,9 +6,9 @@
  * again in one snapshot that includes all earlier claims. Suppose that row 7 is running when row 5 commits late or is
  * reopened. Row 5 becomes the head, but row 7 is still the candidate, so row 5 waits for it.
  *
- * **Cost is independent of the backlog.** Each claim scans a window of keys, with one index probe per key, from where the
- * last claim stopped. So that new work need not wait for the scan to reach it, *priority keys* are checked first: those
- * that the caller names, and those with recently due rows.
+ * **Cost is independent of the backlog.** Each claim scans a window of keys, with one index probe per key, from where
+ * the last claim stopped. So that new work need not wait for the scan to reach it, *priority keys* are checked first:
+ * those that the caller names, and those with recently due rows.
  */
 import type { Instant } from "../../util/instant.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";

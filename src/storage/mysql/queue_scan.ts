@@ -60,9 +60,9 @@ export function oldestOfEachQueue(
 /**
  * The first `limit` matching deliveries of all queues together, in order.
  *
- * Reading `limit` rows of every queue would be wasteful, so it starts with twice an equal share: 20 each, for 100 rows of
- * 10 queues. If a queue's 20th row is among the oldest 100 so far, its 21st may be too. The next round continues only
- * such queues, and reads four times as far.
+ * Reading `limit` rows of every queue would be wasteful, so it starts with twice an equal share: 20 each, for 100 rows
+ * of 10 queues. If a queue's 20th row is among the oldest 100 so far, its 21st may be too. The next round continues
+ * only such queues, and reads four times as far.
  */
 export async function oldestAcrossQueues(
   session: MysqlSession,
@@ -116,7 +116,9 @@ export async function withoutIdle<Receiver extends { readonly key: string }>(
   return rows.map(({ index }) => receivers[index]!);
 }
 
-/** Whether `(queue_at, id) >= position`, if there is one. Spelled out, because MySQL cannot seek by comparing tuples. */
+/**
+ * Whether `(queue_at, id) >= position`, if there is one. Spelled out, because MySQL cannot seek by comparing tuples.
+ */
 export function isAtOrAfter(alias: string, position: Position | undefined): SqlText {
   if (!position) return raw("true");
   const delivery = raw(alias);

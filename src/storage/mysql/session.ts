@@ -10,11 +10,13 @@ export interface MysqlSession {
   query(statement: SqlText): Promise<TextRow[]>;
   /** Like `query`, but returns null on the error with this number, which then does not fail the transaction. */
   tryQuery(statement: SqlText, errno: number): Promise<TextRow[] | null>;
-  /** Runs a write, and returns the affected rows. For an update, the pool's flags decide whether unchanged rows count. */
+  /**
+   * Runs a write, and returns the affected rows. For an update, the pool's flags decide whether unchanged rows count.
+   */
   execute(statement: SqlText): Promise<number>;
   /**
-   * Runs work in this session's transaction, or else in a new one. A new one runs again after a deadlock, so `work` must
-   * have no effect outside the database.
+   * Runs work in this session's transaction, or else in a new one. A new one runs again after a deadlock, so `work`
+   * must have no effect outside the database.
    */
   atomically<R>(work: (tx: MysqlSession) => Promise<R>): Promise<R>;
 }

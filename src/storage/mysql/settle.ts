@@ -1,8 +1,9 @@
 /**
  * Records the outcomes of deliveries, and renews their leases. Only the claim that holds a delivery may do either.
  *
- * A MySQL update cannot return the rows that it changed. So each write first locks its rows and reads their claims, then
- * compares those with the caller's fences, and changes the rows that match. The locks keep other claims out meanwhile.
+ * A MySQL update cannot return the rows that it changed. So each write first locks its rows and reads their claims,
+ * then compares those with the caller's fences, and changes the rows that match. The locks keep other claims out
+ * meanwhile.
  */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -167,7 +168,8 @@ export async function renew(
   now: Instant | undefined,
 ): Promise<Set<string>> {
   const latest = latestClaims(renewals);
-  // Check without a lock first. Locking the row of a lost claim would make its new holder's renewal skip it, and give up.
+  // Check without a lock first. Locking the row of a lost claim would make its new holder's renewal skip it, and give
+  // up.
   const seen = await readDeliveries(session, tables, deliveryIdsOf(latest), { columns: CLAIM_COLUMNS });
   const seenHeld = latest.filter(({ fence }) => isHeld(seen.get(fence.id), fence));
   if (seenHeld.length === 0) return new Set();

@@ -49,8 +49,8 @@ export function quoted(name: string): string {
 }
 
 /**
- * Adds a hint to a select that keeps the session's `sql_select_limit` from dropping rows. MySQL reads only one comment of
- * hints, so any hints that the select already has move into the new comment.
+ * Adds a hint to a select that keeps the session's `sql_select_limit` from dropping rows. MySQL reads only one comment
+ * of hints, so any hints that the select already has move into the new comment.
  */
 export function withAllRows(text: string): string {
   return text.replace(
@@ -111,7 +111,9 @@ export function when<T>(filter: T | null | undefined, condition: (filter: T) => 
   return filter === null || filter === undefined ? raw("true") : condition(filter);
 }
 
-/** A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `listed (id)`. */
+/**
+ * A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `listed (id)`.
+ */
 export function valuesTable(name: string, rows: readonly (readonly SqlValue[])[]): SqlText {
   return sql`(values ${rows.map((row) => sql`row(${row})`)}) ${raw(name)}`;
 }

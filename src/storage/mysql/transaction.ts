@@ -21,8 +21,8 @@ let savepointCount = 0;
 
 /**
  * A *scope*: a whole transaction, or the part of one that belongs to a savepoint or a receiver. A scope refuses
- * statements once it or an enclosing scope has ended. The transaction under it is a `ManagedTransaction` if this library
- * opened it, or a `JoinedTransaction` if the application did.
+ * statements once it or an enclosing scope has ended. The transaction under it is a `ManagedTransaction` if this
+ * library opened it, or a `JoinedTransaction` if the application did.
  */
 export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** The claims acknowledged by this scope and its enclosing scopes. */

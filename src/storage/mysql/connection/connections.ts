@@ -47,8 +47,8 @@ import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } fr
 export type SessionKind = keyof typeof SESSION_KINDS;
 
 /**
- * With the short timeout, a dead connection shows soon. The long one is for statements that may wait for a lock. It exceeds
- * the server's default for that wait, whose error says more.
+ * With the short timeout, a dead connection shows soon. The long one is for statements that may wait for a lock. It
+ * exceeds the server's default for that wait, whose error says more.
  */
 const SESSION_KINDS = {
   "relay": { pool: "relay", timeout: "short" },
@@ -89,7 +89,9 @@ export class Connections {
   readonly #address: string | undefined;
   readonly #source: unknown;
   readonly #pools: Pools;
-  /** The pool's `StartingDatabase`, or else what the storage's first connection has selected. Never changes once set. */
+  /**
+   * The pool's `StartingDatabase`, or else what the storage's first connection has selected. Never changes once set.
+   */
   #database: string | undefined;
   /** Whether the setup has passed its check on a connection of the storage's, and on one that was joined. */
   readonly #verified = { own: false, joined: false };
@@ -179,8 +181,8 @@ export class Connections {
   }
 
   /**
-   * Runs work on one connection, outside any transaction, for as long as a migration may take. The storage's database is
-   * selected meanwhile, because the text of a migration names none.
+   * Runs work on one connection, outside any transaction, for as long as a migration may take. The storage's database
+   * is selected meanwhile, because the text of a migration names none.
    */
   async forMigration<R>(what: string, work: (session: MysqlSession) => Promise<R>): Promise<R> {
     try {
@@ -213,8 +215,8 @@ export class Connections {
   }
 
   /**
-   * Whether the server still has an XA transaction, in which case it refuses to start another with the same id. Unlike a
-   * search of the process list, this works through proxies, and a new server cannot have reused the id.
+   * Whether the server still has an XA transaction, in which case it refuses to start another with the same id. Unlike
+   * a search of the process list, this works through proxies, and a new server cannot have reused the id.
    */
   async hasTransaction({ begin, rollback }: TransactionCommands): Promise<boolean> {
     try {
@@ -312,8 +314,8 @@ export class Connections {
   }
 
   /**
-   * Whether a joined connection was opened on another database, or came through a wrapper that may have selected one. It
-   * then uses the outbox there, as on other backends.
+   * Whether a joined connection was opened on another database, or came through a wrapper that may have selected one.
+   * It then uses the outbox there, as on other backends.
    */
   #mayUseOtherDatabase({ config }: DriverConnection): boolean {
     if (hasPromiseWrapper(this.#source)) return true;

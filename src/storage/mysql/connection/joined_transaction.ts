@@ -106,7 +106,9 @@ export class JoinedTransaction {
     await Promise.allSettled(statements.map((text) => sendStatement(this.#connection!, text)));
   }
 
-  /** Inserts the marker, and checks the setup. The insert's reply also tells the watch whether a transaction is open. */
+  /**
+   * Inserts the marker, and checks the setup. The insert's reply also tells the watch whether a transaction is open.
+   */
   async #writeMarker(joined: DriverConnection, marker: Uint8Array): Promise<void> {
     const connections = this.#connections;
     const insert = sql`
@@ -114,8 +116,8 @@ export class JoinedTransaction {
       values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
     const write = (toleratedErrno?: number): Promise<unknown> =>
       sendStatement(joined, connections.finalText(insert.text, joined), toleratedErrno);
-    // If the storage's database is not known yet, the marker is written twice: now to the selected database, and then to
-    // the storage's. If those are the same, the second insert finds a duplicate.
+    // If the storage's database is not known yet, the marker is written twice: now to the selected database, and then
+    // to the storage's. If those are the same, the second insert finds a duplicate.
     const findingDatabase = connections.findDatabase(joined);
     if (findingDatabase) write().catch(() => {});
     const results = await Promise.allSettled([

@@ -27,7 +27,9 @@ export interface TransactionCommands {
   readonly rollback: readonly string[];
 }
 
-/** For transactions that contain only this library's statements. The options override the session's `completion_type`. */
+/**
+ * For transactions that contain only this library's statements. The options override the session's `completion_type`.
+ */
 export const ORDINARY: TransactionCommands = {
   begin: "begin",
   commit: ["commit and no chain no release"],
@@ -122,7 +124,9 @@ export class ManagedTransaction {
     return cause === "full" || cause === "readOnly" && errnoOf(error) !== SCHEMA_IS_READ_ONLY ? error : undefined;
   }
 
-  /** Closes the connection if the server loses the transaction in a silent failover. Only the first call has an effect. */
+  /**
+   * Closes the connection if the server loses the transaction in a silent failover. Only the first call has an effect.
+   */
   watch(server: { hasTransaction(commands: TransactionCommands): Promise<boolean> }): void {
     if (this.#hasEnded) return;
     this.#unwatch ??= watchSession({

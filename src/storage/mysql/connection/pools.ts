@@ -14,14 +14,16 @@ import {
 } from "../drivers/mysql2.ts";
 import { StartingDatabase } from "./starting_database.ts";
 
-/** `relay` serves claims, renewals and settlements, which must not wait for receivers. `work` serves everything else. */
+/**
+ * `relay` serves claims, renewals and settlements, which must not wait for receivers. `work` serves everything else.
+ */
 export type PoolName = "relay" | "work";
 
 type PoolFactory = (options: { connectionLimit: number }) => unknown;
 
 /**
- * A storage's two pools. If the application passes its own pool, that serves as both. If it passes a factory, this class
- * makes two on first use, closes their idle connections, and ends them with the storage.
+ * A storage's two pools. If the application passes its own pool, that serves as both. If it passes a factory, this
+ * class makes two on first use, closes their idle connections, and ends them with the storage.
  */
 export class Pools {
   readonly #factory: PoolFactory | undefined;

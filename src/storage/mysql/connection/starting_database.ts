@@ -14,7 +14,8 @@ const ofPools = new WeakMap<DriverPool, StartingDatabase>();
 
 /**
  * The database in which a pool's connections start. Its options name it, unless a hook selects another: a listener, or
- * a wrapper of `getConnection`. Only a connection that the application has not used yet can tell that from a stray `USE`.
+ * a wrapper of `getConnection`. Only a connection that the application has not used yet can tell that from a stray
+ * `USE`.
  */
 export class StartingDatabase {
   /** Read once, because `changeUser` rewrites the pool's options in some versions of mysql2. */

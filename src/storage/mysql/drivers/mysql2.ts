@@ -99,8 +99,8 @@ export function getConnection(pool: DriverPool): Promise<DriverConnection> {
 const checkedPools = new WeakSet<DriverPool>();
 
 /**
- * Reports private members of mysql2 that this file relies on, and that the installed version lacks. Runs on a pool's first
- * connection, unless a wrapper hides the driver's objects.
+ * Reports private members of mysql2 that this file relies on, and that the installed version lacks. Runs on a pool's
+ * first connection, unless a wrapper hides the driver's objects.
  */
 function checkPrivateMembers(pool: DriverPool, connection: DriverConnection): void {
   if (checkedPools.has(pool) || !("_pool" in connection)) return;
@@ -175,7 +175,9 @@ export function statementTextOf([statement]: readonly unknown[]): string {
   return String((statement as { readonly sql?: unknown } | undefined)?.sql ?? statement);
 }
 
-/** Calls `query` or `execute` with the application's arguments, and reports the outcome before the application sees it. */
+/**
+ * Calls `query` or `execute` with the application's arguments, and reports the outcome before the application sees it.
+ */
 export function callObserved(
   call: (...args: unknown[]) => unknown,
   args: readonly unknown[],

@@ -187,8 +187,8 @@ export class MysqlMigrator {
 }
 
 /**
- * Throws if a table that the migration creates exists, but lacks a column or index. MySQL creates a table atomically, so
- * an interrupted migration cannot have left it, and it may belong to the application.
+ * Throws if a table that the migration creates exists, but lacks a column or index. MySQL creates a table atomically,
+ * so an interrupted migration cannot have left it, and it may belong to the application.
  */
 function requireOwnTables(migration: Migration, existing: ExistingSchema): void {
   for (const [table, parts] of objectsCreatedBy(migration.sql)) {

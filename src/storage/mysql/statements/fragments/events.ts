@@ -9,7 +9,9 @@ export function isIntact(event: string): SqlText {
   return raw(`coalesce(${event}.retention_seconds, 0) >= 0`);
 }
 
-/** The digest under which an event holds its dedupe key. `dedupeDigest` computes the same before the event is stored. */
+/**
+ * The digest under which an event holds its dedupe key. `dedupeDigest` computes the same before the event is stored.
+ */
 export function dedupeDigestOf(event: string): SqlText {
   return raw(`unhex(sha2(concat(cast(${event}.name as binary), x'00', cast(${event}.dedupe_key as binary)), 256))`);
 }

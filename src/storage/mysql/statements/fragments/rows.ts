@@ -1,7 +1,7 @@
 /**
  * Locks and writes rows by their primary key. MySQL has no `returning`, and a locking scan of a secondary index also
- * locks rows that it does not return. So most changes take three steps: find ids with a plain read, lock those rows while
- * checking the condition again, and write the rows that were locked.
+ * locks rows that it does not return. So most changes take three steps: find ids with a plain read, lock those rows
+ * while checking the condition again, and write the rows that were locked.
  */
 import type { ColumnsOf } from "../../../sql/columns.ts";
 import { select } from "../../select.ts";
@@ -23,7 +23,9 @@ export interface RowsById {
 /** A row's id, and its new values by column name. */
 export type RowValues = { readonly id: bigint } & Readonly<Record<string, SqlValue>>;
 
-/** Locks the rows that meet the condition, and returns their columns. Skips rows that another transaction has locked. */
+/**
+ * Locks the rows that meet the condition, and returns their columns. Skips rows that another transaction has locked.
+ */
 export async function lockRows<Row>(
   tx: MysqlSession,
   { table, alias, ids, where, columns }: RowsById & { readonly columns: ColumnsOf<Row> },
