@@ -48,7 +48,6 @@ import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, handOver, nextDueI
 import { runTransaction, runWrite } from "./run_transaction.ts";
 import { acceptEvents, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
-import { stampOrNull } from "./rows.ts";
 import { PostgresRunner } from "./runner.ts";
 import { settle, settleTogether } from "./settle.ts";
 import { query, runOn } from "./statements/statement.ts";
