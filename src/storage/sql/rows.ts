@@ -35,8 +35,3 @@ export function eventAt(row: Columns, from: number, instant: Runner["instant"]):
     trace: textOrNull(row[from + 12]),
   };
 }
-
-/** Encodes an optional list as a parameter. */
-export function jsonOrNull(list: readonly string[] | null | undefined): string | null {
-  return list ? JSON.stringify(list) : null;
-}
