@@ -1,6 +1,5 @@
 import type { Queries } from "../sql/queries/all.ts";
-import { eventAt } from "../sql/rows.ts";
-import type { Columns, ReadRoute, Runner } from "../sql/runner.ts";
+import type { ReadRoute, Runner } from "../sql/runner.ts";
 import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
 import { countReopen } from "./reopen.ts";
@@ -58,20 +57,10 @@ export function mysqlRunner(connections: Connections): Runner {
   const queries = mysqlQueries(connections.tables);
   return {
     dialect: mysqlDialect(connections.tables),
-    on(what, within) {
-      const rows = async (name: keyof Queries, ...args: unknown[]): Promise<readonly Columns[]> => {
-        const query = queries[name] as unknown as (
-          session: MysqlSession,
-          ...args: unknown[]
-        ) => Promise<readonly Columns[]>;
-        return await query(connections.sessionOf(what, within, sessionKindOfQuery(name)), ...args);
-      };
-      return {
-        run: (name, args) => rows(name, args) as Promise<never>,
-        rows,
-        values: async (name, ...args: unknown[]) => (await rows(name, ...args)).map(([value]) => value),
-      };
-    },
+    on: (what, within) => ({
+      run: async (name, args) =>
+        await queries[name](connections.sessionOf(what, within, sessionKindOfQuery(name)), args),
+    }),
     session(what, route, within) {
       const session = connections.sessionOf(what, within, sessionKindOfRead(route));
       return {
@@ -79,8 +68,6 @@ export function mysqlRunner(connections: Connections): Runner {
         examineLeases: (source, now) => runningAmong(session, connections.tables, { source, alias: "delivery", now }),
       };
     },
-    instant: (column) => BigInt(column as string),
-    event: (row) => eventAt(row, 0, (column) => BigInt(column as string)),
   };
 }
 

@@ -1,5 +1,5 @@
 /** Runs MySQL selects whose result columns have names. */
-import { type ColumnsOf, rowDecoder } from "../sql/columns.ts";
+import { type ColumnsOf, instantFromMicros, rowDecoder } from "../sql/columns.ts";
 import type { MysqlSession } from "./session.ts";
 import { columns as selectList, sql, type SqlText, unionAll } from "./sql.ts";
 
@@ -31,5 +31,5 @@ export async function selectUnion<Row>(session: MysqlSession, selects: readonly 
   const fields = Object.keys(first.columns) as (keyof Row)[];
   const texts = selects.map(({ sql, columns }) => sql(selectList(...fields.map((field) => columns[field].expression))));
   const rows = await session.query(unionAll(texts));
-  return rows.map(rowDecoder(first.columns, (time) => BigInt(time as string)));
+  return rows.map(rowDecoder(first.columns, instantFromMicros));
 }

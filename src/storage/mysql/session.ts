@@ -1,4 +1,5 @@
 /** How MySQL's queries reach the database. */
+import type { Query } from "../sql/queries/query.ts";
 import type { SqlText } from "./sql.ts";
 
 /** A result row. Every value is text; see `columns`. */
@@ -22,12 +23,11 @@ export interface MysqlSession {
 }
 
 /** Implements some of the shared `Queries`. */
-export type MysqlQueries<Group> = {
-  readonly [Name in keyof Group]: Group[Name] extends readonly unknown[]
-    ? (session: MysqlSession, ...args: Group[Name]) => Promise<readonly (readonly unknown[])[]>
-    : Group[Name] extends { arguments: infer Arguments; row: infer Row }
-      ? (session: MysqlSession, args: Arguments) => Promise<Row[]>
-    : never;
+export type MysqlQueries<Group extends Record<keyof Group, Query<unknown>>> = {
+  readonly [Name in keyof Group]: (
+    session: MysqlSession,
+    args: Group[Name]["arguments"],
+  ) => Promise<Group[Name]["row"][]>;
 };
 
 /** How one statement is sent. */

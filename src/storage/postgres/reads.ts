@@ -4,7 +4,7 @@ import type { Read, ReadSession } from "../sql/runner.ts";
 import { compact } from "../sql/statement.ts";
 import { raw, type Scalar, type Sql } from "../sql/template.ts";
 import type { Parameter, Row as DriverRow, Run } from "./drivers/client.ts";
-import { instant, stamp } from "./rows.ts";
+import { instant, stamp } from "./timestamps.ts";
 import { columnAsText, prepared } from "./statements/statement.ts";
 
 /** Renders each read as a statement with parameters, and decodes the rows that `run` returns for it. */

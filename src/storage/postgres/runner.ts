@@ -1,23 +1,18 @@
-import type { EventRecord } from "../records.ts";
 import type { Dialect } from "../sql/dialect.ts";
-import type { PositionalName, QueryName } from "../sql/queries/all.ts";
-import { eventAt } from "../sql/rows.ts";
+import type { QueryName } from "../sql/queries/all.ts";
 import {
-  type Columns,
   type QueryRunner,
   type ReadRoute,
   type ReadSession,
   type Runner,
   statementsToRun,
   type Steps,
-  stepsOf,
 } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
-import { deliveriesJson } from "./positional.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
 import { postgresDialect } from "./dialect.ts";
-import type { Parameter, Row, Run, Statement } from "./drivers/client.ts";
+import type { Run } from "./drivers/client.ts";
 import { causeOf, isMissingSchema } from "./drivers/errors.ts";
 import { quoted } from "./identifiers.ts";
 import { readSessionOn } from "./reads.ts";
@@ -29,24 +24,17 @@ import {
   routeOfRead,
   type WorkPoolRoute,
 } from "./routes.ts";
-import { instant, stamp } from "./rows.ts";
 import { withSettings } from "./run_transaction.ts";
 import { type PostgresStatement, query } from "./statements/statement.ts";
 import { type Statements, statementsOf } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
 
-/** A parameter and its cast to text. Also matches quoted text, which may contain a dollar sign. */
-const PARAMETER = /"[^"]*"|'[^']*'|\$(\d+)(::text\b)?/g;
-
 /** Runs statements on the right pool and translates their errors. It also binds the shared queries. */
 export class PostgresRunner implements Runner {
-  readonly instant: Runner["instant"] = instant;
   readonly connections: Connections<unknown>;
   readonly statements: Statements;
   readonly dialect: Dialect;
   readonly #missingMigrations: () => Promise<Error | undefined>;
-  /** For each parameter of a statement, whether it is sent as text. */
-  readonly #signatures = new WeakMap<Statement, boolean[]>();
 
   /** @param missingMigrations resolves to the error to throw if any migration is pending */
   constructor(
@@ -63,8 +51,6 @@ export class PostgresRunner implements Runner {
   on(what: string, within?: StorageTransaction): QueryRunner {
     return {
       run: (name, args) => this.#run(what, name, args, within),
-      rows: (name, ...args) => this.#query(what, name, args, within),
-      values: async (name, ...args) => (await this.#query(what, name, args, within)).map(([value]) => value),
     };
   }
 
@@ -72,10 +58,6 @@ export class PostgresRunner implements Runner {
     return readSessionOn((statement, parameters) =>
       this.#via(routeOfRead(route), what, within, (run) => run(statement, parameters))
     );
-  }
-
-  event(row: Columns): EventRecord {
-    return eventAt(row, 0, instant);
   }
 
   /** Runs statements on `within`, or else on the relay pools. */
@@ -156,20 +138,6 @@ export class PostgresRunner implements Runner {
     });
   }
 
-  async #query(
-    what: string,
-    name: PositionalName,
-    args: readonly unknown[],
-    within: StorageTransaction | undefined,
-  ): Promise<readonly Row[]> {
-    const steps = stepsOf<Statement>(this.statements[name], args);
-    return await this.#via(routeOf(name), what, within, async (run) => {
-      const results: (readonly Row[])[] = [];
-      for (const statement of steps) results.push(await run(statement, this.#bind(statement, args)));
-      return results.flat();
-    });
-  }
-
   /** Calls `work` with a function that runs statements as the route says. */
   async #via<R>(
     route: Route,
@@ -208,25 +176,4 @@ export class PostgresRunner implements Runner {
         return this.beforeHandler(within);
     }
   }
-
-  /** The server rejects surplus parameters, and some drivers a number where the statement expects text. */
-  #bind(statement: Statement, args: readonly unknown[]): Parameter[] {
-    let isText = this.#signatures.get(statement);
-    if (isText === undefined) {
-      this.#signatures.set(statement, isText = []);
-      for (const [, position, cast] of statement.text.matchAll(PARAMETER)) {
-        if (position !== undefined) isText[Number(position) - 1] ||= cast !== undefined;
-      }
-    }
-    return Array.from(isText, (asText, index) => parameterOf(args[index], asText));
-  }
-}
-
-function parameterOf(argument: unknown, asText: boolean): Parameter {
-  if (argument === undefined || argument === null) return null;
-  if (typeof argument === "bigint") return stamp(argument);
-  if (Array.isArray(argument)) {
-    return typeof argument[0] === "object" ? deliveriesJson(argument) : JSON.stringify(argument);
-  }
-  return typeof argument === "number" && !asText ? argument : String(argument);
 }

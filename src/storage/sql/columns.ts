@@ -89,6 +89,11 @@ export function eventColumns(event: string): ColumnsOf<EventRecord> {
   };
 }
 
+/** Decodes a time on SQLite and MySQL, which store microseconds since 1970. */
+export function instantFromMicros(value: unknown): Instant {
+  return BigInt(value as string);
+}
+
 /** Returns a function that turns a row's values, in the order of `columns`, into an object with their names. */
 export function rowDecoder<Row>(
   columns: ColumnsOf<Row>,

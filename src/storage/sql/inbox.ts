@@ -26,7 +26,6 @@ import { messageColumns } from "./message_columns.ts";
 import { copyMethods } from "./own_methods.ts";
 import type { RetryTime, TopicVersions } from "./queries/inbox.ts";
 import { Reader } from "./reader.ts";
-import { waitOf } from "./rows.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
@@ -109,7 +108,8 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
 
   async nextDue(consumer: string, now?: Instant): Promise<number | null> {
     const [next] = await this.#runner.on("find the next message").run("nextMessage", { consumer, now });
-    return waitOf(next?.waitMs);
+    const waitMs = next?.waitMs ?? null;
+    return waitMs === null ? null : Math.max(0, waitMs);
   }
 
   /** Reads a page of dead letters, without their content, in the order of their ids. */

@@ -1,23 +1,14 @@
 /** What the code in this folder needs from a backend. It never asks which backend it has. */
-import type { Instant } from "../../util/instant.ts";
-import type { EventRecord } from "../records.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { ColumnsOf } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import type { PositionalName, Queries, QueryName } from "./queries/all.ts";
+import type { Queries, QueryName } from "./queries/all.ts";
 import type { Now } from "./queries/query.ts";
 import type { Sql } from "./template.ts";
-
-/** The columns of a result row. A number may arrive as text. */
-export type Columns = readonly unknown[];
 
 /** Runs queries for one operation. */
 export interface QueryRunner {
   run<Name extends QueryName>(name: Name, args: Queries[Name]["arguments"]): Promise<Queries[Name]["row"][]>;
-  /** Runs a query that has several columns. */
-  rows<Name extends PositionalName>(name: Name, ...args: Queries[Name]): Promise<readonly Columns[]>;
-  /** Runs a query that has at most one column, and returns its values. */
-  values<Name extends PositionalName>(name: Name, ...args: Queries[Name]): Promise<readonly unknown[]>;
 }
 
 /** Who waits for a read. Each backend chooses the pool, deadline and planner settings from this. */
@@ -66,34 +57,6 @@ export interface Runner {
   on(what: string, within?: StorageTransaction): QueryRunner;
   /** Like `on`, for the reads that are written once. */
   session(what: string, route: ReadRoute, within?: StorageTransaction): ReadSession;
-  /** Decodes a time. */
-  instant(column: unknown): Instant;
-  /** Decodes an event. */
-  event(row: Columns): EventRecord;
-}
-
-/** One statement, or a list that runs in one transaction and whose rows are concatenated. */
-type PositionalSteps<Statement> = Statement | readonly Statement[];
-
-type StepsOfQueries<Statement> = {
-  readonly [Name in PositionalName]:
-    | PositionalSteps<Statement>
-    | ((...args: Queries[Name]) => PositionalSteps<Statement>);
-};
-
-/** Checks that a backend's statements include all `Queries`. A function chooses the steps for its arguments. */
-export type QuerySql<Statement> = StepsOfQueries<Statement> & Record<string, unknown>;
-
-/** Gives the functions among some of a backend's statements the types of their arguments. */
-export type SomeQuerySql<Statement> = Partial<StepsOfQueries<Statement>> & Record<string, unknown>;
-
-/** The statements that an entry of `QuerySql` runs for these arguments. */
-export function stepsOf<Statement>(
-  entry: PositionalSteps<Statement> | ((...args: never) => PositionalSteps<Statement>),
-  args: readonly unknown[],
-): readonly Statement[] {
-  const chosen = typeof entry === "function" ? Reflect.apply(entry, undefined, args) : entry;
-  return Array.isArray(chosen) ? chosen : [chosen];
 }
 
 /**

@@ -1,41 +1,27 @@
 import { isDeepStrictEqual } from "node:util";
-import type { EventRecord } from "../records.ts";
 import type { Dialect } from "../sql/dialect.ts";
-import type { PositionalName, QueryName } from "../sql/queries/all.ts";
-import { eventAt } from "../sql/rows.ts";
+import type { QueryName } from "../sql/queries/all.ts";
 import {
-  type Columns,
   type QueryRunner,
   type ReadRoute,
   type ReadSession,
   type Runner,
   statementsToRun,
   type Steps,
-  stepsOf,
 } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Database } from "./connection/database.ts";
 import { sqliteDialect } from "./dialect.ts";
-import type { Row, Statement, Value } from "./drivers/client.ts";
+import type { Row, Statement } from "./drivers/client.ts";
 import { readSessionOn } from "./reads.ts";
-import { columnsOf, instant } from "./rows.ts";
 import { IS_FILE_HELD } from "./statements/fragments/leases.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import { SqliteTransaction } from "./transaction.ts";
 
-/** What a statement's text says about how to run it. */
-interface Signature {
-  /** For each parameter up to the highest, whether the statement names it. */
-  readonly isUsed: readonly boolean[];
-  readonly isWrite: boolean;
-}
-
 /** Runs the shared queries on SQLite. Only writes take the lock. */
 export class SqliteRunner implements Runner {
-  readonly instant: Runner["instant"] = instant;
   readonly dialect: Dialect;
   readonly #database: Database<unknown>;
-  readonly #signatures = new Map<string, Signature>();
 
   constructor(database: Database<unknown>) {
     this.dialect = sqliteDialect(database.names);
@@ -45,8 +31,6 @@ export class SqliteRunner implements Runner {
   on(_what: string, within?: StorageTransaction): QueryRunner {
     return {
       run: (name, args) => this.#run(name, args, within),
-      rows: async (name, ...args) => (await this.#query(name, args, within)).map(columnsOf),
-      values: async (name, ...args) => (await this.#query(name, args, within)).map(({ row }) => row),
     };
   }
 
@@ -55,10 +39,6 @@ export class SqliteRunner implements Runner {
       if (within === undefined) return await this.#read(statement);
       return (await this.inside(within, (tx) => tx.run([statement]))).flat();
     });
-  }
-
-  event(row: Columns): EventRecord {
-    return eventAt(row, 0, instant);
   }
 
   /** Runs `work` in the caller's transaction and translates driver errors. */
@@ -86,16 +66,11 @@ export class SqliteRunner implements Runner {
     return statements.flatMap((statement, index) => statement.decode(results[index]!));
   }
 
-  async #query(name: PositionalName, args: readonly unknown[], within: StorageTransaction | undefined): Promise<Row[]> {
-    const statements = stepsOf<string>(this.#database.sql[name], args).map((sql): Statement => (
-      { sql, args: this.#signatureOf(sql).isUsed.map((isUsed, index) => isUsed ? valueOf(args[index]) : null) }
-    ));
-    if (within !== undefined) return (await this.inside(within, (tx) => tx.run(statements))).flat();
-    const isWrite = statements.some(({ sql }) => this.#signatureOf(sql).isWrite);
-    return isWrite ? (await this.#database.write(statements)).flat() : await this.#read(statements[0]!);
-  }
-
-  /** Asks whether the file is held only if that changes the result, which takes an expired lease. */
+  /**
+   * Runs a read outside any transaction. While a long transaction holds the file, no lease can be renewed, so expired
+   * leases still count as running. Finding that out is slow. So the read first runs under both assumptions, and the
+   * file is examined only if the two results differ.
+   */
   async #read(statement: Statement): Promise<Row[]> {
     const database = this.#database;
     const rows = await database.read(statement);
@@ -106,21 +81,4 @@ export class SqliteRunner implements Runner {
     // A transaction that has just ended has extended the leases.
     return await database.isHeldLong() ? ifHeld : await database.read(statement);
   }
-
-  #signatureOf(sql: string): Signature {
-    let signature = this.#signatures.get(sql);
-    if (signature === undefined) {
-      const used = Array.from(sql.matchAll(/\?(\d+)/g), ([, position]) => Number(position));
-      const isUsed = Array.from({ length: Math.max(0, ...used) }, (_, index) => used.includes(index + 1));
-      this.#signatures.set(sql, signature = { isUsed, isWrite: /(^|\s)(insert|update|delete)\s/.test(sql) });
-    }
-    return signature;
-  }
-}
-
-function valueOf(argument: unknown): Value {
-  if (Array.isArray(argument)) return JSON.stringify(argument);
-  // Arithmetic converts a fraction's text back to a number. It would read "Infinity" as 0, so BigInt rejects that.
-  if (Number.isFinite(argument) && !Number.isInteger(argument)) return String(argument);
-  return typeof argument === "number" || typeof argument === "boolean" ? BigInt(argument) : (argument ?? null) as Value;
 }

@@ -9,7 +9,7 @@ import { inboxStatements as inboxOnPostgres } from "../../../src/storage/postgre
 import { pruneStatements as pruneOnPostgres } from "../../../src/storage/postgres/statements/prune.ts";
 import { reopenStatements as reopenOnPostgres } from "../../../src/storage/postgres/statements/reopen.ts";
 import { settleStatements as settleOnPostgres } from "../../../src/storage/postgres/statements/settle.ts";
-import { RESTORE_ROLE, schemaOf, switchRole } from "../../../src/storage/postgres/statements/fragments.ts";
+import { RESTORE_ROLE, switchRole } from "../../../src/storage/postgres/statements/fragments/session.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { namesOf } from "../../../src/storage/sqlite/identifiers.ts";
 import { claimStatements } from "../../../src/storage/sqlite/statements/claim.ts";
@@ -59,23 +59,23 @@ export function knownStatements(kind: Kind): KnownStatements {
 }
 
 function onPostgres(): [object, object[]] {
-  const schema = schemaOf("owed");
+  const schema = '"owed"';
   const all = statementsOf("owed");
   return [
     { ...all, takeRole: switchRole("none"), giveRoleBack: RESTORE_ROLE },
     [
-      fireOnPostgres(schema.owed),
-      claimOnPostgres(schema.owed),
-      orderedOnPostgres(schema.owed),
-      turnStatements(schema.owed),
-      handOverStatements(schema.owed),
-      followerStatements(schema.owed),
+      fireOnPostgres(schema),
+      claimOnPostgres(schema),
+      orderedOnPostgres(schema),
+      turnStatements(schema),
+      handOverStatements(schema),
+      followerStatements(schema),
       { nextDueInOrder: all.nextDueInOrder, giveOrder: all.giveOrder },
-      settleOnPostgres(schema.owed),
-      acknowledgeOnPostgres(schema.owed),
+      settleOnPostgres(schema),
+      acknowledgeOnPostgres(schema),
       reopenOnPostgres(schema),
       pruneOnPostgres(schema),
-      inboxOnPostgres(schema.owed),
+      inboxOnPostgres(schema),
     ],
   ];
 }

@@ -14,7 +14,7 @@ import type { Fence } from "../../settlement.ts";
 import { type Column, type ColumnsOf, flag, integer, nullable, text } from "../../sql/columns.ts";
 import type { NoColumns, ParameterSql } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";
-import { encodeInstant } from "../rows.ts";
+import { encodeInstant } from "../timestamps.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { FENCE_PARAMETERS, fenceIn, isHeldByClaim } from "./fragments/leases.ts";
 import { LOW_ROW_ESTIMATE } from "./fragments/planner.ts";

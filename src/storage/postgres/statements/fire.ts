@@ -6,7 +6,7 @@ import type { NewEvent } from "../../records.ts";
 import type { OneEvent } from "../../shared/one_event.ts";
 import { flag, nullable, text } from "../../sql/columns.ts";
 import { variants } from "../../sql/statement.ts";
-import { stampOrNull } from "../rows.ts";
+import { stampOrNull } from "../timestamps.ts";
 import { appendOne } from "./append_one.ts";
 import { digestOf, dueTimeOf, NEW_DELIVERIES, newDeliveriesIn } from "./fragments/deliveries.ts";
 import { isInMarkedTransaction, MARK } from "./fragments/session.ts";

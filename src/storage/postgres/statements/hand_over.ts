@@ -7,7 +7,7 @@
  */
 import type { FencedSettlement } from "../../settlement.ts";
 import { isForgotten } from "../../shared/settle.ts";
-import { stamp } from "../rows.ts";
+import { stamp } from "../timestamps.ts";
 import { eventOf } from "./fragments/claimed.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { isHeldByClaim, leaseEnd, LEASES, newClaim } from "./fragments/leases.ts";

@@ -1,7 +1,7 @@
 /** The statements with which an operator requeues, retries or cancels deliveries. */
 import type { RetryableRecord } from "../../operations.ts";
 import { nullable, text } from "../../sql/columns.ts";
-import { stamp } from "../rows.ts";
+import { stamp } from "../timestamps.ts";
 import { isIntact, resetToPending } from "./fragments/deliveries.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { isNullWithoutIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";

@@ -9,7 +9,7 @@ import type { Instant } from "../../../util/instant.ts";
 import type { List, Now } from "../../sql/queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Parameter } from "../drivers/client.ts";
-import { padToFlush, stamp, stampOrNull } from "../rows.ts";
+import { stamp, stampOrNull } from "../timestamps.ts";
 
 /** A parameter whose argument is a `T`. */
 export type Type<T> = ParameterType<T, Parameter>;
@@ -64,4 +64,12 @@ export function array(elementType: "text" | "bigint" | "uuid"): Type<List> {
 /** A JSON parameter that is padded with spaces, so that the driver sends its statement at once; see `padToFlush`. */
 export function flushed<T>(type: Type<T>): Type<T> {
   return { sql: type.sql, encode: (argument) => padToFlush(String(type.encode(argument))) };
+}
+
+/**
+ * Pads text so that its statement is sent immediately. postgres.js 3 buffers writes under 1024 bytes until the next
+ * turn of the event loop, which adds latency between commit and receiver.
+ */
+export function padToFlush(text: string): string {
+  return text.padEnd(1024);
 }

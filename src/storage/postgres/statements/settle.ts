@@ -13,7 +13,7 @@ import { byClaim, columnsOf, isForgotten } from "../../shared/settle.ts";
 import { text } from "../../sql/columns.ts";
 import type { ParameterSql } from "../../sql/statement.ts";
 import type { Renewal } from "../../storage.ts";
-import { stamp, stampOrNull } from "../rows.ts";
+import { stamp, stampOrNull } from "../timestamps.ts";
 import { appendFailure } from "./failures.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { fenceIn, fenceJson, isHeldByClaim } from "./fragments/leases.ts";

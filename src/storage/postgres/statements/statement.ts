@@ -13,7 +13,7 @@ import type { Sql } from "../../sql/template.ts";
 import type { Parameter, Prepare, Row as DriverRow, Run, Session, Statement } from "../drivers/client.ts";
 import { digest } from "../identifiers.ts";
 import { replanned } from "../replanned.ts";
-import { encodeInstant, instant } from "../rows.ts";
+import { encodeInstant, instant } from "../timestamps.ts";
 
 /** A statement that knows the names and types of its parameters and columns. */
 export interface PostgresStatement<Arguments, Row = unknown> extends Statement {

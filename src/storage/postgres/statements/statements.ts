@@ -1,6 +1,4 @@
-import type { QuerySql } from "../../sql/runner.ts";
-import { padToFlush } from "../rows.ts";
-import type { Statement } from "../drivers/client.ts";
+import { padToFlush } from "./parameter.ts";
 import { acknowledgeStatements } from "./acknowledge.ts";
 import { claimStatements } from "./claim.ts";
 import { orderedStatements } from "./claim_ordered.ts";
@@ -17,7 +15,6 @@ import { relayStatements } from "./relay.ts";
 import { pruneTargetStatements } from "./prune_targets.ts";
 import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
 import { migrationStatements } from "./migrations.ts";
-import { schemaOf } from "./fragments.ts";
 import { strandedStatements } from "./stranded.ts";
 import { targetStatements } from "./targets.ts";
 import { backlogStatements } from "./backlog.ts";
@@ -31,7 +28,7 @@ import { operationStatements } from "./operations.ts";
 import { settleStatements } from "./settle.ts";
 import { type PostgresQueries, prepared, statement } from "./statement.ts";
 import { successStatements } from "./successes.ts";
-import { channelOf, literal } from "../identifiers.ts";
+import { channelOf, literal, quoted } from "../identifiers.ts";
 import { followerStatements } from "./claim_followers.ts";
 import { handOverStatements } from "./hand_over.ts";
 import { turnStatements } from "./ordered_turns.ts";
@@ -45,8 +42,7 @@ export type Statements = Readonly<ReturnType<typeof statementsOf>>;
 
 /** The statements over a schema. */
 export function statementsOf(name: string) {
-  const schema = schemaOf(name);
-  const { owed } = schema;
+  const owed = quoted(name);
   const channel = literal(channelOf(name));
   return {
     ...fireStatements(owed),
@@ -116,9 +112,9 @@ export function statementsOf(name: string) {
       name: "doom",
       parameters: { mark: MARK },
       sql: ({ mark }) => `
-        select (case when ${
-        isInMarkedTransaction(mark)
-      } then 'this transaction was refused and cannot commit' end)::int`,
+        select (
+          case when ${isInMarkedTransaction(mark)} then 'this transaction was refused and cannot commit' end
+        )::int`,
     }),
-  } satisfies QuerySql<Statement> & PostgresQueries;
+  } satisfies Record<string, unknown> & PostgresQueries;
 }

@@ -9,8 +9,5 @@ import type { SampleQueries } from "./samples.ts";
 export interface Queries
   extends OutboxQueries, OperationQueries, SampleQueries, ErasureQueries, RelayQueries, InboxQueries, PruneQueries {}
 
-/** The queries that take their arguments by position. */
-export type PositionalName = { [Name in keyof Queries]: Queries[Name] extends unknown[] ? Name : never }[keyof Queries];
-
 /** The name of a query. */
-export type QueryName = Exclude<keyof Queries, PositionalName>;
+export type QueryName = keyof Queries;

@@ -4,7 +4,7 @@
  * A result row is sent as one JSON array of texts, called `row`. So the driver's integer mode is irrelevant, and
  * nothing above 2^53 is rounded. Large columns are sent beside it, which saves escaping them.
  */
-import { type Column, rowDecoder } from "../../sql/columns.ts";
+import { type Column, instantFromMicros, rowDecoder } from "../../sql/columns.ts";
 import type { Queries, QueryName } from "../../sql/queries/all.ts";
 import type { Steps } from "../../sql/runner.ts";
 import {
@@ -15,7 +15,6 @@ import {
   type StatementSyntax,
 } from "../../sql/statement.ts";
 import type { Row as DriverRow, Statement, Value } from "../drivers/client.ts";
-import { instant } from "../rows.ts";
 
 /** A statement that knows the names and types of its parameters and columns. */
 export interface SqliteStatement<Arguments, Row = unknown> {
@@ -56,7 +55,7 @@ export function statement<Arguments = NoArguments, Row = NoColumns>(
   definition: StatementDefinition<Arguments, Row, Value>,
 ): SqliteStatement<NoInfer<Arguments>, NoInfer<Row>> {
   const { text, values, columns } = resolveStatement(definition, SYNTAX);
-  const decodeRow = rowDecoder(columns, instant);
+  const decodeRow = rowDecoder(columns, instantFromMicros);
   const fields = Object.entries<Column<unknown>>(columns);
   const large = fields.flatMap(([field, { isLarge }], position) => isLarge ? [{ field, position }] : []);
   const valuesOf = (row: DriverRow): unknown[] => {

@@ -7,7 +7,6 @@
  * Three idioms fix a statement's plan: `indexed by` names the index to use, `not indexed` allows only lookups by id,
  * and `cross join` makes its left side the outer loop.
  */
-import type { QuerySql } from "../../sql/runner.ts";
 import type { Names } from "../identifiers.ts";
 import { claimStatements } from "./claim.ts";
 import { orderedStatements } from "./claim_ordered.ts";
@@ -74,5 +73,5 @@ export function statementsFor(names: Names) {
      * Takes the write lock and changes nothing. Fails if the schema is missing. It is plain text, for use in scripts.
      */
     lock: `delete from ${tables.migrations} where false`,
-  } satisfies QuerySql<string> & SqliteQueries;
+  } satisfies Record<string, unknown> & SqliteQueries;
 }

@@ -6,7 +6,7 @@
  * with `firstDue`, and moves its cursors back.
  */
 import type { Position } from "../../../storage.ts";
-import { stamp } from "../../rows.ts";
+import { stamp } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 
 /** A receiver, and where to start reading its queue. Without `from`, the scan starts at the beginning. */

@@ -1,6 +1,6 @@
 /** SQL for creating, reopening and archiving deliveries. A delivery is owed while its `completed_at` is null. */
 import type { NewDelivery } from "../../../records.ts";
-import { stampOrNull } from "../../rows.ts";
+import { stampOrNull } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 
 /** New deliveries as JSON records. Nulls are omitted, since most have no ordering key or due time. */

@@ -8,7 +8,7 @@
 import type { Fence } from "../../../settlement.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../../shared/settle.ts";
 import type { ParameterSql } from "../../../sql/statement.ts";
-import { stamp } from "../../rows.ts";
+import { stamp } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 import { isNullWithoutIndex } from "./planner.ts";
 

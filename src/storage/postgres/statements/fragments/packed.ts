@@ -1,6 +1,6 @@
 import type { Instant } from "../../../../util/instant.ts";
 import { type Column, mapped, text } from "../../../sql/columns.ts";
-import { instant } from "../../rows.ts";
+import { instant } from "../../timestamps.ts";
 
 /** The widths of a `timestamptz` and an `int` in hexadecimal. */
 const INSTANT_DIGITS = 16;

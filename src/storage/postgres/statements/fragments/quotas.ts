@@ -1,7 +1,7 @@
 /** SQL for claims by fan-out target. A quota says how many deliveries a claim may take for one target. */
 import { targetDigest } from "../../../shared/keys.ts";
 import type { ClaimTargetsRequest } from "../../../targets.ts";
-import { stampOrNull } from "../../rows.ts";
+import { stampOrNull } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 import { LOW_ROW_ESTIMATE } from "./planner.ts";
 
