@@ -5,7 +5,7 @@ import { mysqlDialect } from "./dialect.ts";
 import { countReopen } from "./reopen.ts";
 import { pruneQueries } from "./statements/prune.ts";
 import { select } from "./select.ts";
-import type { MysqlQueries, MysqlSession } from "./session.ts";
+import type { MysqlQueries } from "./session.ts";
 import { raw, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { backlogQueries } from "./statements/backlog.ts";

@@ -3,6 +3,7 @@
  * driver's escaping does not.
  */
 import { Buffer } from "node:buffer";
+import { isInstance } from "../../util/realm.ts";
 import type { Now } from "../sql/queries/query.ts";
 import { Sql } from "../sql/template.ts";
 
@@ -72,7 +73,7 @@ function literal(value: SqlValue): string {
   if (typeof value !== "object") return String(value);
   if (value instanceof SqlText) return value.text;
   if (value instanceof Sql) return value.render(literal);
-  if (value instanceof Uint8Array) return hexadecimal(value);
+  if (isInstance(value, Uint8Array)) return hexadecimal(value);
   return value.length === 0 ? "null" : value.map(literal).join(",");
 }
 

@@ -395,6 +395,12 @@ export const postgresMutants: readonly Mutant[] = [
       cases("prune"),
     ],
     [
+      "Postgres: a dry run counts no unsuccessful deliveries",
+      '${hasOnlySuccesses(owed, "event.id")}',
+      "true",
+      cases("prune"),
+    ],
+    [
       "Postgres: pruning keeps unsuccessful deliveries",
       "? hasOnlySuccesses(owed, eventId)",
       '? "true"',

@@ -113,6 +113,12 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("acknowledge"),
     ],
     [
+      "SQLite: a forgotten success ahead of the work needs its claim",
+      'as delivery\n        where ${isHeldByClaim("delivery", fence)}',
+      'as delivery where delivery.id = ${fence.id} and ${isHeld("delivery")}',
+      "forgotten",
+    ],
+    [
       "SQLite: an acknowledgement needs its claim",
       'isHeldByClaim("delivery", FENCES.fieldsOf("listed.value"))',
       'isHeldByClaim("delivery", { ...FENCES.fieldsOf("listed.value"), claimedAt: "delivery.claimed_at" })',
@@ -244,6 +250,18 @@ export const sqliteMutants: readonly Mutant[] = [
       "SQLite: claims of a message have distinct timestamps",
       "${nextClaimTime(inbox, now)}",
       "${now}",
+      cases("inbox"),
+    ],
+    [
+      "SQLite: a message's transaction needs its claim",
+      '"message", fence)',
+      '"message", { ...fence, claimedAt: "message.claimed_at" })',
+      cases("inbox"),
+    ],
+    [
+      "SQLite: a dead letter needs its claim",
+      "claimedAt })}`",
+      'claimedAt: "message.claimed_at" })}`',
       cases("inbox"),
     ],
     [

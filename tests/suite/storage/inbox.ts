@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { runInNewContext } from "node:vm";
 import type { ClaimedMessage, Parking } from "../../../src/storage/inbox.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
@@ -34,6 +35,12 @@ export const inboxCases: Cases = {
       true,
       "Each consumer has it",
     );
+  },
+
+  "a body from another realm, as under Jest, keeps its bytes": async (given) => {
+    const body = runInNewContext("new Uint8Array([123, 125])");
+    await given.storage.inbox.park(aMessage("m", { body }), NOW, given.now);
+    assert.deepEqual((await claimed(given)).map(({ body }) => [...body]), [[123, 125]]);
   },
 
   "a parked message keeps its bytes, text and queue position": async (given) => {

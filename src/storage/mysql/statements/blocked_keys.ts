@@ -6,6 +6,7 @@
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
 import { instant, integer, text } from "../../sql/columns.ts";
+import { TARGET_SUFFIX_LENGTH } from "../../sql/dialect.ts";
 import type { OperationQueries } from "../../sql/queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
@@ -13,9 +14,6 @@ import type { MysqlQueries } from "../session.ts";
 import { clock, raw, sql, type SqlText } from "../sql.ts";
 import { listedDeliveries } from "./fragments/lists.ts";
 import { batchesOf, idsOf, updateRows } from "./fragments/rows.ts";
-
-/** The length of `#` and a SHA-256 digest in hexadecimal. */
-const TARGET_SUFFIX_LENGTH = 65;
 
 /** Builds the queries for blocked keys. */
 export function blockedKeyQueries(

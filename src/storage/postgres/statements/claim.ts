@@ -47,8 +47,9 @@ const CLAIM_PARAMETERS = {
 /**
  * Builds the statements for claims. `owed` is the schema's quoted name.
  *
- * `depth` is the most rows that one index scan returns: the claim's limit, rounded up. It is a literal, because the
- * planner chooses the index only if it can see that few rows are wanted. So each depth has its own prepared statement.
+ * `depth` is the most rows that one index scan returns: the claim's limit rounded up, plus spare rows if there are
+ * several receivers. It is a literal, because the planner chooses the index only if it can see that few rows are
+ * wanted. So each depth has its own prepared statement.
  */
 export function claimStatements(owed: string) {
   return {

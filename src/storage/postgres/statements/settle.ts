@@ -1,9 +1,9 @@
 /**
- * The statements that settle deliveries, which means to record their outcomes, and that maintain their leases. They are
- * for handlers that opened no transaction; `acknowledge.ts` has those that commit with a handler's own work.
+ * The statements that settle deliveries, which means to record their outcomes, and that maintain their leases. They run
+ * when a handler opened no transaction, or after its rollback. `acknowledge.ts` has those that commit with its work.
  *
- * Every write locks its row and requires `isHeldByClaim`. So if a relay's lease expired and another relay claimed the
- * row, the first relay's late outcome changes nothing. Both may have run the handler, but only one records a result.
+ * Every outcome and renewal locks its row and requires `isHeldByClaim`. So if a relay's lease expired and another relay
+ * claimed the row, the first one's late outcome changes nothing. Both may have run the handler, but only one records it.
  *
  * A success deletes its row, which keeps `deliveries` small. The row is copied to `history`, unless the success is
  * "forgotten" because the settings keep no record of it. Any other outcome updates the row and clears its lease.

@@ -5,13 +5,11 @@
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
 import { instant, integer, json, text } from "../../sql/columns.ts";
+import { TARGET_SUFFIX_LENGTH } from "../../sql/dialect.ts";
 import { optional } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
-
-/** The length of `#` and a SHA-256 digest in hexadecimal. */
-const TARGET_SUFFIX_LENGTH = 65;
 
 /** Builds the statements for blocked keys. */
 export function blockedKeyStatements(tables: Tables) {

@@ -48,7 +48,8 @@ export function isParked(row: string): string {
 }
 
 /**
- * The assignments of a new claim. No index contains these columns, so the update is heap-only and writes no index entry.
+ * The assignments of a new claim. No index contains these columns, so Postgres can change them with a heap-only
+ * update, which writes no index entry.
  *
  * `claimed_at` always increases, even if the clock does not. So a worker that claims a row twice gets two fences.
  *
