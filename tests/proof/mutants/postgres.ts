@@ -261,7 +261,7 @@ export const postgresMutants: readonly Mutant[] = [
       "Postgres: a successful batch cannot commit without every record, if no history is kept",
       "${abortUnless(`count(*) = ${count}`)} from deleted",
       "count(*) from deleted",
-      cases("acknowledgeAll"),
+      cases("deleted successes"),
     ],
     [
       "Postgres: a successful batch is recorded only under its claims",
@@ -279,7 +279,7 @@ export const postgresMutants: readonly Mutant[] = [
       "Postgres: work without its acknowledgement cannot commit, if no history is kept",
       '${abortUnless("count(*) = 1")} from deleted',
       "count(*) from deleted",
-      cases("acknowledge"),
+      cases("deleted successes"),
     ],
     [
       "Postgres: a session within its timeout is not terminated",
@@ -374,6 +374,12 @@ export const postgresMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
+      "Postgres: a dry run counts no unsuccessful deliveries",
+      '${hasOnlySuccesses(owed, "event.id")}',
+      "true",
+      cases("prune"),
+    ],
+    [
       "Postgres: a prune locks its events",
       "for update skip locked",
       "",
@@ -392,12 +398,6 @@ export const postgresMutants: readonly Mutant[] = [
       "Postgres: pruning keeps owed deliveries",
       '${isNullWithoutIndex("delivery.completed_at")}',
       "false",
-      cases("prune"),
-    ],
-    [
-      "Postgres: a dry run counts no unsuccessful deliveries",
-      '${hasOnlySuccesses(owed, "event.id")}',
-      "true",
       cases("prune"),
     ],
     [

@@ -116,7 +116,7 @@ export const sqliteMutants: readonly Mutant[] = [
       "SQLite: a forgotten success ahead of the work needs its claim",
       'as delivery\n        where ${isHeldByClaim("delivery", fence)}',
       'as delivery where delivery.id = ${fence.id} and ${isHeld("delivery")}',
-      "forgotten",
+      cases("deleted successes"),
     ],
     [
       "SQLite: an acknowledgement needs its claim",

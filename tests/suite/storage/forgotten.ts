@@ -65,6 +65,29 @@ export const forgottenCases: Cases = {
     assert.deepEqual([await given.rows(), await given.notes()], [[], ["work"]]);
   },
 
+  "a lost claim opens no transaction and deletes nothing": async (given) => {
+    const held = await given.held({ leaseMs: 1_000 });
+    await given.claimOne({ worker: "other", now: given.later(1_000) });
+    assert.equal(await given.storage.acknowledge(held.fence, { ...given.limits, success: forgotten }), null);
+    assert.equal((await given.row()).claimedBy, "other");
+  },
+
+  "work that changed its own claim is rolled back, alone or in a batch": async (given) => {
+    const table = given.database.table("deliveries");
+    for (const count of [1, 2]) {
+      await given.fireMany(count);
+      const fences = (await given.claim({ limit: count })).map(({ fence }) => fence);
+      const opened = (await given.storage.acknowledgeAll(fences, { timeoutMs: given.limits.timeoutMs }))!;
+      await given.note(opened.tx.client, "work");
+      await given.database.execute(
+        opened.tx.client,
+        `update ${table} set claimed_by = 'other' where id = ${fences[0]!.id}`,
+      );
+      assert.deepEqual(await opened.finishAll(fences.map(() => forgotten)), Array(count).fill("lost"));
+    }
+    assert.deepEqual([(await given.rows()).length, await given.notes()], [3, []]);
+  },
+
   "commits atomically with a caller's transaction": async (given) => {
     const held = await given.held();
     const undo = new Error("undo");

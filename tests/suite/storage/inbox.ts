@@ -158,6 +158,16 @@ export const inboxCases: Cases = {
     assert.deepEqual(again?.body, new TextEncoder().encode("{}"));
   },
 
+  "a worker's earlier claim cannot open a message that it has claimed again": async (given) => {
+    const { inbox } = given.storage;
+    await inbox.park(aMessage("1"), NOW, given.now);
+    const [earlier] = await claimed(given);
+    const [later] = await claimed(given, given.later(61_000));
+    const opens = ({ fence }: ClaimedMessage) =>
+      given.storage.transaction((tx) => inbox.open(tx, fence, HANG_LIMIT_MS));
+    assert.deepEqual([await opens(earlier!), await opens(later!)], [false, true]);
+  },
+
   "a rollback undoes the row lock and the settlement": async (given) => {
     const { inbox } = given.storage;
     await inbox.park(aMessage("1"), NOW, given.now);
