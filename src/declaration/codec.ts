@@ -21,7 +21,7 @@ export class PayloadUndecodable extends Error {
   }
 }
 
-/** The declaration's `upgrade` threw, or returned nothing. */
+/** The declaration's `upgrade` threw, or returned undefined, a function or a promise. */
 export class PayloadUpgradeFailed extends Error {
   override readonly name = "PayloadUpgradeFailed";
 }
@@ -30,7 +30,8 @@ export class PayloadUpgradeFailed extends Error {
  * Upgrades a parsed payload if it is older, applies the schema and deep-freezes the result. Returns a promise only if the
  * validator is asynchronous.
  *
- * @throws {PayloadUndecodable | PayloadUpgradeFailed} naming the path, what was expected and the type, never the value
+ * @throws {PayloadUndecodable} naming the path, what was expected and the type, never the value
+ * @throws {PayloadUpgradeFailed} with the message of any error that `upgrade` threw, which may quote the payload
  */
 export function decodeJson(
   definition: AnyEventDefinition,

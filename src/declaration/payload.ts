@@ -13,7 +13,7 @@ const encoder = new TextEncoder();
 
 /**
  * Serializes a payload, after checking that every value survives a JSON round trip. Object properties that are
- * `undefined` are omitted; array elements are rejected, because they would come back as null.
+ * `undefined` are omitted. An `undefined` in an array is rejected, because it would come back as null.
  *
  * @throws {PayloadRefused} naming the path, what was expected and the type received; never the value
  */

@@ -31,6 +31,9 @@ export interface IntakeDelivery extends ClaimedDelivery {
 
 /** The columns of an event that only its declaration knows. */
 export interface AcceptedEvent extends Pick<NewEvent, "id" | "key" | "topic" | "retentionSeconds" | "deleteWhen"> {
-  /** Replaces the payload's text, if `markSqlNumbers` has changed it. */
+  /**
+   * The payload's text plus a trailing space, which warns readers that `JSON.parse` would change one of its numbers.
+   * Null keeps the stored text. See `declaration/stored_payload.ts`.
+   */
   readonly markedPayload: string | null;
 }

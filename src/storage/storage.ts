@@ -138,7 +138,9 @@ export interface Acknowledgement<Client = unknown> {
   /**
    * Ends the transaction. `succeeded` commits the receiver's work with its acknowledgement. Any other settlement rolls
    * the work back and is recorded under the same row lock, or under the lease that was live when the transaction
-   * opened, so no other worker can claim the row in between. `released` and a lost fence record nothing. `busy` means
+   * opened, so no other worker can claim the row in between. `released` only clears the lease.
+   *
+   * The answer is `lost` if the claim no longer holds the row, and then nothing is recorded. The answer `busy` means
    * the row was locked and nothing was recorded; retry with `settle`.
    *
    * @throws {WorkFailed} if a statement in the work failed. Nothing is recorded and the claim is still held; call
@@ -253,7 +255,10 @@ export interface Storage<Client = unknown> {
    */
   reentering?<R>(work: () => Promise<R>): Promise<R>;
 
-  /** Writes any number of events and deliveries in one statement (on SQLite, at most two in one batch). */
+  /**
+   * Writes any number of events and deliveries. That takes one statement on Postgres, at most two in one batch on
+   * SQLite, and several on MySQL.
+   */
   append(
     tx: StorageTransaction,
     events: readonly NewEvent[],
@@ -369,9 +374,9 @@ export interface Storage<Client = unknown> {
   announce(announcement: Announcement): Promise<void>;
 
   /**
-   * Makes deliveries owed again, in one transaction. Settled ones become due now, with attempts, lapses and error
-   * reset. Missing ones are added. Owed ones and their claims are unchanged. Locks the events in id order to exclude
-   * pruning, and skips deleted events.
+   * Makes deliveries owed again, in one transaction. Settled ones become due now, or later if the request says so,
+   * with attempts, lapses and error reset. Missing ones are added. Owed ones and their claims are unchanged. Locks the
+   * events in id order to exclude pruning, and skips those that are deleted, erased or being pruned.
    */
   reopen(events: readonly Reopening[], now?: Instant): Promise<Reopened>;
 

@@ -72,8 +72,8 @@ interface Room {
 }
 
 /**
- * Divides a receiver's slots among its targets. A fifth is reserved for targets that are idle and not slow. While fast
- * targets wait for slots, slow ones together get half.
+ * Divides a receiver's slots among its targets. A fifth is reserved for idle targets. Slow targets together may take
+ * four fifths, or half while fast ones wait for slots. These rules are off if the setting `reservedSlots` is 0.
  *
  * For example, if the receiver may use 10 slots, a target that hangs takes at most 8. The other 2 go only to targets
  * with nothing running, so those still get their deliveries.
@@ -199,7 +199,7 @@ export class TargetShares {
       const own = target.queued + granted;
       // The target has reached its own `concurrency`.
       if (own >= rowsIn(this.#cap - target.running)) return false;
-      // A batch that other targets cannot join takes a whole slot's rows.
+      // A batch that other targets cannot join takes a whole slot. Its first row pays for that, so the rest cost 0.
       const cost = !this.#runsAlone(target) ? 1 : granted % rowsPerSlot === 0 ? rowsPerSlot : 0;
       if (cost === 0) return true;
       const leavesLast = this.#leavesLastSlot(target, room);

@@ -28,6 +28,7 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
   const health = await core.storage.health(now);
   const pauses = await core.storage.pauses.read(now);
   const workers = await liveWorkers(core, now);
+  // A relay that is draining, or cannot read the deliveries, is not monitoring and counts as absent here.
   const relays = workers.filter((worker) => worker.kind === "relay").filter(({ isMonitoring }) => isMonitoring);
   return [
     ...await overdueFindings(core, now, health, pauses, relays),
@@ -154,6 +155,7 @@ async function overdueFindings(
   // An ordered receiver's deliveries may legitimately wait behind an earlier one.
   const isUnclaimed = (key: string): boolean => !registry.orderedKeys.includes(key) && !served.has(laneOf(key));
   const relaysOf = (key: string): LiveRelay[] => relays.filter(({ receivers }) => receivers.includes(key));
+  // Leaves out a receiver that some relay serves and has not suspended: `waitFindings` reports why that one waits.
   const candidates = registry.durableKeys.filter((key) => {
     const serving = relaysOf(key);
     return serving.length === 0 ? isUnclaimed(key) : serving.every(({ suspended }) => suspended.includes(key));

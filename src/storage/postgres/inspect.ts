@@ -22,7 +22,7 @@ export async function inspect(
   const run: Run = (statement, parameters) =>
     connections.onWorkPool("inspect the database", statement, parameters, connections.longTimeoutMs);
   const [server] = await query(run, statements.currentTime, { now });
-  const objects = await query(run, statements.drawn, { schema });
+  const objects = await query(run, statements.schemaObjects, { schema });
   const heldSnapshots = await query(run, statements.heldSnapshots, { now });
   const deadRows = await query(run, statements.deadRows, { schema });
   const withoutReplicaIdentity = await query(run, statements.withoutReplicaIdentity, { schema });

@@ -161,7 +161,10 @@ export interface JoinedMark {
 let markPrefix: string | undefined;
 let markCount = 0;
 
-/** Creates a mark whose token is this process's UUID and a counter, so that later tokens sort after it. See `isMarked`. */
+/**
+ * Creates a mark whose token is this process's UUID and a counter, so that later tokens sort after it. See
+ * `isInMarkedTransaction`.
+ */
 export function joinedMark(watch?: EndWatch): JoinedMark {
   markPrefix ??= crypto.randomUUID();
   return { token: markPrefix + String(++markCount).padStart(16, "0"), watch, transaction: {}, isSet: false };

@@ -106,7 +106,7 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
   async inspect(now?: Instant): Promise<Inspection> {
     const { sql, migrations } = this.#database;
     const [clock] = await this.#read(sql.currentTime, { now });
-    const existing = new Set((await this.#read(sql.drawn, {})).map(({ label }) => label));
+    const existing = new Set((await this.#read(sql.schemaObjects, {})).map(({ label }) => label));
     const missing = expectedSchemaObjects(migrations).filter((part) => !existing.has(part));
     return {
       now: clock!.now,

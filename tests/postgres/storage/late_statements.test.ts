@@ -122,7 +122,7 @@ for (const { version, url } of postgresUrls()) {
           end = savepoint.end;
           await savepoint.begun;
         });
-        await assert.rejects(change, { name: "TypeError", message: /neither awaited nor ended/ });
+        await assert.rejects(change, { name: "TypeError", message: /^Cannot keep .* neither awaited nor ended/ });
         await bystander(given, end);
         assert.deepEqual(await given.notes(), ["bystander"]);
       });

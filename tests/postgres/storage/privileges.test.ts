@@ -121,7 +121,8 @@ for (const { version, url } of postgresUrls()) {
 
     it("the checked privileges suffice to deliver, dead-letter, prune and announce", async () => {
       await using given = await Given.migrated(url);
-      await given.granted(needed);
+      // Heartbeats are optional, but a relay that runs for five seconds would log that it may not write one.
+      await given.granted({ ...needed, heartbeats: ["select", "insert", "update", "delete"] });
       const logs = await recordLogs();
       await using owner = given.asOwner();
       await owner.transaction(async (tx) => {

@@ -67,6 +67,13 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "two requeues",
     ],
     [
+      "MySQL: a dry run does not count a partly pruned event",
+      'where ${isIntact("event")}`',
+      "`",
+      "a partly deleted event cannot be replayed",
+      SUITE,
+    ],
+    [
       "MySQL: a partly pruned event counts as deleted",
       'where ${isIntact("event")}\n',
       "",

@@ -158,7 +158,7 @@ export const inboxCases: Cases = {
     assert.deepEqual(again?.body, new TextEncoder().encode("{}"));
   },
 
-  "a worker's earlier claim cannot open a message that it has claimed again": async (given) => {
+  "a worker's earlier claim cannot open or dead-letter a message that it has claimed again": async (given) => {
     const { inbox } = given.storage;
     await inbox.park(aMessage("1"), NOW, given.now);
     const [earlier] = await claimed(given);
@@ -166,6 +166,9 @@ export const inboxCases: Cases = {
     const opens = ({ fence }: ClaimedMessage) =>
       given.storage.transaction((tx) => inbox.open(tx, fence, HANG_LIMIT_MS));
     assert.deepEqual([await opens(earlier!), await opens(later!)], [false, true]);
+    const outcome = { kind: "dead", counted: true, reason: "exhausted", error: "Error: late" } as const;
+    assert.equal(await inbox.settle(earlier!.fence, outcome, given.now), false);
+    assert.deepEqual(await inbox.dead({ limit: 10 }), []);
   },
 
   "a rollback undoes the row lock and the settlement": async (given) => {

@@ -336,6 +336,15 @@ export const pruneCases: Cases = {
     assert.notEqual(before!.id, (await given.row()).id);
   },
 
+  "counting omits an event that waits for a success but has a dead delivery": async (given) => {
+    await ended(given, "succeeded", succeeded);
+    await ended(given, "succeeded", dead());
+    assert.deepEqual(await given.storage.operations.countPrunable(90 * DAY, null, given.now), {
+      events: 1,
+      deliveries: 1,
+    });
+  },
+
   "counting includes each event once and changes nothing": async (given) => {
     for (const arm of arms) await ended(given, arm, succeeded, { receivers: ["a", "b"] });
     await given.fire(ofArm.settled);

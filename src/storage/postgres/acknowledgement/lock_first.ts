@@ -15,7 +15,7 @@ import {
   workUndoneError,
 } from "./strategy.ts";
 
-/** The error that `settleLocked` raises if it misses a row. */
+/** `settleLocked` raises this on purpose if it misses a row, so that the COMMIT already sent behind it rolls back. */
 const DIVISION_BY_ZERO = "22012";
 
 type State =
@@ -118,7 +118,8 @@ export class LockFirst<Tx> implements Strategy<Tx> {
   /** Sends RELEASE for a driver that does not. A failure also fails the next statement, and is reported then. */
   #releaseSavepoint(): void {
     const { transaction, work } = this.context;
-    // Only a transaction's first savepoint can be released, and in the application's ours may not be the first.
+    // `release` always names `s0`, which is what postgres.js calls a transaction's first savepoint. In the
+    // application's transaction, ours may not be the first.
     if (transaction.owner === "library") transaction.begun.release?.().catch((error) => work.recordFailure(error));
   }
 

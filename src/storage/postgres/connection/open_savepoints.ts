@@ -63,7 +63,7 @@ export class OpenSavepoints implements SavepointTracker {
     this.cut();
     if (!inTime) {
       throw new TypeError(
-        "Cannot runCallback the transaction's work: a savepoint or a file in it was neither awaited nor ended",
+        "Cannot keep the transaction's work: a savepoint or a file in it was neither awaited nor ended",
       );
     }
     const failed = (await all).find((each) => each.status === "rejected");

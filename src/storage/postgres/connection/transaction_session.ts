@@ -41,7 +41,9 @@ const CHECK_SESSION = statement({
 
 /** The part of `Connections` that {@linkcode TransactionSession} uses. */
 interface Pools {
+  /** The storage's response timeout, from which `watchSession` derives how often to check. */
   readonly deadlineMs: number;
+  /** True for PGlite, which has no second connection to check from. */
   readonly isSingle: boolean;
   onRelayPool(what: string, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]>;
 }

@@ -132,7 +132,7 @@ export class Migrator {
   }
 
   async #existing(on: Session): Promise<ExistingSchema> {
-    const rows = await query(runOn(on, false), this.statements.drawn, { schema: this.schema });
+    const rows = await query(runOn(on, false), this.statements.schemaObjects, { schema: this.schema });
     return { label: this.#label, option: "schema", objects: new Set(rows.map(({ label }) => label)) };
   }
 

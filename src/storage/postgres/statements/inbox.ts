@@ -248,7 +248,10 @@ function retryStatements(owed: string) {
      * which also holds the few messages whose status is `claimed`.
      *
      * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
-     * `outside` the database, the message becomes `claimed` instead, and a lapse leaves a gap for an operator.
+     * `outside` the database, the message becomes `claimed` instead. After a lapse, nobody knows whether that work
+     * happened, so the message waits for an operator; see `GapRecord`.
+     *
+     * `exceptTopics` lists the topics for which the worker has no free slot.
      */
     claimMessages: statement({
       name: "claim_messages",

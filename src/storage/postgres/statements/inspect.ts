@@ -19,7 +19,7 @@ export function inspectStatements() {
     }),
 
     /** Lists a schema's objects by labels such as `column events.id`. An index is unusable until its build succeeds. */
-    drawn: statement({
+    schemaObjects: statement({
       name: "schema_objects",
       parameters: { schema: parameter.text },
       sql: ({ schema }, columns) => `

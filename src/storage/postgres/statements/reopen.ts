@@ -49,7 +49,11 @@ export function reopenStatements(owed: string) {
       columns: { id: text("event.id") },
     }),
 
-    /** Like `lockEvents`, for events fired from SQL. Also fills in the columns that come from their definitions. */
+    /**
+     * Like `lockEvents`, for events fired from SQL. Also fills in the columns that come from their definitions, and
+     * clears `suppressed_reason`, with which the SQL function `fire` marks an event as not yet accepted.
+     * `AcceptedEvent` explains the marked payload.
+     */
     acceptEvents: statement({
       name: "accept_events",
       parameters: { events: ACCEPTED_EVENTS },

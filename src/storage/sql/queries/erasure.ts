@@ -17,7 +17,10 @@ export interface PersonalDataQueries {
    * `ERASURE_ROWS` rows or more mean that others may remain.
    */
   eraseEvents: Query<{ eventIds: List; mark: number; now: Now }, { isNewlyCancelled: boolean }>;
-  /** Replaces the mark, key and actor of those events that have an earlier mark and whose deliveries are all erased. */
+  /**
+   * Replaces the mark, key and actor of those events that have an earlier mark and whose deliveries are all erased.
+   * `key` and `actor` are null for the mark `finished`. For `unlisted` they are digests, which a later erasure finds.
+   */
   finishErasure: Query<{ eventIds: List; mark: number; key: string | null; actor: string | null }>;
   /** Clears the messages' inbox rows, and deletes their rows in `dead_messages`. */
   eraseMessages: Query<{ messages: readonly MessageReference[]; now: Now }>;

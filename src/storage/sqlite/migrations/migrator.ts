@@ -73,8 +73,8 @@ export async function applyMissing(
   migrations: readonly Migration[],
   { storage, prefix }: { readonly storage: string; readonly prefix: string },
 ): Promise<Migration[]> {
-  const [rows] = await open.run([sql.drawn.bind({})]);
-  const objects = new Set(sql.drawn.decode(rows!).map(({ label }) => label));
+  const [rows] = await open.run([sql.schemaObjects.bind({})]);
+  const objects = new Set(sql.schemaObjects.decode(rows!).map(({ label }) => label));
   const existing: ExistingSchema = { label: `the ${storage} database`, option: "prefix", objects };
   requireOwnRecords(`${prefix}migrations`, existing);
   const readApplied = async (table: MigrationTable): Promise<AppliedMigration[]> => {

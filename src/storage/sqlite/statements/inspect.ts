@@ -13,7 +13,7 @@ export function inspectStatements() {
     }),
 
     /** Lists the database's objects, including the application's, by labels such as `column owed_events.id`. */
-    drawn: statement({
+    schemaObjects: statement({
       sql: (_, columns) => `
         select ${columns}
         from (

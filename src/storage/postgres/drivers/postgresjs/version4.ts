@@ -63,6 +63,9 @@ async function evict(sql: Version4Client, test: Statement): Promise<boolean> {
  * Makes a statement fail at once if the server has too many connections (53300), so that the relay can send it on
  * another pool. The driver would keep reconnecting until `connect_timeout` has passed. It reads that option right after
  * it calls `backoff`, so this shortens the timeout for that one read, and slow logins keep their full time.
+ *
+ * `backoff` is not given the error. So a connection that closes during login, the only other failure that the driver
+ * retries in this way, also fails at once.
  */
 function failFastWhenRefused(options: ParsedOptions): void {
   const { backoff, connect_timeout } = options;
@@ -97,7 +100,8 @@ function subscribeOnPrimary<R>(options: ParsedOptions, subscribe: () => Promise<
   options.target_session_attrs ||= "primary";
   try {
     return subscribe().catch((cause) => {
-      // This code is how the driver reports that no host had the requested role.
+      // CONNECTION_DESTROYED is how the driver reports that no host had the requested role. Report that as 25006
+      // (read-only transaction), which a standby itself answers to LISTEN.
       if (given || codeOf(cause) !== "CONNECTION_DESTROYED") throw cause;
       throw Object.assign(new Error("Cannot LISTEN on a standby", { cause }), { code: "25006" });
     });
