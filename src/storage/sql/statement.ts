@@ -101,6 +101,15 @@ export function optional<T, Value>(type: ParameterType<T, Value>): ParameterType
 }
 
 /**
+ * Puts off building a statement until it is used. A backend has over a hundred, and a process that only fires needs a
+ * few, so building them all would slow down each start.
+ */
+export function onFirstUse<Statement extends object>(build: () => Statement): () => Statement {
+  let statement: Statement | undefined;
+  return () => statement ??= build();
+}
+
+/**
  * Caches the variants of a statement whose text depends on something, such as a limit that must be a literal. Each
  * distinct `variant` is kept forever, so there must be few.
  */

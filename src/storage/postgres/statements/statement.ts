@@ -5,6 +5,7 @@ import type { Steps } from "../../sql/runner.ts";
 import {
   type NoArguments,
   type NoColumns,
+  onFirstUse,
   resolveStatement,
   type StatementDefinition,
   type StatementSyntax,
@@ -59,10 +60,24 @@ export function columnAsText({ expression, isTime }: Column<unknown>, render: (s
   return isTime ? encodeInstant(render(expression)) : `(${render(expression)})::text`;
 }
 
-/** Builds a statement. */
+/** Declares a statement, which is built when it is first used. */
 export function statement<Arguments = NoArguments, Row = NoColumns>(
   definition: PostgresDefinition<Arguments, Row>,
 ): PostgresStatement<NoInfer<Arguments>, NoInfer<Row>> {
+  const built = onFirstUse(() => build(definition));
+  return {
+    get text(): string {
+      return built().text;
+    },
+    get name(): string {
+      return built().name;
+    },
+    bind: (args) => built().bind(args),
+    decode: (rows) => built().decode(rows),
+  };
+}
+
+function build<Arguments, Row>(definition: PostgresDefinition<Arguments, Row>): PostgresStatement<Arguments, Row> {
   const resolved = resolveStatement(definition, SYNTAX);
   const text = definition.plan === "each execution" ? replanned(resolved.text) : resolved.text;
   const decodeRow = rowDecoder(resolved.columns, instant);

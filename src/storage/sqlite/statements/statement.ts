@@ -10,6 +10,7 @@ import type { Steps } from "../../sql/runner.ts";
 import {
   type NoArguments,
   type NoColumns,
+  onFirstUse,
   resolveStatement,
   type StatementDefinition,
   type StatementSyntax,
@@ -50,10 +51,26 @@ export function selectList(columns: Readonly<Record<string, Column<unknown>>>): 
   return [`json_array(${small.join(", ")}) as row`, ...large].join(", ");
 }
 
-/** Builds a statement. */
+/** Declares a statement, which is built when it is first used. */
 export function statement<Arguments = NoArguments, Row = NoColumns>(
   definition: StatementDefinition<Arguments, Row, Value>,
 ): SqliteStatement<NoInfer<Arguments>, NoInfer<Row>> {
+  const built = onFirstUse(() => build(definition));
+  return {
+    get text(): string {
+      return built().text;
+    },
+    get isWrite(): boolean {
+      return built().isWrite;
+    },
+    bind: (args) => built().bind(args),
+    decode: (rows) => built().decode(rows),
+  };
+}
+
+function build<Arguments, Row>(
+  definition: StatementDefinition<Arguments, Row, Value>,
+): SqliteStatement<Arguments, Row> {
   const { text, values, columns } = resolveStatement(definition, SYNTAX);
   const decodeRow = rowDecoder(columns, instantFromMicros);
   const fields = Object.entries<Column<unknown>>(columns);
