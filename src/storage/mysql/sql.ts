@@ -73,7 +73,7 @@ function literal(value: SqlValue): string {
   if (typeof value !== "object") return String(value);
   if (value instanceof SqlText) return value.text;
   if (value instanceof Sql) return value.render(literal);
-  if (isInstance(value, Uint8Array)) return hexadecimal(value);
+  if (isInstance<Uint8Array>(value, Uint8Array)) return hexadecimal(value);
   return value.length === 0 ? "null" : value.map(literal).join(",");
 }
 
