@@ -19,7 +19,7 @@ for (const { version, url } of postgresUrls()) {
         await (await given.storage.acknowledge(fence, { timeoutMs: 60_000, success: succeeded }))!.finish(succeeded);
       }
       const plans = await (given.client as Sql)`
-        select 1 from pg_prepared_statements where statement like ${"%d.lapses = 0%"} and generic_plans > 0`;
+        select 1 from pg_prepared_statements where statement like ${"%delivery.lapses = 0%"} and generic_plans > 0`;
       return plans.length;
     };
     assert.equal(await acknowledgeAndCountPlans(10), 1);
