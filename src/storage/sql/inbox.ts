@@ -257,7 +257,7 @@ function retryTimeOf(wait: Parking["wait"] | null): RetryTime {
   return "ms" in wait ? { retryInMs: wait.ms, retryAt: null } : { retryInMs: null, retryAt: wait.until };
 }
 
-/** Whether an owed message is a gap: its claim expired without an outcome, so nobody knows whether it took effect. */
+/** Whether an owed message is a gap: its claim expired without an outcome, so its work may or may not have run. */
 function isGap(db: Dialect, message: string, now?: Instant): Sql {
   return sql`${raw(message)}.status = 'claimed' and ${hasNoLiveLease(db, message, now)}`;
 }

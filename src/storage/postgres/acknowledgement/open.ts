@@ -46,12 +46,15 @@ export async function acknowledge<Tx>(
 async function openTransaction<Tx>(
   host: AcknowledgementHost<Tx>,
   fences: readonly Fence[],
-  { success, timeoutMs }: AcknowledgementLimits,
+  limits: AcknowledgementLimits,
   onBegun: () => void,
 ): Promise<Acknowledgement<Tx> | null> {
   const { connections, plans } = host;
   const { prepare } = connections;
   const { statements } = plans;
+  const { success } = limits;
+  // A timeout of 0 would let a hung relay keep its locks forever.
+  const timeoutMs = Math.max(1, limits.timeoutMs);
   const single = fences.length === 1 ? { timeoutMs, ...fences[0]! } : undefined;
   const isInHistory = success !== undefined && !isForgotten({ settlement: success });
   const writeSuccess = isInHistory ? statements.succeedAhead : statements.forgetAhead;

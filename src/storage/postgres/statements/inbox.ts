@@ -59,7 +59,7 @@ export function inboxStatements(owed: string) {
 function arrivalStatements(owed: string) {
   return {
     /**
-     * Inserts a message in its handler's transaction, and sets that transaction's timeouts. Nobody sees the row unless
+     * Inserts a message in its handler's transaction, and sets that transaction's timeouts. The row is invisible until
      * the handler's work commits, so it is written as processed, which saves an update.
      */
     beginMessage: statement({
@@ -248,7 +248,7 @@ function retryStatements(owed: string) {
      * which also holds the few messages whose status is `claimed`.
      *
      * A message normally stays `parked` under its lease, so it is retried if the lease lapses. If the handler's work is
-     * `outside` the database, the message becomes `claimed` instead. After a lapse, nobody knows whether that work
+     * `outside` the database, the message becomes `claimed` instead. After a lapse, owed cannot tell if that work
      * happened, so the message waits for an operator; see `GapRecord`.
      *
      * `exceptTopics` lists the topics for which the worker has no free slot.

@@ -74,7 +74,7 @@ function arrivalStatements({ inbox, ranks, deadMessages }: Tables) {
 
   return {
     /**
-     * Inserts a message in its handler's transaction. Nobody sees the row unless the handler's work commits, so it is
+     * Inserts a message in its handler's transaction. The row is invisible until the handler's work commits, so it is
      * written as processed. This statement is prepared for every message, so for speed it has no `now` parameter and no
      * RETURNING. The number of changed rows tells a duplicate.
      */

@@ -45,10 +45,10 @@ export interface Timeouts {
   readonly statementTimeout: string;
 }
 
-/** Milliseconds for `setTimeouts`. At least 1, because 0 would turn the timeouts off. */
+/** Milliseconds for `setTimeouts`. 0 turns the timeouts off. */
 export const TIMEOUT_MS: parameter.Type<number> = {
   sql: parameter.text.sql,
-  encode: (ms) => String(Math.max(1, Math.ceil(ms))),
+  encode: (ms) => String(Math.ceil(ms)),
 };
 
 /** Result columns that limit this transaction's idle time and statements, and report the timeouts that then apply. */
