@@ -2,9 +2,12 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const POSTGRES = "tests/postgres/outbox/pg.slow.test.ts";
 const SQLITE = "tests/core/outbox/virtual_time.test.ts";
+const POSTGRES_STORAGE = "tests/postgres/storage/conformance.test.ts";
+const SQLITE_STORAGE = "tests/core/storage/libsql_conformance.test.ts";
 const RACE = "loses the race for a limit";
 const LAPSED = "keeps its global slot";
 const VERSIONS = "writes limit records by their versions";
+const LAPSED_HOLDER = "whose holder's lease has lapsed";
 const SHARED = "share the caps";
 
 /** The checks that enforce receivers' limits. */
@@ -23,6 +26,12 @@ export const limitMutants: readonly Mutant[] = [
       "",
       "transaction obeys limits",
     ],
+    [
+      "Postgres: the write of a target's limit never waits",
+      'where ${tryLockKey(limits, "proposed.key")}',
+      "",
+      "no worker waits for a target's limit",
+    ],
   ]),
   ...mutantsOf("src/storage/sqlite/statements/limits.ts", SQLITE, [
     ["SQLite: a limit's write checks the version", "where version = ${expectedVersion}", "", RACE],
@@ -33,7 +42,7 @@ export const limitMutants: readonly Mutant[] = [
       LAPSED,
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/statements/limits.ts", "tests/postgres/storage/conformance.test.ts", [
+  ...mutantsOf("src/storage/postgres/statements/limits.ts", POSTGRES_STORAGE, [
     [
       "Postgres: a target's limit checks the version",
       "where record.version = ((",
@@ -41,8 +50,24 @@ export const limitMutants: readonly Mutant[] = [
       VERSIONS,
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/statements/limits.ts", "tests/core/storage/libsql_conformance.test.ts", [
+  ...mutantsOf("src/storage/sqlite/statements/limits.ts", SQLITE_STORAGE, [
     ["SQLite: a target's limit checks the version", "where record.version is null", "where true", VERSIONS],
+  ]),
+  ...mutantsOf("src/storage/postgres/statements/prune_targets.ts", POSTGRES_STORAGE, [
+    [
+      "Postgres: a prune of limits keeps lapsed holders",
+      '${holdsSlot("delivery", "record")}',
+      '${holdsSlot("delivery", "record")} and delivery.leased_until > ${now}',
+      LAPSED_HOLDER,
+    ],
+  ]),
+  ...mutantsOf("src/storage/sqlite/statements/prune_targets.ts", SQLITE_STORAGE, [
+    [
+      "SQLite: a prune of limits keeps lapsed holders",
+      '${holdersOf(tables, "record")}',
+      '${holdersOf(tables, "record")} and delivery.leased_until > ${now}',
+      LAPSED_HOLDER,
+    ],
   ]),
   ...mutantsOf("src/delivery/limits/allowance.ts", SQLITE, [
     ["admission checks the global slots", "freeSlots(limits, others), ", "", SHARED],

@@ -153,6 +153,13 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ],
     ["MySQL: a prune of limits locks its records", ', "lock")', ', "read")', "a prune of a target's limit"],
     [
+      "MySQL: a prune of limits keeps lapsed holders",
+      "holders.has(id)",
+      "holders.get(id)?.isLapsed === false",
+      "whose holder's lease has lapsed",
+      SUITE,
+    ],
+    [
       "MySQL: a prune of pauses checks the version",
       " and version = ${version}",
       "",

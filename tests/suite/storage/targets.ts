@@ -127,6 +127,16 @@ export const targetCases: Cases = {
     assert.equal((await limits!.read([key]))[0]!.version, 1);
   },
 
+  "keeps a limit record whose holder's lease has lapsed": async (given) => {
+    const { limits, targets } = given.storage;
+    const { fence } = await given.held({ leaseMs: 1_000 });
+    await limits!.compareAndSetAll!([{ receiverKey: "held", version: 0, holders: [fence.id], starts: [] }]);
+    const afterLease = given.later(5_000);
+    assert.equal(await targets!.prune(afterLease), 0);
+    const [usage] = await limits!.read(["held"], afterLease);
+    assert.deepEqual([usage!.holders, usage!.lapsed], [[fence.id], [fence.id]]);
+  },
+
   "prunes an ended pause once no owed row has waited through it": async (given) => {
     const { pauses, targets } = given.storage;
     const sinceMs = Number(given.now / 1000n);

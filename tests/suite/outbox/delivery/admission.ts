@@ -116,6 +116,17 @@ export const admissionCases: Cases = {
     assert.deepEqual(calls, { a: 1, b: 1 });
   },
 
+  "no worker waits for a target's limit that a caller's transaction holds": async (given) => {
+    const { declared, calls } = hook({ perTarget: hourly(1) });
+    const outbox = given.outbox([declared]);
+    await given.fire(outbox, ...sent("a", 2));
+    await outbox.transaction(async (tx) => {
+      assert.deepEqual(await deliverPending(tx, { limit: 1 }), { succeeded: 1 });
+      if (!given.oneWriter) assert.deepEqual(await deliverPending(outbox, { limit: 1 }), {});
+    });
+    assert.deepEqual(calls, { a: 1 });
+  },
+
   "a deferral can suspend only its target": async (given) => {
     const { handle, calls, reaches } = hook();
     const { outbox, clock } = clocked(given, [receiver(Sent, "hook", (payload) => {
