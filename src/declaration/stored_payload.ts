@@ -37,7 +37,8 @@ export function withoutMark(text: string): string {
  * the payload is marked.
  *
  * @param onRounded called if the result was computed from a decimal that lost digits
- * @throws {PayloadUndecodable | PayloadUpgradeFailed} naming the path, what was expected and the type, never the value
+ * @throws {PayloadUndecodable} naming the path, what was expected and the type, never the value
+ * @throws {PayloadUpgradeFailed} with the message of any error that `upgrade` threw, which may quote the payload
  */
 export function decodePayload(
   definition: AnyEventDefinition,

@@ -25,7 +25,7 @@ export interface LimitUsage extends LimitRecord {
 
 /**
  * Stores the state of limits that hold across processes. It uses optimistic locking: a relay reads a record, decides
- * what may start, and writes the record back only if no other relay has changed it meanwhile.
+ * what may start, and writes the record back only if its version is unchanged.
  */
 export interface StorageLimits {
   /** Reads each receiver's usage from one snapshot, in any order. A receiver without a record has version 0. */

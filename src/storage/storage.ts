@@ -140,8 +140,8 @@ export interface Acknowledgement<Client = unknown> {
    * the work back and is recorded under the same row lock, or under the lease that was live when the transaction
    * opened, so no other worker can claim the row in between. `released` only clears the lease.
    *
-   * The answer is `lost` if the claim no longer holds the row, and then nothing is recorded. The answer `busy` means
-   * the row was locked and nothing was recorded; retry with `settle`.
+   * The answer `lost` means that the claim no longer holds the row, and nothing was recorded. The answer `busy` means
+   * that the row was locked and nothing was recorded; retry with `settle`.
    *
    * @throws {WorkFailed} if a statement in the work failed. Nothing is recorded and the claim is still held; call
    * `finish` again with the failure.

@@ -73,7 +73,7 @@ interface Room {
 
 /**
  * Divides a receiver's slots among its targets. A fifth is reserved for idle targets. Slow targets together may take
- * four fifths, or half while fast ones wait for slots. These rules are off if the setting `reservedSlots` is 0.
+ * four fifths, or half of the slots while fast ones wait. These rules are off if the setting `reservedSlots` is 0.
  *
  * For example, if the receiver may use 10 slots, a target that hangs takes at most 8. The other 2 go only to targets
  * with nothing running, so those still get their deliveries.

@@ -12,7 +12,7 @@ export function backlogStatements(owed: string) {
     /**
      * Counts each receiver's running deliveries. No index holds leases, so this looks in two places instead of reading
      * the whole backlog: the front of the queue, and the small index of ordered deliveries that have been claimed.
-     * It misses an unordered delivery that runs from further back than `COUNTED_QUEUE_ROWS`.
+     * It misses a running unordered delivery that is not among the queue's first `COUNTED_QUEUE_ROWS` rows.
      */
     countClaimed: statement({
       name: "count_claimed",

@@ -128,7 +128,8 @@ export function settleStatements(owed: string) {
      * Extends leases, and returns the ids that it extended. Skips a locked row, which no other relay can claim either.
      * Never shortens a lease, which a test's clock may have set in the future.
      *
-     * A parked delivery is one that waits in an external task queue. `fragments/planner.ts` explains the limits.
+     * A parked delivery is one that waits in an external task queue.
+     * `fragments/planner.ts` explains the `limit` clauses.
      */
     renew: statement({
       name: "renew",

@@ -19,7 +19,8 @@ export interface PersonalDataQueries {
   eraseEvents: Query<{ eventIds: List; mark: number; now: Now }, { isNewlyCancelled: boolean }>;
   /**
    * Replaces the mark, key and actor of those events that have an earlier mark and whose deliveries are all erased.
-   * `key` and `actor` are null for the mark `finished`. For `unlisted` they are digests, which a later erasure finds.
+   * `key` and `actor` are null for the mark `finished`. For `unlisted` they are digests, by which a later erasure
+   * finds these events.
    */
   finishErasure: Query<{ eventIds: List; mark: number; key: string | null; actor: string | null }>;
   /** Clears the messages' inbox rows, and deletes their rows in `dead_messages`. */
