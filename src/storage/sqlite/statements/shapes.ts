@@ -19,7 +19,7 @@ export interface Shape<Item, Field extends string> extends parameter.Type<readon
  * Defines a shape by how to get each field from an item. It takes two calls, so that the field names are inferred.
  *
  * @example
- * ```ts ignore
+ * ```text
  * const USERS = shapeOf<User>()({ id: (user) => user.id, name: (user) => user.name });
  * USERS.encode([{ id: 7, name: "Ada" }]); // [[7,"Ada"]]
  * USERS.fieldsOf("listed.value").name; // listed.value ->> 1
