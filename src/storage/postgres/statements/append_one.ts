@@ -22,7 +22,7 @@ import * as parameter from "./parameter.ts";
 import { type PostgresStatement, statement } from "./statement.ts";
 
 /** The event's fields, and its deliveries both as a list and one by one. A statement binds only those that it uses. */
-interface Arguments extends Omit<NewEvent, "dedupeKey"> {
+export interface AppendOneArguments extends Omit<NewEvent, "dedupeKey"> {
   readonly now: Now;
   readonly mark: string | null;
   readonly deliveries: readonly NewDelivery[];
@@ -57,7 +57,7 @@ const PARAMETERS = {
 };
 
 /** Builds the statement for a shape. It returns a row only if it wrote nothing, because the transaction had ended. */
-export function appendOne(owed: string, shape: OneEvent): PostgresStatement<Arguments> {
+export function appendOne(owed: string, shape: OneEvent): PostgresStatement<AppendOneArguments> {
   const parameters = { ...PARAMETERS };
   for (let index = 0; index < shape.deliveryCount; index++) {
     Object.assign(parameters, {
@@ -66,7 +66,7 @@ export function appendOne(owed: string, shape: OneEvent): PostgresStatement<Argu
       [`orderKey${index}`]: optional(parameter.text),
     });
   }
-  return statement<Arguments>({
+  return statement<AppendOneArguments>({
     name: "append_one",
     parameters,
     sql: (given) => appendSql(owed, shape, shape.hasNow ? given : { ...given, now: "statement_timestamp()" }),
@@ -77,9 +77,9 @@ export function appendOne(owed: string, shape: OneEvent): PostgresStatement<Argu
 export function appendOneArguments(
   shape: OneEvent,
   event: NewEvent,
-  { deliveries, now, mark }: Pick<Arguments, "deliveries" | "now" | "mark">,
-): Arguments {
-  const args: Arguments = { deliveries, now, mark, ...event };
+  { deliveries, now, mark }: Pick<AppendOneArguments, "deliveries" | "now" | "mark">,
+): AppendOneArguments {
+  const args: AppendOneArguments = { deliveries, now, mark, ...event };
   for (let index = 0; index < shape.deliveryCount; index++) {
     const { receiverKey, maxAttempts, orderKey } = deliveries[index]!;
     args[`receiverKey${index}`] = receiverKey;
@@ -91,7 +91,7 @@ export function appendOneArguments(
 
 // Both inserts are CTEs so that `events` is locked before `deliveries`, the order that migrations use. The table of the
 // main statement would be locked before those of its CTEs.
-function appendSql(owed: string, shape: OneEvent, parameters: ParameterSql<Arguments>): string {
+function appendSql(owed: string, shape: OneEvent, parameters: ParameterSql<AppendOneArguments>): string {
   const { id, name, version, payload, now, mark } = parameters;
   const event: Values = { id, name, version, payload, occurred_at: now, recorded_at: now };
   for (const { field, column } of optionalColumnsOf(shape)) event[column] = parameters[field];
@@ -116,7 +116,12 @@ function appendSql(owed: string, shape: OneEvent, parameters: ParameterSql<Argum
 }
 
 // Ids decide the order of delivery. Both forms assign them in the order of the input.
-function insertDeliveries(owed: string, shape: OneEvent, parameters: ParameterSql<Arguments>, onlyIf?: string): string {
+function insertDeliveries(
+  owed: string,
+  shape: OneEvent,
+  parameters: ParameterSql<AppendOneArguments>,
+  onlyIf?: string,
+): string {
   const { id, now, deliveries } = parameters;
   if (shape.deliveryCount === JSON_DELIVERIES) {
     return `

@@ -63,7 +63,7 @@ const SCAN_PARAMETERS = {
 };
 
 /** How far `claimTargetsInOrder` got. Both fields are null if it found no key. */
-interface TargetProgress {
+export interface TargetProgress {
   /** The keys that had a claimable candidate or ended a window. */
   readonly scanned: readonly ScannedKey[] | null;
   readonly reachedMaxBytes: boolean | null;

@@ -29,7 +29,7 @@ const SUCCESSES: parameter.Type<readonly FencedSettlement[]> = parameter.json((s
 );
 
 /** A success that was not recorded, because its row was locked, had changed, or was no longer held by its claim. */
-interface MissedSuccess {
+export interface MissedSuccess {
   /** Its index in `successes`. */
   readonly position: number;
 }

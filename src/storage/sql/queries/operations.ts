@@ -35,7 +35,7 @@ export interface OperationQueries {
 }
 
 /** What decides whether an event may be pruned, apart from its own rows. */
-interface PruneSettings {
+export interface PruneSettings {
   now: Now;
   /** The default retention. */
   retentionMs: number;

@@ -112,7 +112,8 @@ const CURSORS = shapeOf<ClaimedReceiver>()({
   id: (receiver) => BigInt(receiver.from?.id ?? 0),
 });
 
-interface QueueSearch {
+/** The arguments of a search for claimable rows in receivers' queues. */
+export interface QueueSearch {
   readonly receivers: readonly ClaimedReceiver[];
   readonly limit: number;
   /** How long a row must have been due. */

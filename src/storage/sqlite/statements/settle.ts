@@ -27,7 +27,7 @@ export const CLAIMS = shapeOf<ClaimedTogether>()({
 });
 
 /** What `settle` writes to the row of one claim. */
-interface Outcome extends SettlementColumns {
+export interface Outcome extends SettlementColumns {
   readonly fence: Fence;
   /** The JSON of a new entry for the attempt history. */
   readonly failure: string | null;
