@@ -9,6 +9,9 @@ import { basename, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
+/** Node prints the whole line that threw an uncaught error, so lines are wrapped at this column. */
+const LINE_LIMIT = 120;
+
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const entryPoints = Object.values(readJson("deno.json").exports);
@@ -19,7 +22,7 @@ rmSync("dist", { recursive: true, force: true });
 runTool("esbuild", "esbuild", [
   ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", "--target=es2023"],
   // The source is installed too, so the build needs no comments or indentation. Names are kept for stack traces.
-  ...["--minify-whitespace", "--line-limit=120"],
+  ...["--minify-whitespace", `--line-limit=${LINE_LIMIT}`],
   // The application's tsconfig.json may be in a parent folder.
   ...["--outdir=dist", "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
   ...entryPoints,
@@ -34,7 +37,7 @@ runTool("typescript", "tsc", [
 const declarations = reachableDeclarations();
 for (const file of readdirSync("dist", { recursive: true })) {
   const path = join("dist", file);
-  if (path.endsWith(".js")) restoreClassNames(path);
+  if (path.endsWith(".js")) writeFileSync(path, joinAmbiguousLines(restoreClassNames(readFileSync(path, "utf8"))));
   else if (declarations.has(path)) fixDeclarations(path);
   else if (path.endsWith(".d.ts")) rmSync(path);
 }
@@ -62,12 +65,22 @@ function commandFor(name, executable) {
 }
 
 /** esbuild names a class `_Name` if it refers to itself. `--keep-names` would add a call wherever a closure is named. */
-function restoreClassNames(path) {
-  let text = readFileSync(path, "utf8");
+function restoreClassNames(text) {
   for (const [, name] of text.matchAll(/\b(\w+)\s*=\s*class\s+_\1\b/g)) {
     text = text.replace(new RegExp(`\\b_${name}\\b`, "g"), name);
   }
-  writeFileSync(path, text);
+  return text;
+}
+
+/**
+ * esbuild may wrap `state.observer instanceof Tracker` after the dot. That is valid JavaScript, but TypeScript takes two
+ * words on the next line for a new statement, so ts-jest would compile the package into a syntax error.
+ *
+ * Only lines that reach the limit are joined, because a shorter one ends inside a template literal.
+ */
+function joinAmbiguousLines(text) {
+  const wrappedAfterDot = new RegExp(`^(.{${LINE_LIMIT - 1},}\\.)\\n(?=#?[\\w$]+ (?:instanceof|in|of)\\b)`, "gm");
+  return text.replace(wrappedAfterDot, "$1");
 }
 
 /** The declaration files that the entry points import, directly or not. */

@@ -4,15 +4,30 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { globSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "node:test";
+import { before, describe, it } from "node:test";
 import { readText } from "../support/source_files.ts";
 import { freshClone, newApplication, run, workspace } from "./project.ts";
 
-it("the npm package builds from a fresh clone, and runs the README example under Node", async () => {
-  const { version } = JSON.parse(readText("package.json"));
-  await run(workspace, "npm", "pack", await freshClone());
+describe("the npm package, built from a fresh clone", () => {
+  const { version, devDependencies } = JSON.parse(readText("package.json"));
   const app = newApplication("app");
-  await run(app, "npm", "install", join(workspace, `owed-outbox-${version}.tgz`), "@libsql/client");
-  assert.equal(await run(app, "node", "readme.ts"), "receipt for order 1\n{ succeeded: 1 }\n");
+
+  before(async () => {
+    await run(workspace, "npm", "pack", await freshClone());
+    const tarball = join(workspace, `owed-outbox-${version}.tgz`);
+    await run(app, "npm", "install", tarball, "@libsql/client", `typescript@${devDependencies.typescript}`);
+  });
+
+  it("runs the README example under Node", async () => {
+    assert.equal(await run(app, "node", "readme.ts"), "receipt for order 1\n{ succeeded: 1 }\n");
+  });
+
+  it("parses with TypeScript, which compiles it for Jest", async () => {
+    const files = globSync("node_modules/@owed/outbox/dist/**/*.js", { cwd: app });
+    assert.ok(files.length > 0);
+    const flags = ["--allowJs", "--noCheck", "--noEmit", "--noResolve", "--ignoreConfig"];
+    assert.equal(await run(app, "node", "node_modules/typescript/bin/tsc", ...flags, ...files), "");
+  });
 });
