@@ -37,7 +37,7 @@ runTool("typescript", "tsc", [
 const declarations = reachableDeclarations();
 for (const file of readdirSync("dist", { recursive: true })) {
   const path = join("dist", file);
-  if (path.endsWith(".js")) writeFileSync(path, joinAmbiguousLines(restoreClassNames(readFileSync(path, "utf8"))));
+  if (path.endsWith(".js")) writeFileSync(path, restoreClassNames(joinAmbiguousLines(readFileSync(path, "utf8"))));
   else if (declarations.has(path)) fixDeclarations(path);
   else if (path.endsWith(".d.ts")) rmSync(path);
 }
@@ -73,10 +73,11 @@ function restoreClassNames(text) {
 }
 
 /**
- * esbuild may wrap `state.observer instanceof Tracker` after the dot. That is valid JavaScript, but TypeScript takes two
- * words on the next line for a new statement, so ts-jest would compile the package into a syntax error.
+ * esbuild may wrap `state.observer instanceof Tracker` after the dot. That is valid JavaScript, but TypeScript assumes
+ * that a line starting with two words begins a new statement, so ts-jest would compile the package into a syntax error.
  *
- * Only lines that reach the limit are joined, because a shorter one ends inside a template literal.
+ * Lines under the limit are left alone, because their line break may be part of a template literal. Call this before
+ * any rewrite that shortens lines.
  */
 function joinAmbiguousLines(text) {
   const wrappedAfterDot = new RegExp(`^(.{${LINE_LIMIT - 1},}\\.)\\n(?=#?[\\w$]+ (?:instanceof|in|of)\\b)`, "gm");
