@@ -16,5 +16,12 @@ describe("storage matches the model", () => {
       assert.equal(runs, RUNS);
       assert.deepEqual(REACHED.filter((what) => (reached.get(what) ?? 0) === 0), [], "No script brought these about");
     });
+
+    it(`${name}: in the rare situations, even in a run of one random script`, async () => {
+      await using database = await openForOne();
+      const { reached } = await proveModel(database, { seed: SEED, runs: 1 });
+      const rare = ["given back", "requeued", "ended as an orphan", "answered gone"] as const;
+      assert.deepEqual(rare.filter((what) => !reached.get(what)), []);
+    });
   }
 });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import type { OpenDatabase } from "../suite/storage/harness.ts";
 import { Play, type Reached } from "./play.ts";
-import { formatScript, scripts } from "./steps.ts";
+import { formatScript, RARE_SITUATIONS_SCRIPT, scripts } from "./steps.ts";
 
 /** Which scripts are played, and how many. */
 export interface ProveModelOptions {
@@ -14,23 +14,25 @@ export interface ProveModelOptions {
 
 /** The coverage of a run. */
 export interface ModelProof {
-  /** How many scripts were played. */
+  /** How many random scripts were played. */
   readonly runs: number;
   /** How often each situation occurred. */
   readonly reached: ReadonlyMap<Reached, number>;
 }
 
 /**
- * Plays random scripts on a storage and on the model until one differs. The same seed gives the same scripts on every
- * backend and runtime.
+ * Plays one fixed script and then random ones on a storage and on the model, until they differ. The same seed gives the
+ * same scripts on every backend and runtime.
  *
- * @throws {Error} with the shortest script that still differs, the difference, and the seed
+ * @throws {Error} with the difference and, for a random script, the seed and the shortest script that still differs
  */
 export async function proveModel(database: OpenDatabase, options: ProveModelOptions): Promise<ModelProof> {
   const { seed, runs, withinMs, onRun } = options;
   let played = 0;
   const reached = new Map<Reached, number>();
   const reach = (what: Reached, times: number) => void reached.set(what, (reached.get(what) ?? 0) + times);
+  await database.clear();
+  await new Play(database, reach).run(RARE_SITUATIONS_SCRIPT);
   let last: Play | undefined;
   const property = fc.asyncProperty(scripts, async (script) => {
     await database.clear();

@@ -150,6 +150,29 @@ export const scripts: fc.Arbitrary<Step[]> = fc.noBias(
   fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 40, size: "max" }),
 );
 
+/** Covers the situations that are so rare that hundreds of random scripts can miss them. */
+export const RARE_SITUATIONS_SCRIPT: readonly Step[] = [
+  {
+    do: "fire",
+    events: [{ to: ["mail"], dedupe: null, dueInMs: null, ends: "settled", undone: false }],
+    commits: true,
+  },
+  // The worker gives back a claim that it does not know it has.
+  { do: "claim", worker: 0, of: ["mail"], limit: 1, how: "due" },
+  { do: "give back unknown", worker: 0, known: [] },
+  // The delivery dies and is requeued.
+  { do: "claim", worker: 1, of: ["mail"], limit: 1, how: "due" },
+  { do: "settle", claims: [0], ends: ["dead"] },
+  { do: "requeue", rows: [0] },
+  // Its receiver is removed, so it ends as an orphan.
+  { do: "unlist", receiver: "mail" },
+  { do: "wait", micros: BigInt(2 * GRACE_MS) * 1000n },
+  { do: "end orphans", worker: 2 },
+  // A worker tries to settle it after it was pruned.
+  { do: "prune", maxRows: 1000 },
+  { do: "settle", claims: [0], ends: ["succeeded"] },
+];
+
 /** Formats a script, one line per step. */
 export function formatScript(script: readonly Step[]): string {
   return script.map(({ do: verb, ...rest }) => {
