@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { backends } from "./backends.ts";
 import { REACHED } from "./play.ts";
-import { proveModel } from "./prove_model.ts";
+import { proveModel, proveRareSituations } from "./prove_model.ts";
 
 // A fixed seed, so a failure points to a code change. `deno task proof` uses random seeds.
 const SEED = 3;
@@ -17,11 +17,11 @@ describe("storage matches the model", () => {
       assert.deepEqual(REACHED.filter((what) => (reached.get(what) ?? 0) === 0), [], "No script brought these about");
     });
 
-    it(`${name}: in the rare situations, even in a run of one random script`, async () => {
+    it(`${name}: in the situations that random sequences can miss`, async () => {
       await using database = await openForOne();
-      const { reached } = await proveModel(database, { seed: SEED, runs: 1 });
+      const reached = await proveRareSituations(database);
       const rare = ["given back", "requeued", "ended as an orphan", "answered gone"] as const;
-      assert.deepEqual(rare.filter((what) => !reached.get(what)), []);
+      assert.deepEqual(rare.filter((what) => !reached.has(what)), []);
     });
   }
 });

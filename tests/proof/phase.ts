@@ -9,7 +9,7 @@ import { argv, exit } from "node:process";
 import { type BackendName, backendNamed } from "./backends.ts";
 import { explore } from "./faults/explore.ts";
 import { REACHED } from "./play.ts";
-import { proveModel } from "./prove_model.ts";
+import { proveModel, proveRareSituations } from "./prove_model.ts";
 import { storm } from "./storm.ts";
 
 const [part, backend, seed, count] = [argv[2], argv[3] as BackendName, Number(argv[4]), Number(argv[5])];
@@ -36,7 +36,9 @@ async function run(): Promise<{ figures: Record<string, number>; violations: rea
   try {
     const onRun = (done: number) => say(done, count, "scripts");
     const { runs, reached } = await proveModel(database, { seed, runs: count, onRun });
-    const missing = REACHED.filter((what) => !reached.get(what)).map((what) => `No script covered: ${what}`);
+    const rare = await proveRareSituations(database);
+    const missing = REACHED.filter((what) => !reached.get(what) && !rare.has(what))
+      .map((what) => `No script covered: ${what}`);
     const situations = [...reached.values()].reduce((sum, times) => sum + times, 0);
     return { figures: { scripts: runs, situations }, violations: missing };
   } catch (error) {

@@ -14,25 +14,23 @@ export interface ProveModelOptions {
 
 /** The coverage of a run. */
 export interface ModelProof {
-  /** How many random scripts were played. */
+  /** How many scripts were played. */
   readonly runs: number;
   /** How often each situation occurred. */
   readonly reached: ReadonlyMap<Reached, number>;
 }
 
 /**
- * Plays one fixed script and then random ones on a storage and on the model, until they differ. The same seed gives the
- * same scripts on every backend and runtime.
+ * Plays random scripts on a storage and on the model until one differs. The same seed gives the same scripts on every
+ * backend and runtime.
  *
- * @throws {Error} with the difference and, for a random script, the seed and the shortest script that still differs
+ * @throws {Error} with the shortest script that still differs, the difference, and the seed
  */
 export async function proveModel(database: OpenDatabase, options: ProveModelOptions): Promise<ModelProof> {
   const { seed, runs, withinMs, onRun } = options;
   let played = 0;
   const reached = new Map<Reached, number>();
   const reach = (what: Reached, times: number) => void reached.set(what, (reached.get(what) ?? 0) + times);
-  await database.clear();
-  await new Play(database, reach).run(RARE_SITUATIONS_SCRIPT);
   let last: Play | undefined;
   const property = fc.asyncProperty(scripts, async (script) => {
     await database.clear();
@@ -58,4 +56,25 @@ export async function proveModel(database: OpenDatabase, options: ProveModelOpti
     }\n\n` +
       `${error instanceof Error ? error.stack : error}`,
   );
+}
+
+/**
+ * Plays the fixed script of rare situations on a storage and on the model, and returns the situations that occurred.
+ *
+ * @throws {Error} with the steps up to the first difference, and the difference
+ */
+export async function proveRareSituations(database: OpenDatabase): Promise<ReadonlySet<Reached>> {
+  const reached = new Set<Reached>();
+  await database.clear();
+  const play = new Play(database, (what, times) => {
+    if (times > 0) reached.add(what);
+  });
+  try {
+    await play.run(RARE_SITUATIONS_SCRIPT);
+  } catch (error) {
+    const steps = formatScript(RARE_SITUATIONS_SCRIPT.slice(0, play.begun));
+    const difference = error instanceof Error ? error.stack : error;
+    throw new Error(`In the fixed script, the storage and the model differ after\n${steps}\n\n${difference}`);
+  }
+  return reached;
 }
