@@ -73,8 +73,8 @@ function restoreClassNames(text) {
 }
 
 /**
- * esbuild may wrap `state.observer instanceof Tracker` after the dot. That is valid JavaScript, but TypeScript assumes
- * that a line starting with two words begins a new statement, so ts-jest would compile the package into a syntax error.
+ * esbuild may wrap `state.observer instanceof Tracker` after the dot. That is valid JavaScript, but when two words
+ * follow on the next line, TypeScript assumes that they begin a new statement. ts-jest would then emit a syntax error.
  *
  * Lines under the limit are left alone, because their line break may be part of a template literal. Call this before
  * any rewrite that shortens lines.
