@@ -24,6 +24,8 @@ export interface OpenDatabase extends AsyncDisposable {
   nextDeliveryId(id: bigint): Promise<void>;
   /** Deletes the rows of all tables but those of the migrations. */
   clear(): Promise<void>;
+  /** Whether a known driver fault may have damaged a pool, so that the next case needs a new one. */
+  mayBeDamaged?(): boolean;
 }
 
 /** Cases to skip, as `"method: title"`, with the reason. */

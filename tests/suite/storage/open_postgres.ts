@@ -26,6 +26,7 @@ export interface Driver {
   storage(schema: string): Storage;
   execute(client: unknown, sql: string): Promise<Row[]>;
   begin: OpenDatabase["begin"];
+  mayBeDamaged?(): boolean;
   end(): Promise<void>;
 }
 
@@ -45,7 +46,8 @@ export function postgresJs(
 ): Driver {
   const postgres = postgresJsVersions[version];
   const quiet = { onnotice: () => {} };
-  const sql = postgres(url, { max, prepare, ...quiet });
+  let hasLostConnection = false;
+  const sql = postgres(url, { max, prepare, ...quiet, onclose: () => void (hasLostConnection = true) });
   return {
     client: sql,
     storage: (schema) =>
@@ -55,6 +57,8 @@ export function postgresJs(
       }),
     execute: async (tx, text) => await (tx as TransactionSql).unsafe(text),
     begin: async <R>(work: (client: unknown) => Promise<R>) => (await sql.begin(work)) as R,
+    // Version 3 cannot reopen a connection that closed with a write still buffered; see docs/internals/drivers.md.
+    mayBeDamaged: () => version === "postgres.js 3" && hasLostConnection,
     end: () => sql.end({ timeout: 1 }),
   };
 }
@@ -134,6 +138,7 @@ export async function openPostgres(url: string, connect: (url: string) => Driver
     clear: async () => {
       await query(tables.map((name) => `delete from ${table(name)};`).join(" "));
     },
+    mayBeDamaged: () => [first, other].some((driver) => driver.mayBeDamaged?.()),
     [Symbol.asyncDispose]: async () => {
       await Promise.all([storage.close(), second.close()]);
       await Promise.all([first.end(), other.end()]);

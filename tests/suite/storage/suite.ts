@@ -136,7 +136,7 @@ function reasons({ name, skip = [] }: StorageHarness): Map<string, string> {
   return skips;
 }
 
-/** One migrated database for all cases, cleared before each and replaced after a failure. */
+/** One migrated database for all cases, cleared before each and replaced after a failure or damage to a pool. */
 class SharedDatabase {
   readonly #harness: StorageHarness;
   #database: Promise<OpenDatabase> | undefined;
@@ -146,6 +146,7 @@ class SharedDatabase {
   }
 
   async use(run: (given: Given) => Promise<void>): Promise<void> {
+    if ((await this.#database)?.mayBeDamaged?.()) await withinHangLimit(this.close());
     const database = await (this.#database ??= this.#open());
     try {
       await withinHangLimit(database.clear()); // hangs if the previous case left a transaction open
