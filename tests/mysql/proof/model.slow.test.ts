@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mysqlBackend } from "../../proof/backends.ts";
 import { REACHED } from "../../proof/play.ts";
-import { proveModel } from "../../proof/prove_model.ts";
+import { proveModel, proveRareSituations } from "../../proof/prove_model.ts";
 
 // A fixed seed, so a failure points to a code change. `deno task proof --mysql` uses random seeds.
 const SEED = 3;
@@ -14,5 +14,12 @@ describe("storage matches the model", () => {
     const { runs, reached } = await proveModel(database, { seed: SEED, runs: RUNS });
     assert.equal(runs, RUNS);
     assert.deepEqual(REACHED.filter((what) => (reached.get(what) ?? 0) === 0), [], "No script brought these about");
+  });
+
+  it("in the situations that random sequences can miss", async () => {
+    await using database = await mysqlBackend.open();
+    const reached = await proveRareSituations(database);
+    const rare = ["given back", "requeued", "ended as an orphan", "answered gone"] as const;
+    assert.deepEqual(rare.filter((what) => !reached.has(what)), []);
   });
 });
