@@ -46,8 +46,8 @@ export function postgresJs(
 ): Driver {
   const postgres = postgresJsVersions[version];
   const quiet = { onnotice: () => {} };
-  let hasLostConnection = false;
-  const sql = postgres(url, { max, prepare, ...quiet, onclose: () => void (hasLostConnection = true) });
+  let hasClosedConnection = false;
+  const sql = postgres(url, { max, prepare, ...quiet, onclose: () => void (hasClosedConnection = true) });
   return {
     client: sql,
     storage: (schema) =>
@@ -58,7 +58,7 @@ export function postgresJs(
     execute: async (tx, text) => await (tx as TransactionSql).unsafe(text),
     begin: async <R>(work: (client: unknown) => Promise<R>) => (await sql.begin(work)) as R,
     // Version 3 cannot reopen a connection that closed with a write still buffered; see docs/internals/drivers.md.
-    mayBeDamaged: () => version === "postgres.js 3" && hasLostConnection,
+    mayBeDamaged: () => version === "postgres.js 3" && hasClosedConnection,
     end: () => sql.end({ timeout: 1 }),
   };
 }
