@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { backends } from "./backends.ts";
-import { REACHED } from "./play.ts";
+import { RARE_SITUATIONS, REACHED } from "./play.ts";
 import { proveModel, proveRareSituations } from "./prove_model.ts";
 
 // A fixed seed, so a failure points to a code change. `deno task proof` uses random seeds.
@@ -20,8 +20,7 @@ describe("storage matches the model", () => {
     it(`${name}: in the situations that random sequences can miss`, async () => {
       await using database = await openForOne();
       const reached = await proveRareSituations(database);
-      const rare = ["given back", "requeued", "ended as an orphan", "answered gone"] as const;
-      assert.deepEqual(rare.filter((what) => !reached.has(what)), []);
+      assert.deepEqual(RARE_SITUATIONS.filter((what) => !reached.has(what)), []);
     });
   }
 });

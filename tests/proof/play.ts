@@ -56,6 +56,9 @@ export const REACHED = [
 ] as const;
 export type Reached = (typeof REACHED)[number];
 
+/** The situations that random scripts can miss, which `RARE_SITUATIONS_SCRIPT` must cover. */
+export const RARE_SITUATIONS: readonly Reached[] = ["given back", "requeued", "ended as an orphan", "answered gone"];
+
 /** Runs a script on a storage and on the model, comparing after each step. The tables must be empty. */
 export class Play {
   readonly #database: OpenDatabase;

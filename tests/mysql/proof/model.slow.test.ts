@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mysqlBackend } from "../../proof/backends.ts";
-import { REACHED } from "../../proof/play.ts";
+import { RARE_SITUATIONS, REACHED } from "../../proof/play.ts";
 import { proveModel, proveRareSituations } from "../../proof/prove_model.ts";
 
 // A fixed seed, so a failure points to a code change. `deno task proof --mysql` uses random seeds.
@@ -19,7 +19,6 @@ describe("storage matches the model", () => {
   it("in the situations that random sequences can miss", async () => {
     await using database = await mysqlBackend.open();
     const reached = await proveRareSituations(database);
-    const rare = ["given back", "requeued", "ended as an orphan", "answered gone"] as const;
-    assert.deepEqual(rare.filter((what) => !reached.has(what)), []);
+    assert.deepEqual(RARE_SITUATIONS.filter((what) => !reached.has(what)), []);
   });
 });
