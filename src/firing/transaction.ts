@@ -33,7 +33,7 @@ interface Fire {
 
 const NONE: readonly Fire[] = [];
 
-/** The scopes of the library's own transactions, by `keyOf` their client. */
+/** The scopes of the library's own transactions that are still open, by `keyOf` their client. */
 const ownScopes = new WeakMap<object, TxScope>();
 
 /** Identifies a transaction by its client. Drizzle's is identified by its session, which nested transactions share. */
@@ -47,6 +47,8 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   readonly storageTx: StorageTransaction<Client>;
   afterCommit: AfterCommit[] = [];
   readonly #joined: boolean;
+  /** Its key in `ownScopes`, unless it is joined. */
+  readonly #ownKey: object | undefined;
   readonly #tracker = new Tracker();
   #veto: { readonly reason: unknown } | undefined;
   #fires: readonly Fire[] = NONE;
@@ -59,13 +61,14 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     this.core = core;
     this.storageTx = storageTx;
     this.#joined = joined;
-    if (!joined) ownScopes.set(keyOf(storageTx.client), this as TxScope);
+    this.#ownKey = joined ? undefined : keyOf(storageTx.client);
+    if (this.#ownKey) ownScopes.set(this.#ownKey, this as TxScope);
   }
 
   /** The scope whose client this is, if the outbox opened that transaction and has yet to end it. */
   static ownerOf<Client>(core: Core<Client>, client: unknown): TxScope<Client> | undefined {
     const scope = ownScopes.get(keyOf(client));
-    return scope?.core === core && !scope.#closed ? scope as TxScope<Client> : undefined;
+    return scope?.core === core ? scope as TxScope<Client> : undefined;
   }
 
   /** The scope of a transaction that the application opened with a driver or an ORM. */
@@ -154,7 +157,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   async finish(): Promise<void> {
     // Yield even when idle, so that work which just finished can start more.
     await (this.#tracker.open ? this.#tracker.quiet() : null);
-    this.#closed = true;
+    this.#close();
     if (this.#veto) throw this.#veto.reason;
     if (this.#tracker.open) await this.#tracker.finish();
     if (this.storageTx.flush) await this.storageTx.flush();
@@ -162,7 +165,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
 
   /** Closes the scope after the work threw. Waits for pending fires and ignores their errors. */
   async fail(): Promise<void> {
-    this.#closed = true;
+    this.#close();
     if (!this.#isAbandoned) await this.#tracker.quiet();
   }
 
@@ -171,8 +174,14 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
    * guarded handle rejects its statements.
    */
   abandon(): void {
-    this.#closed = true;
+    this.#close();
     this.#isAbandoned = true;
+  }
+
+  #close(): void {
+    this.#closed = true;
+    // A client may be reused, so the entry can already belong to a later scope.
+    if (this.#ownKey && ownScopes.get(this.#ownKey) === this) ownScopes.delete(this.#ownKey);
   }
 
   savepoint<R>(work: (tx: TxScope<Client>) => Promise<R> | R): Promise<R> {

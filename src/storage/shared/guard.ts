@@ -78,8 +78,11 @@ const BATCHES: ReadonlySet<PropertyKey> = new Set(["batch"]);
 /** Methods that run SQL given as a string, as a template or in an object. */
 const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute", "executeMultiple", "exec", "sql"]);
 
-/** Maps each proxy to the lazy query it wraps. */
-const unguarded = new WeakMap<object, object>();
+/**
+ * The property through which a proxy returns the lazy query that it wraps. A `WeakMap` would keep each query, and with
+ * it the whole transaction, in memory for too long; see "Memory" in docs/internals/delivery.md.
+ */
+const WRAPPED_QUERY = Symbol("wrapped query");
 
 /** A lazy query starts when one of these methods is first called. */
 const PROMISE_METHODS: ReadonlySet<PropertyKey> = new Set(["then", "catch", "finally"]);
@@ -139,16 +142,21 @@ export function guard<Client extends object>(
   return proxy;
 }
 
+/** Returns undefined unless the value is a guarded lazy query. */
+function wrappedQueryOf(value: unknown): Promise<unknown> | undefined {
+  return isPromise(value) ? Reflect.get(value, WRAPPED_QUERY) : undefined;
+}
+
 function withoutGuards(argument: unknown): unknown {
-  return Array.isArray(argument) ? argument.map((each) => unguarded.get(each) ?? each) : argument;
+  return Array.isArray(argument) ? argument.map((each) => wrappedQueryOf(each) ?? each) : argument;
 }
 
 /** Reports queries that are used as fragments, directly or in arrays. */
 function reportFragments(args: readonly unknown[], { observer }: GuardState): void {
   for (const argument of args) {
     for (const each of Array.isArray(argument) ? argument : [argument]) {
-      const query = unguarded.get(each);
-      if (query !== undefined) observer?.usedAsFragment(query as Promise<unknown>);
+      const query = wrappedQueryOf(each);
+      if (query !== undefined) observer?.usedAsFragment(query);
     }
   }
 }
@@ -251,6 +259,7 @@ function guardLazyQuery<Query extends Promise<unknown>>(
 ): Query {
   const proxy: Query = new Proxy(query, {
     get(target, property) {
+      if (property === WRAPPED_QUERY) return target;
       const value: unknown = Reflect.get(target, property, target);
       if (typeof value !== "function" || property === "constructor") return value;
       return (...args: unknown[]): unknown => {
@@ -269,7 +278,6 @@ function guardLazyQuery<Query extends Promise<unknown>>(
       };
     },
   });
-  unguarded.set(proxy, query);
   return proxy;
 }
 

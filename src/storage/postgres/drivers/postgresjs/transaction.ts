@@ -33,7 +33,7 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
     return result;
   };
   try {
-    const done = versionOf(sql).begin(
+    const done = beginWithoutLeak(
       sql,
       "isolation level read committed",
       (handle) => driverState.runUnlessLost(() => versionOf(handle).runCallback(() => runWork(handle))),
@@ -44,6 +44,23 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
     workState.end(error);
     // Version 4 gives this code to a COMMIT that rolled back. If the work itself threw it, it is the caller's error.
     throw isCommitting && codeOf(error) === "TRANSACTION_ROLLED_BACK" ? new Uncommitted() : error;
+  }
+}
+
+/**
+ * The driver keeps a finished transaction's callback in memory, with everything that the callback captures. So it gets
+ * a wrapper, which lets go of the real callback when the transaction ends.
+ */
+async function beginWithoutLeak<Tx, R>(
+  sql: PostgresJsClient<Tx>,
+  mode: string,
+  callback: (handle: Tx) => Promise<R>,
+): Promise<R> {
+  let retained: typeof callback | undefined = callback;
+  try {
+    return await sql.begin(mode, (handle: Tx) => retained!(handle));
+  } finally {
+    retained = undefined;
   }
 }
 

@@ -69,8 +69,6 @@ export interface DriverVersion {
    * reassigns the session after each result, so a next statement that was already half sent would hang.
    */
   runUnpipelined(sql: AnyClient, statement: Statement, parameters: readonly Parameter[]): Promise<readonly Row[]>;
-  /** Calls the driver's `begin`. */
-  begin<Tx, R>(sql: PostgresJsClient<Tx>, mode: string, callback: (handle: Tx) => Promise<R>): Promise<R>;
   /** Runs the work inside the callback of a transaction or savepoint. */
   runCallback<R>(work: () => Promise<R>): Promise<R>;
   /** Patches a transaction that this library opened, so that a rollback cannot pass for a commit. */

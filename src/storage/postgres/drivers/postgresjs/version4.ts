@@ -23,7 +23,6 @@ export const VERSION_4: DriverVersion = {
     if (!runsUserStatements) failFastWhenRefused(options);
   },
   runUnpipelined,
-  begin: (sql, mode, callback) => sql.begin(mode, callback),
   runCallback: (work) => work(),
   protectTransaction: disableEndMethods,
   protectSavepoint: disableEndMethods,

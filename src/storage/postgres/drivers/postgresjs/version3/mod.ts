@@ -7,7 +7,7 @@
  * - `pool.ts`: there is no public way to close one connection, and `end()` misses connections that open later.
  */
 import { type QueryOptions, run } from "../run.ts";
-import type { DriverVersion, PostgresJsClient } from "../types.ts";
+import type { DriverVersion } from "../types.ts";
 import { settleAfterCloses, watchCloses } from "./closed_sockets.ts";
 import { endLateConnections, evict } from "./pool.ts";
 import { patchQueries, preventResend, protectTransaction } from "./query_patches.ts";
@@ -30,7 +30,6 @@ export const VERSION_3: DriverVersion = {
     if (!runsUserStatements) options.fetch_types = false;
   },
   runUnpipelined: (sql, statement, parameters) => run(sql, statement, parameters, UNPIPELINED),
-  begin: beginWithoutLeak,
   runCallback: settleAfterCloses,
   protectTransaction,
   beforeSend: preventResend,
@@ -45,20 +44,3 @@ export const VERSION_3: DriverVersion = {
   evict,
   beforeEnd: endLateConnections,
 };
-
-/**
- * The driver keeps a finished transaction's callback in memory, with everything that the callback captures. So it gets
- * a wrapper, which lets go of the real callback when the transaction ends.
- */
-async function beginWithoutLeak<Tx, R>(
-  sql: PostgresJsClient<Tx>,
-  mode: string,
-  callback: (handle: Tx) => Promise<R>,
-): Promise<R> {
-  let retained: typeof callback | undefined = callback;
-  try {
-    return await sql.begin(mode, (handle: Tx) => retained!(handle));
-  } finally {
-    retained = undefined;
-  }
-}
