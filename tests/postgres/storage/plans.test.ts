@@ -108,8 +108,11 @@ for (const { version, url } of postgresUrls()) {
           select gen_random_uuid(), 'r' || n % 300, 1, now(), now() from generate_series(1, 15000) n`);
       const nodes = await explained(sql, await claimIn(given, 300, { limit: 1000 }));
       assert.equal(nodes[0]?.["Actual Rows"], 1000);
-      const read = rowsRead(nodes.filter((node) => node["Index Name"] === "deliveries_owed"));
+      const scans = nodes.filter((node) => node["Index Name"] === "deliveries_owed");
+      const read = rowsRead(scans);
       assert.ok(read >= 1_000 && read < 2_000, `it read ${read} rows for 1,000`);
+      const searches = scans.reduce((sum, scan) => sum + scan["Actual Loops"]!, 0);
+      assert.ok(searches < 2 * 300, `it searched the index ${searches} times for 300 receivers`);
     });
 
     const settings = { "as a relay has it": RELAY, "as a client has it": "-c jit=on" };

@@ -18,7 +18,7 @@ function stopsAtMaxBytes(receivers: readonly string[]) {
   };
 }
 
-function takesOldestFirst(receiverOf: (n: number) => number) {
+function takesOldestFirst(receiverOf: (n: number) => number, receivers = MANY) {
   return async (given: Given) => {
     // The second half is due first, so that due order differs from id order.
     for (const at of [given.now, given.later(-1)]) {
@@ -28,9 +28,9 @@ function takesOldestFirst(receiverOf: (n: number) => number) {
     }
     const ids = (await given.rows()).map(({ id }) => id);
     const expected = [...ids.slice(250), ...ids.slice(0, 250)];
-    await given.fire({ receivers: MANY, at: given.later(1) });
+    await given.fire({ receivers, at: given.later(1) });
     for (const limit of [128, 1, 100, 256, 100]) {
-      assert.deepEqual(idsOf(await given.claim({ receivers: MANY, limit })), expected.splice(0, limit));
+      assert.deepEqual(idsOf(await given.claim({ receivers, limit })), expected.splice(0, limit));
     }
   };
 }
@@ -58,4 +58,9 @@ export const claimSizeCases: Cases = {
   "takes the oldest rows when many receivers have runs": takesOldestFirst((n) => Math.floor(n / 60)),
   "takes the oldest rows when one of many receivers has most": takesOldestFirst((n) => Math.min(n, 20)),
   "takes the oldest rows when one of many receivers has all": takesOldestFirst(() => 7),
+  // With 65 receivers, Postgres begins by reading two or four rows of each. Some have fewer than that, and some more.
+  "takes the oldest rows when many receivers have backlogs of every size": takesOldestFirst(
+    (n) => Math.floor(64 * ((n * 37 % 250) / 250) ** 3),
+    MANY.slice(0, 65),
+  ),
 };

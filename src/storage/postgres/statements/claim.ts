@@ -12,7 +12,7 @@
  */
 import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
 import { variants } from "../../sql/statement.ts";
-import { claimable, type Due, dueBy, isDue, oldestClaimable } from "./claim_candidates.ts";
+import { claimable, type Due, dueBy, firstRowsOfEach, isDue, oldestClaimable } from "./claim_candidates.ts";
 import { claimColumns, eventOf, eventOncePerClaim } from "./fragments/claimed.ts";
 import { cursorArraysIn, CURSORS, cursorsIn, firstCursorIn } from "./fragments/cursors.ts";
 import {
@@ -25,7 +25,7 @@ import {
   newClaim,
 } from "./fragments/leases.ts";
 import { ctidsWithinBytes } from "./fragments/payload_bytes.ts";
-import { isNullWithoutIndex, LOW_ROW_ESTIMATE, withoutIndex } from "./fragments/planner.ts";
+import { isNullWithoutIndex, withoutIndex } from "./fragments/planner.ts";
 import { forTarget, QUOTAS, quotasIn } from "./fragments/quotas.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
@@ -146,32 +146,21 @@ export function claimStatements(owed: string) {
       })
     ),
 
-    /** Like `claim`, for so many receivers that planning a scan for each would take longer than sorting candidates. */
-    claimOfMany: variants(({ depth }: { depth: number }) =>
+    /**
+     * Like `claim`, for so many receivers that planning a scan for each would take longer than sorting candidates.
+     * `share` is one receiver's part of `depth`, rounded up. It changes only how fast the rows are found.
+     */
+    claimOfMany: variants(({ depth, share }: { depth: number; share: number }) =>
       statement({
         name: "claim_of_many",
         parameters: CLAIM_PARAMETERS,
         sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
           const due: Due = { by: dueBy(now, dueForMs), now, backoff: "respected" };
-          const cursor = {
-            key: "receiver.key",
-            availableAt: "coalesce(receiver.available_at, '-infinity')",
-            id: "coalesce(receiver.id, 0)",
-          };
           const oldest = (count: number): string =>
             oldestClaimable(owed, { firstRows: "first_rows", count, perReceiver: depth, due });
           const leasedUntil = leaseEnd("delivery.receiver_key", { leases, now });
           return `
-            with first_rows as materialized (
-              select first_row.*, receiver.key as receiver_key
-              from (
-                select *
-                from json_to_recordset(${cursors}) as receiver(key text, available_at timestamptz, id bigint)
-                ${LOW_ROW_ESTIMATE}
-              ) receiver
-              cross join lateral (${claimable(owed, { cursor, due, limit: 1 })}) first_row
-              order by first_row.available_at, first_row.id
-            ),
+            with first_rows as materialized (${firstRowsOfEach(owed, { cursors, share, perReceiver: depth, due })}),
             shallow_search as materialized (${oldest(depth)}),
             candidates as materialized (
               select * from shallow_search

@@ -42,9 +42,39 @@ export function claimable(
     limit ${limit}`;
 }
 
+/**
+ * Selects the first `share` claimable deliveries of each receiver in `cursors`, oldest first. They are the first sample
+ * of `oldestClaimable`; see `improveSample` for `rows_left`.
+ *
+ * An index scan checks a whole page before it returns a row, so reading a few rows costs little more than reading one.
+ */
+export function firstRowsOfEach(
+  owed: string,
+  { cursors, share, perReceiver, due }: { cursors: string; share: number } & Pick<Search, "perReceiver" | "due">,
+): string {
+  const cursor = {
+    key: "receiver.key",
+    availableAt: "coalesce(receiver.available_at, '-infinity')",
+    id: "coalesce(receiver.id, 0)",
+  };
+  return `
+    select first_row.*
+    from (
+      select *
+      from json_to_recordset(${cursors}) as receiver(key text, available_at timestamptz, id bigint)
+      ${LOW_ROW_ESTIMATE}
+    ) receiver
+    cross join lateral (
+      select *, receiver.key as receiver_key,
+        case when row_number() over () = ${share} then ${perReceiver - share} else 0 end as rows_left
+      from (${claimable(owed, { cursor, due, limit: share })}) within_share
+    ) first_row
+    order by first_row.available_at, first_row.id`;
+}
+
 /** A search for the oldest claimable deliveries of many receivers. */
 interface Search {
-  /** A CTE with each receiver's first `claimable` row and its `receiver_key`, oldest first. */
+  /** A CTE with the result of `firstRowsOfEach`. */
   readonly firstRows: string;
   /** How many deliveries to find. */
   readonly count: number;
@@ -60,16 +90,14 @@ interface Search {
  * nothing newer than the last of them can be in the result. So the search keeps a sample of the oldest rows that it has
  * seen, and improves it in three passes. Each pass reads only rows that are older than the sample's last.
  *
- * 1. Read equally from each receiver. This finds the result if the receivers' deliveries alternate.
+ * 1. Read equally from the receivers that have more. This finds the result if their deliveries alternate.
  * 2. Read most from the receivers with the oldest rows. This comes close if their deliveries come in runs.
  * 3. Read whatever could still qualify, which makes the result exact.
  */
 export function oldestClaimable(owed: string, search: Search): string {
   const { firstRows, count, perReceiver } = search;
   return `
-    with first_sample as materialized (
-      select *, ${perReceiver - 1} as rows_left from ${firstRows} limit ${count}
-    ),
+    with first_sample as materialized (select * from ${firstRows} limit ${count}),
     even_sample as materialized (${improveSample(owed, search, "first_sample", `${count} / count(*) over ()`)}),
     skewed_sample as materialized (${improveSample(owed, search, "even_sample", `${count} / row_number() over ()`)})
     ${improveSample(owed, search, "skewed_sample", String(perReceiver))}`;
