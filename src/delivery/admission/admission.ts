@@ -86,6 +86,11 @@ export class Admission {
     this.served = receivers.map((key) => this.stateOf(key));
   }
 
+  /** The states that have been created, by receiver key. */
+  get states(): ReadonlyMap<string, ReceiverState> {
+    return this.#states;
+  }
+
   /** Returns the receiver's state, which is created on first use. */
   stateOf(key: string): ReceiverState {
     let state = this.#states.get(key);

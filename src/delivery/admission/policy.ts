@@ -10,7 +10,7 @@ import { hasGlobalLimits } from "../../declaration/receiver_limits.ts";
 import { type Admission, SLOT_WAIT_TIMEOUT_MS, type WaitingRows } from "./admission.ts";
 import type { Probe } from "./circuit_breaker.ts";
 import type { ReceiverState } from "./receiver_state.ts";
-import type { TargetState } from "./target_shares.ts";
+import { TargetState } from "./target_shares.ts";
 
 /** How many backlogged receivers, which have more due rows than slots, get a query of their own in one plan. */
 const MAX_BACKLOGGED = 8;
@@ -295,6 +295,8 @@ export function nextToStart<Queue extends WaitingRows>(
   queues: readonly Queue[],
   joinsBatch: (queue: Queue) => boolean,
 ): Queue | undefined {
+  // A broadcast has a queue for each of a thousand targets. Checking the few receivers then saves ranking them all.
+  const unbeatable = queues.length > admission.states.size ? lowestPossibleRank(admission) : 0;
   let next: Queue | undefined;
   let lowest = Infinity;
   for (const queue of queues) {
@@ -302,11 +304,20 @@ export function nextToStart<Queue extends WaitingRows>(
     const rank = admission.options.isFair ? rankOf(state, target) : 0;
     if (rank >= lowest) continue;
     if (admission.isSuspending(queue) || (slotHoldOf(state, target) && !joinsBatch(queue))) continue;
-    if (rank === 0) return queue;
+    if (rank <= unbeatable) return queue;
     next = queue;
     lowest = rank;
   }
   return next;
+}
+
+/** No queue ranks lower than this, because no target ranks lower than a new one of the same receiver. */
+function lowestPossibleRank({ states }: Admission): number {
+  let lowest = Infinity;
+  for (const state of states.values()) {
+    if (state.queued > 0) lowest = Math.min(lowest, rankOf(state, state.targets && new TargetState()));
+  }
+  return lowest;
 }
 
 function rankOf(state: ReceiverState, target: TargetState | undefined): number {

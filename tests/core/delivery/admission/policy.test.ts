@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { event, receiver, type ReceiverOptions } from "../../../../mod.ts";
 import { Admission, type AdmissionOptions } from "../../../../src/delivery/admission/admission.ts";
 import { CircuitBreaker } from "../../../../src/delivery/admission/circuit_breaker.ts";
-import { hasSlotFor, holdOf, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
+import { hasSlotFor, holdOf, nextToStart, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
 import { Rotation } from "../../../../src/delivery/admission/receiver_state.ts";
 import { MAX_TARGETS, type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
 
@@ -165,6 +165,30 @@ it("keeps twenty slow targets out of the reserve, and to half while a fast one w
   clock.now += 1;
   for (const end of slow) end();
   assert.equal(startSlow().length, 5);
+});
+
+it("starts a broadcast's first idle target without ranking the rest, unless a less busy receiver waits", () => {
+  const { admission, start } = given({ hook: fansOut, mail: {} });
+  const seen = new Set<string>();
+  const queueOf = (key: string, name: string) => {
+    const state = admission.stateOf(key);
+    state.queued++;
+    return {
+      state,
+      firstRow: { target: name },
+      get target() {
+        seen.add(name);
+        return state.targets?.get(name);
+      },
+    };
+  };
+  start("hook", "n0", 2);
+  start("mail", "", 1);
+  const broadcast = names(1000).map((name) => queueOf("hook", name));
+  assert.equal(nextToStart(admission, broadcast, () => false), broadcast[1]);
+  assert.deepEqual([...seen], ["n0", "n1"]);
+  const mail = queueOf("mail", "");
+  assert.equal(nextToStart(admission, [...broadcast, mail], () => false), mail);
 });
 
 it("keeps a slot when twenty new targets hang together", () => {
