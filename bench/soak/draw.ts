@@ -15,10 +15,10 @@ interface Panel {
 
 const PANELS: readonly Panel[] = [
   { title: "deliveries per second", of: ({ delivered }) => delivered },
-  { title: "owed", of: ({ owed }) => owed },
-  { title: "claim p99, ms", of: ({ claimP99Ms }) => claimP99Ms },
+  { title: "fire to handler start, 99th percentile of each second, ms", of: ({ latencyP99Ms }) => latencyP99Ms },
+  { title: "relay memory, MB", of: ({ relayMegabytes }) => relayMegabytes },
+  { title: "tables and indexes, MB", of: ({ tableMegabytes }) => tableMegabytes },
   { title: "dead rows", of: ({ deadRows }) => deadRows },
-  { title: "schema size, MB", of: ({ megabytes }) => megabytes },
 ];
 
 /** Draws one panel per figure and one line per phase, shading the period of the open transaction. */

@@ -8,7 +8,7 @@ import { fireAll, type Outbox } from "../../mod.ts";
 import { Fired, idle, outboxAt } from "../contestants/owed.ts";
 import { jobOf } from "../harness/job.ts";
 import { openTables, type Tables } from "../harness/tables.ts";
-import type { Sample } from "./sample.ts";
+import type { RelayReport, Sample } from "./sample.ts";
 
 const child = fileURLToPath(new URL("./relay_child.ts", import.meta.url));
 /** Events per transaction. */
@@ -20,7 +20,7 @@ const CONCURRENCY = 4;
 export class Load implements AsyncDisposable {
   rate: number;
   #fired = 0;
-  #reported = { delivered: 0, claimP99Ms: null as number | null };
+  #reported: RelayReport = { delivered: 0, latencyP99Ms: null, relayMegabytes: 0 };
   #isOver = false;
   readonly #outbox: Outbox;
   readonly #tables: Tables;
@@ -59,8 +59,8 @@ export class Load implements AsyncDisposable {
     let before = { fired: this.#fired, delivered: this.#reported.delivered };
     for (let at = 1; at <= seconds; at++) {
       await Promise.race([sleep(Math.max(0, beganAt + at * 1_000 - performance.now())), this.#failing]);
-      const { delivered, claimP99Ms } = this.#reported;
-      const [deadRows = 0, megabytes = 0] = await this.#tables.numbers(
+      const { delivered, latencyP99Ms, relayMegabytes } = this.#reported;
+      const [deadRows = 0, tableMegabytes = 0] = await this.#tables.numbers(
         `select sum(n_dead_tup), sum(pg_total_relation_size(relid)) / 1048576.0
          from pg_stat_user_tables where schemaname = 'owed'`,
       );
@@ -70,9 +70,10 @@ export class Load implements AsyncDisposable {
         fired: fired - before.fired,
         delivered: delivered - before.delivered,
         owed: Math.max(0, fired - delivered),
-        claimP99Ms,
+        latencyP99Ms,
+        relayMegabytes,
         deadRows,
-        megabytes,
+        tableMegabytes,
       };
       before = { fired, delivered };
     }

@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { idle, outboxAt } from "../contestants/owed.ts";
 import { Resources } from "../harness/resources.ts";
 import { runtime } from "../harness/report.ts";
@@ -149,7 +149,7 @@ async function observe(
     samples.push(sample);
     report(
       `${phase}: ${sample.at} of ${seconds} s, ${sample.delivered} a second, ${sample.owed} owed, ` +
-        `${sample.deadRows} dead rows, ${sample.megabytes.toFixed(0)} MB`,
+        `${sample.deadRows} dead rows, ${sample.tableMegabytes.toFixed(0)} MB`,
     );
     await each(sample.at);
   }

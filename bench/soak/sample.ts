@@ -1,7 +1,17 @@
 import { quantile } from "../harness/statistics.ts";
 
+/** What the relay's process reports. */
+export interface RelayReport {
+  /** Deliveries since it started. */
+  readonly delivered: number;
+  /** The 99th percentile of the time from a fire to its handler, in the last second. Null if no handler started. */
+  readonly latencyP99Ms: number | null;
+  /** Resident memory. */
+  readonly relayMegabytes: number;
+}
+
 /** Measurements for one second. */
-export interface Sample {
+export interface Sample extends Omit<RelayReport, "delivered"> {
   /** Seconds since the phase began. */
   readonly at: number;
   /** Events fired in this second. */
@@ -10,12 +20,10 @@ export interface Sample {
   readonly delivered: number;
   /** The backlog at the end of this second. */
   readonly owed: number;
-  /** Claim latency; null if there were no claims. */
-  readonly claimP99Ms: number | null;
   /** Dead tuples in all tables of the schema. */
   readonly deadRows: number;
   /** Schema size, including indexes. */
-  readonly megabytes: number;
+  readonly tableMegabytes: number;
 }
 
 /** The baseline run, the run with an open transaction, and the vacuum and reindex that follow. */
@@ -43,40 +51,49 @@ export interface SoakCheck {
 
 /** The minimum ratio of last-quarter to first-quarter throughput. */
 const MIN_RATE_RATIO = 0.85;
-/** The maximum growth factor for claim p99, dead rows and size. */
+/** The maximum growth factor for latency, memory, dead rows and size. */
 const MAX_GROWTH = 1.5;
+const MAX_RELAY_MEGABYTES = 200;
 
-/** Checks that throughput, claim latency, dead rows and size stayed stable. */
-export function checkSoak({ phases }: Soak): SoakCheck[] {
-  const judgements: SoakCheck[] = [];
-  for (const phase of ["plain", "held"] as const) {
-    const samples = phases[phase] ?? [];
-    const [first, last] = [quarter(samples, 0), quarter(samples, 3)];
-    const share = mean(last.map(({ delivered }) => delivered)) / mean(first.map(({ delivered }) => delivered));
-    judgements.push({
-      summary: `${phase}: the last quarter delivers ${
-        share.toFixed(2)
-      } of the first one's rate, at least ${MIN_RATE_RATIO}`,
-      passed: share >= MIN_RATE_RATIO,
-    });
-    const [before, after] = [p99Of(first), p99Of(last)];
-    judgements.push({
-      summary: `${phase}: p99 of a claim ${before.toFixed(1)} ms in the first quarter, ${after.toFixed(1)} in the last`,
-      passed: after <= Math.max(before * MAX_GROWTH, before + 5),
-    });
-  }
-  const [plain, held, reclaimed] = [phases.plain?.at(-1), phases.held?.at(-1), phases.reclaimed?.at(-1)];
-  if (plain && held && reclaimed) {
-    judgements.push({
-      summary: `after the held transaction: ${held.deadRows} dead rows, ${plain.deadRows} in the plain run`,
-      passed: held.deadRows <= Math.max(plain.deadRows * MAX_GROWTH, 20_000),
-    }, {
-      summary: `after the held transaction: ${held.megabytes.toFixed(0)} MB, and ${reclaimed.megabytes.toFixed(0)} ` +
-        `after vacuum and reindex; ${plain.megabytes.toFixed(0)} in the plain run`,
-      passed: reclaimed.megabytes <= plain.megabytes * MAX_GROWTH,
-    });
-  }
-  return judgements;
+/** Checks that nothing drifts, and that the tables recover from the held transaction. */
+export function checkSoak({ phases: { plain = [], held = [], reclaimed = [] } }: Soak): SoakCheck[] {
+  const memory = peakOf([...plain, ...held, ...reclaimed], "relayMegabytes");
+  const steady = quarter(plain, 3);
+  return [
+    ...checkDelivery("plain", plain),
+    ...checkDelivery("held", held),
+    { summary: `the relay's memory peaks at ${memory.toFixed(0)} MB`, passed: memory < MAX_RELAY_MEGABYTES },
+    // In the first quarter, the heap and the tables are still growing to their working size.
+    checkGrowth("relayMegabytes", "MB of memory, from the second quarter to the last", quarter(plain, 1), steady),
+    checkGrowth("tableMegabytes", "MB of tables, from the second quarter to the last", quarter(plain, 1), steady),
+    checkGrowth("deadRows", "dead rows, from the plain run to the end of the held one", steady, held.slice(-1)),
+    checkGrowth("tableMegabytes", "MB of tables, from the plain run to after the reindex", steady, reclaimed.slice(-1)),
+  ];
+}
+
+function checkDelivery(phase: Phase, samples: readonly Sample[]): SoakCheck[] {
+  const [first, last] = [quarter(samples, 0), quarter(samples, 3)];
+  const share = mean(last.map(({ delivered }) => delivered)) / mean(first.map(({ delivered }) => delivered));
+  const [before, after] = [medianP99Of(first), medianP99Of(last)];
+  return [{
+    summary: `${phase}: the last quarter delivers ${share.toFixed(2)} of the first one's rate`,
+    passed: share >= MIN_RATE_RATIO,
+  }, {
+    summary: `${phase}: p99 latency of the median second is ${before} ms in the first quarter, ${after} in the last`,
+    passed: after <= Math.max(before * MAX_GROWTH, before + 5),
+  }];
+}
+
+type Size = "relayMegabytes" | "tableMegabytes" | "deadRows";
+
+/** Compares peaks, because each size rises and falls with the cycles of pruning, vacuum and garbage collection. */
+function checkGrowth(size: Size, what: string, earlier: readonly Sample[], later: readonly Sample[]): SoakCheck {
+  const [before, after] = [peakOf(earlier, size), peakOf(later, size)];
+  return { summary: `${before.toFixed(0)} to ${after.toFixed(0)} ${what}`, passed: after <= before * MAX_GROWTH };
+}
+
+function peakOf(samples: readonly Sample[], size: Size): number {
+  return samples.reduce((peak, sample) => Math.max(peak, sample[size]), 0);
 }
 
 function quarter(samples: readonly Sample[], index: number): readonly Sample[] {
@@ -84,8 +101,8 @@ function quarter(samples: readonly Sample[], index: number): readonly Sample[] {
   return samples.slice(index * size, (index + 1) * size);
 }
 
-function p99Of(samples: readonly Sample[]): number {
-  const times = samples.flatMap(({ claimP99Ms }) => claimP99Ms === null ? [] : [claimP99Ms]);
+function medianP99Of(samples: readonly Sample[]): number {
+  const times = samples.flatMap(({ latencyP99Ms }) => latencyP99Ms === null ? [] : [latencyP99Ms]);
   return times.length === 0 ? 0 : quantile(times, 0.5);
 }
 

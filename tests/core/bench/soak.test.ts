@@ -4,7 +4,16 @@ import { drawSoak } from "../../../bench/soak/draw.ts";
 import { soakOptionsOf } from "../../../bench/soak/options.ts";
 import { checkSoak, type Sample, type Soak } from "../../../bench/soak/sample.ts";
 
-const STEADY: Sample = { at: 0, fired: 100, delivered: 100, owed: 5, claimP99Ms: 4, deadRows: 900, megabytes: 20 };
+const STEADY: Sample = {
+  at: 0,
+  fired: 100,
+  delivered: 100,
+  owed: 5,
+  latencyP99Ms: 4,
+  relayMegabytes: 100,
+  deadRows: 900,
+  tableMegabytes: 20,
+};
 
 /** Returns 80 seconds of samples, with `changed` applied to the last quarter. */
 function phase(changed: Partial<Sample> = {}): Sample[] {
@@ -20,21 +29,29 @@ const missed = (of: Soak) => checkSoak(of).filter(({ passed }) => !passed).map((
 describe("the soak benchmark", () => {
   it("passes when all figures are stable", () => {
     assert.deepEqual(missed(soak(phase())), []);
-    assert.equal(checkSoak(soak(phase())).length, 6);
+    assert.equal(checkSoak(soak(phase())).length, 9);
   });
 
-  it("fails on falling throughput, slower claims and leftover bloat", () => {
+  it("fails on falling throughput, rising latency and leftover bloat", () => {
     assert.match(missed(soak(phase({ delivered: 84 })))[0]!, /^plain: the last quarter delivers 0\.84/);
     assert.match(
-      missed(soak(phase(), phase({ claimP99Ms: 40 })))[0]!,
-      /^held: p99 of a claim 4\.0 ms.* 40\.0 in the last/,
+      missed(soak(phase(), phase({ latencyP99Ms: 40 })))[0]!,
+      /^held: p99 latency .* 4 ms.* 40 in the last/,
     );
-    assert.match(missed(soak(phase(), phase({ deadRows: 90_000 })))[0]!, /90000 dead rows, 900 in the plain run/);
+    assert.match(missed(soak(phase(), phase({ deadRows: 90_000 })))[0]!, /^900 to 90000 dead rows/);
     assert.match(
-      missed(soak(phase(), phase(), [{ ...STEADY, megabytes: 90 }]))[0]!,
-      /90 after vacuum and reindex; 20 in/,
+      missed(soak(phase(), phase(), [{ ...STEADY, tableMegabytes: 90 }]))[0]!,
+      /^20 to 90 MB of tables, .* after the reindex/,
     );
-    assert.deepEqual(missed(soak(phase(), phase({ megabytes: 90 }))), []);
+    assert.deepEqual(missed(soak(phase(), phase({ tableMegabytes: 90 }))), []);
+  });
+
+  it("fails if the memory or the tables keep growing, or the relay reaches 200 MB", () => {
+    assert.deepEqual(missed(soak(phase({ relayMegabytes: 160, tableMegabytes: 31 }))), [
+      "100 to 160 MB of memory, from the second quarter to the last",
+      "20 to 31 MB of tables, from the second quarter to the last",
+    ]);
+    assert.deepEqual(missed(soak(phase(), phase({ relayMegabytes: 200 }))), ["the relay's memory peaks at 200 MB"]);
   });
 
   it("draws a line per measured phase in each panel", () => {
