@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { createOutbox, event, receiver, type Storage } from "../mod.ts";
 import { createDashboard } from "../src/dashboard/mod.ts";
 import { fingerprintOf } from "../src/operations/shared/fingerprint.ts";

@@ -13,7 +13,7 @@ export function drainBenchmarks(resources: Resources): Benchmark[] {
     {
       name: "drain/libsql",
       description: "one relay, no-op receivers; both keep settled rows",
-      n: 20_000,
+      n: 50_000,
       contestants: [rawDrain(libsql), owedDrain(libsql, 500), owedDrain(libsql, 100)],
     },
     {

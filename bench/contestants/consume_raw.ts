@@ -1,11 +1,12 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres4";
 import { jobOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 import { storageAt } from "./owed.ts";
 import { checkConsumed, type OpenConsumer } from "./consumer.ts";
 
-const PROCESSED = (at: string) =>
+/** Creates a minimal deduplication table. `at` is the type of its timestamp. */
+export const PROCESSED = (at: string): string =>
   `create table processed (
   consumer text not null, event_id text not null, processed_at ${at} not null, unique (consumer, event_id))`;
 

@@ -3,8 +3,10 @@ import { jetstream } from "@nats-io/jetstream";
 import { connect as connectNats, headers } from "@nats-io/transport-node";
 import { connect as connectRabbitmq } from "amqplib";
 import { natsBroker } from "../../src/brokers/nats/mod.ts";
+import { declareQueue } from "../../src/brokers/rabbitmq/amqplib.ts";
 import { rabbitmqBroker } from "../../src/brokers/rabbitmq/mod.ts";
 import type { Broker, OutgoingMessage } from "../../src/messaging/broker.ts";
+import { logger } from "../../src/util/log.ts";
 
 /** A broker connection with a private exchange or stream that retains every message and has no consumers. */
 export interface Transport extends AsyncDisposable {
@@ -16,15 +18,24 @@ export interface Transport extends AsyncDisposable {
   stored(): Promise<number>;
 }
 
+export interface RabbitmqTransport extends Transport {
+  readonly exchange: string;
+  /** A consumer that is named after the exchange reads this queue. */
+  readonly queue: string;
+}
+
 /** A durable topic exchange, with a quorum queue bound to it. */
-export async function openRabbitmq(url: string): Promise<Transport> {
+export async function openRabbitmq(url: string): Promise<RabbitmqTransport> {
   const connection = await connectRabbitmq(url);
   const channel = await connection.createConfirmChannel();
   const exchange = `bench-${crypto.randomUUID()}`;
+  const queue = `${exchange}.bench.fired`;
   await channel.assertExchange(exchange, "topic", { durable: true });
-  await channel.assertQueue(exchange, { durable: true, arguments: { "x-queue-type": "quorum" } });
-  await channel.bindQueue(exchange, exchange, "#");
+  await declareQueue(channel, queue, "quorum", logger(["bench"]));
+  await channel.bindQueue(queue, exchange, "#");
   return {
+    exchange,
+    queue,
     broker: rabbitmqBroker(channel, { exchange }),
     send: ({ id, topic, contentType, version, body }) =>
       new Promise<void>((resolve, reject) => {
@@ -39,9 +50,9 @@ export async function openRabbitmq(url: string): Promise<Transport> {
         const content = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
         channel.publish(exchange, topic, content, properties, (error) => error ? reject(error) : resolve());
       }),
-    stored: async () => (await channel.checkQueue(exchange)).messageCount,
+    stored: async () => (await channel.checkQueue(queue)).messageCount,
     async [Symbol.asyncDispose]() {
-      await channel.deleteQueue(exchange);
+      await channel.deleteQueue(queue);
       await channel.deleteExchange(exchange);
       await connection.close();
     },

@@ -1,4 +1,4 @@
-import postgres from "postgres";
+import postgres from "postgres4";
 import { check } from "./benchmark.ts";
 
 /** A separate connection for creating tables and verifying results. */

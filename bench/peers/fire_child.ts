@@ -6,13 +6,13 @@
 import process from "node:process";
 import { jobOf } from "../harness/job.ts";
 import { inParallel } from "../harness/parallel.ts";
-import { now } from "./clock.ts";
+import { now, type Phase } from "./clock.ts";
 import type { Shape } from "./peer.ts";
 import { type Name, peers } from "./peers.ts";
 
 const CONNECTIONS = 10;
 /** The fraction of jobs used to warm up connections and prepared statements before timing. */
-const WARM_UP = 0.05;
+const WARM_UP = 0.25;
 
 const [name, url = "", text = "", count] = process.argv.slice(2);
 const shape: Shape = JSON.parse(text);
@@ -34,10 +34,13 @@ async function fireAtOnce(): Promise<void> {
 }
 
 async function fireNowAndThen(): Promise<void> {
+  const commits: Phase[] = [];
   for (let id = 0; id < n; id++) {
     await writer.fire(jobOf(id));
-    console.log(JSON.stringify({ job: id, at: now() }));
+    commits.push({ job: id, at: now() });
     // Let the workers go idle, and the last notification leave. Jitter avoids synchronising with their timers.
     await new Promise((resolve) => setTimeout(resolve, 20 + Math.random() * 20));
   }
+  // Printing after each commit would delay owed's notification, which postgres.js 4 writes once this code has yielded.
+  for (const commit of commits) console.log(JSON.stringify(commit));
 }

@@ -4,8 +4,8 @@ import { now, type Phase } from "./clock.ts";
 import type { Run } from "./run.ts";
 import { Workers } from "./workers.ts";
 
-/** The number of warm-up jobs. */
-const WARM_UP = 5;
+/** Warm-up jobs, as a share of the measured ones. */
+const WARM_UP = 0.25;
 /** Time for a worker to go idle, or to fill its slots from a backlog. */
 const STARTUP_MS = 500;
 
@@ -14,7 +14,7 @@ const STARTUP_MS = 500;
  * have not started that long after the last commit get `Infinity`.
  */
 export async function delays(run: Run, n: number, timeoutMs = Infinity): Promise<readonly number[]> {
-  const all = WARM_UP + n;
+  const all = Math.ceil(n * WARM_UP) + n;
   await run.db.settle();
   await using workers = await Workers.start(run);
   await sleep(STARTUP_MS);
@@ -26,7 +26,7 @@ export async function delays(run: Run, n: number, timeoutMs = Infinity): Promise
   await workers.until(() => workers.lines().length >= all || now() > deadline, `${run.name} to receive ${all} jobs`);
   const received = momentsOf(workers.lines());
   check(received.size === workers.lines().length, `${run.name} received a job twice`);
-  return [...committed].slice(WARM_UP).map(([job, at]) => (received.get(job) ?? Infinity) - at);
+  return [...committed].slice(-n).map(([job, at]) => (received.get(job) ?? Infinity) - at);
 }
 
 function momentsOf(lines: readonly string[]): Map<number, number> {

@@ -10,6 +10,8 @@ export interface Shape {
   readonly keys?: number;
   /** Whether jobs are isolated by `Job.target`: owed's targets, or pg-boss's groups. */
   readonly targets?: boolean;
+  /** Sends every job to this many targets instead. Only owed supports it. */
+  readonly targetsPerJob?: number;
   /** Handler calls at once. Without it, each peer uses its settings for highest throughput. */
   readonly concurrency?: number;
   /** Jobs per handler call and transaction; 1 by default. */

@@ -17,6 +17,7 @@ export const peers = {
   "transactional-outbox": async () => (await import("./contestants/transactional_outbox.ts")).transactionalOutbox,
   owed: () => owed({}),
   "owed-pg": () => owed({ driver: "pg" }),
+  "owed-postgres3": () => owed({ driver: "postgres3" }),
   "owed-lean": () => owed({ settings: { keepSettled: false } }),
   "owed-batch": () => owed({ batch: 500 }),
   baseline: () => owed({ checkout: baseline() }),

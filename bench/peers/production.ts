@@ -59,9 +59,9 @@ export const production: readonly Workload[] = [
       return { crash: idealRate(DEFAULTS.concurrency, callMs) / perSecond };
     },
   },
-  noOp("receivers", "300 receivers", 20_000, { receivers: 300, routed: true }),
-  noOp("hotkey", "one ordered key", 750, { keys: 1 }),
-  noOp("ten-keys", "ten ordered keys", 3_000, { keys: 10 }),
+  noOp("receivers", "300 receivers", 100_000, { receivers: 300, routed: true }),
+  noOp("hotkey", "one ordered key", 1_500, { keys: 1 }),
+  noOp("ten-keys", "ten ordered keys", 5_000, { keys: 10 }),
   {
     ...COMMON,
     name: "connection-limit",
@@ -82,7 +82,7 @@ export const production: readonly Workload[] = [
     await using run = await Run.withBacklog(bench, name, 0, {}, withTwoMs);
     return await fire(run, n);
   }),
-  delayed("writes", "One insert each, exactly once, at 2 ms, jobs/s", 1_000, async (bench, name, n) => {
+  delayed("writes", "One insert each, exactly once, at 2 ms, jobs/s", 3_000, async (bench, name, n) => {
     await using run = await Run.withBacklog(bench, name, n, exactlyOnce(name), withTwoMs);
     return (await drain(run, n)).perSecond;
   }),

@@ -1,6 +1,7 @@
 import type { Figures } from "../harness/benchmark.ts";
 import { quantile } from "../harness/statistics.ts";
 import { backlogs } from "./backlogs.ts";
+import { broadcast } from "./broadcast.ts";
 import { drain, type Drained } from "./drain.ts";
 import { fire } from "./fire.ts";
 import { delays } from "./latency.ts";
@@ -15,6 +16,7 @@ export const PUBLISHED: readonly string[] = [
   "fire",
   "drain",
   "receivers",
+  "broadcast",
   "hotkey",
   "ten-keys",
   "drain-writes",
@@ -28,7 +30,7 @@ export const workloads: readonly Workload[] = [
     name: "fire",
     description: "transactions per second, each writing a business row and an event, on 10 connections",
     labels: { fire: "Write a row and fire, transactions/s" },
-    n: 2_500,
+    n: 8_000,
     names: ["raw", "raw-notify", "graphile", "pgboss", "transactional-outbox", "owed"],
     async run(bench, name, n) {
       await using run = await Run.withBacklog(bench, name, 0);
@@ -40,9 +42,31 @@ export const workloads: readonly Workload[] = [
     description: "jobs per second, one process, no-op receivers; memory: peak RSS in megabytes",
     labels: { drain: "No-op handler, jobs/s", memory: "Peak memory in that run, MB" },
     costs: ["memory"],
-    n: 40_000,
+    n: 150_000,
     names: [...DEFAULT_CONTESTANTS, "owed-lean"],
     run: draining(({ perSecond, peakMegabytes }) => ({ drain: perSecond, memory: peakMegabytes })),
+  },
+  {
+    name: "drain-10x",
+    description: "the same with n jobs and with ten times as many; share: the second rate divided by the first",
+    costs: ["memory-1x", "memory-10x"],
+    n: 150_000,
+    names: ["owed"],
+    async run(bench, name, n) {
+      async function drainBacklog(size: number): Promise<Drained> {
+        await using run = await Run.withBacklog(bench, name, size);
+        return await drain(run, size);
+      }
+      const small = await drainBacklog(n);
+      const large = await drainBacklog(10 * n);
+      return {
+        "drain-1x": small.perSecond,
+        "drain-10x": large.perSecond,
+        "share-10x": large.perSecond / small.perSecond,
+        "memory-1x": small.peakMegabytes,
+        "memory-10x": large.peakMegabytes,
+      };
+    },
   },
   {
     name: "drain-parallel",
@@ -63,17 +87,21 @@ export const workloads: readonly Workload[] = [
   {
     name: "drain-writes",
     description: "jobs per second, one process, one insert per job that commits exactly once, 10 at once",
-    labels: { "drain-writes": "One insert each, exactly once, jobs/s" },
-    n: 3_000,
+    labels: { "drain-writes": "One insert each, exactly once, jobs/s", "writes-memory": "Peak memory in that run, MB" },
+    costs: ["writes-memory"],
+    n: 15_000,
     names: ["raw", "graphile", "pgboss", "transactional-outbox", "owed"],
-    run: (bench, name, n) =>
-      draining(({ perSecond }) => ({ "drain-writes": perSecond }), exactlyOnce(name))(bench, name, n),
+    async run(bench, name, n) {
+      await using run = await Run.withBacklog(bench, name, n, exactlyOnce(name));
+      const { perSecond, peakMegabytes } = await drain(run, n);
+      return { "drain-writes": perSecond, "writes-memory": peakMegabytes };
+    },
   },
   {
     name: "drain-batches",
     description: "jobs per second, one process, one insert and one transaction per 500 jobs, 4 at once",
     labels: { "drain-batches": "One insert and transaction per 500, jobs/s" },
-    n: 30_000,
+    n: 100_000,
     names: ["pgboss", "owed"],
     exclusive: true,
     run: draining(({ perSecond }) => ({ "drain-batches": perSecond }), { writes: true, batch: 500, concurrency: 4 }),
@@ -95,6 +123,7 @@ export const workloads: readonly Workload[] = [
       };
     },
   },
+  broadcast,
   ...backlogs,
   {
     name: "fan-out",

@@ -1,5 +1,5 @@
 import type { PoolClient } from "pg";
-import type { TransactionSql } from "postgres";
+import type Postgres from "postgres4";
 import type * as Owed from "../../../mod.ts";
 import type * as OwedPostgres from "../../../src/storage/postgres/mod.ts";
 import type { Job } from "../../harness/job.ts";
@@ -24,13 +24,9 @@ interface Driver {
 type Context = Pick<Owed.DeliveryContext, "transaction">;
 
 const drivers = {
-  async postgres(): Promise<Driver> {
-    const { default: postgres } = await import("postgres");
-    return {
-      connect: (url, options) => postgres(url, { ...options, onnotice: () => {} }),
-      write: (client, text, values) => (client as TransactionSql).unsafe(text, values, { prepare: true }),
-    };
-  },
+  postgres4: async (): Promise<Driver> => postgresJs((await import("postgres4")).default),
+  // The two versions agree in the calls that are made here.
+  postgres3: async (): Promise<Driver> => postgresJs((await import("postgres")).default as unknown as typeof Postgres),
   async pg(): Promise<Driver> {
     const { default: pg } = await import("pg");
     return {
@@ -40,9 +36,21 @@ const drivers = {
   },
 };
 
+function postgresJs(postgres: typeof Postgres): Driver {
+  return {
+    connect: (url, options) => postgres(url, { ...options, onnotice: () => {} }),
+    write: (client, text, values) => (client as Postgres.TransactionSql).unsafe(text, values, { prepare: true }),
+  };
+}
+
+function targetsOption({ targets, targetsPerJob }: Shape): { targets?: (job: Job) => string[] } {
+  if (targetsPerJob) return { targets: () => Array.from({ length: targetsPerJob }, (_, i) => `customer${i}`) };
+  return targets ? { targets: (job) => [targetOf(job)] } : {};
+}
+
 /** Runs owed with no features disabled. Settled rows are kept unless `settings` overrides that. */
 export async function owed(variant: OwedVariant): Promise<Peer> {
-  const { settings = {}, driver = "postgres", checkout = new URL("../../../", import.meta.url) } = variant;
+  const { settings = {}, driver = "postgres4", checkout = new URL("../../../", import.meta.url) } = variant;
   const { createOutbox, event, fire, fireAll, receiver, runRelay } = await load<typeof Owed>(`${checkout}mod.ts`);
   const { postgresStorage } = await load<typeof OwedPostgres>(`${checkout}src/storage/postgres/mod.ts`);
   const { connect, write } = await drivers[driver]();
@@ -69,7 +77,7 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
       await Promise.all(jobs.flatMap((job) => received(job) ?? []));
       if (shape.writes) await writeEffect(jobs, ctx);
     }
-    const options = { ordered: !!shape.keys, ...shape.targets && { targets: (job: Job) => [targetOf(job)] } };
+    const options = { ordered: !!shape.keys, ...targetsOption(shape) };
     return Array.from({ length: shape.receivers }, (_, i) => {
       const type = events[i % events.length]!;
       const key = `bench.receiver${i + 1}`;
