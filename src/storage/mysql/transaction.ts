@@ -3,16 +3,13 @@ import type { Fence } from "../settlement.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { type DriverConnection, driverConnectionOf } from "./drivers/mysql2.ts";
-import { guardConnection } from "./connection/guarded_connection.ts";
+import { guardConnection, SCOPE } from "./connection/guarded_connection.ts";
 import { JoinedTransaction, transactionEnded } from "./connection/joined_transaction.ts";
 import { ManagedTransaction, type StatementFailure } from "./connection/managed_transaction.ts";
 import { type MysqlSession, sessionOver } from "./session.ts";
 import { raw, sql, type SqlText } from "./sql.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
-
-/** The scope of each guarded connection, so that our own transactions can be joined. */
-const scopeByConnection = new WeakMap<DriverConnection, MysqlTransaction<unknown>>();
 
 /** The latest work of `oneAtATime` in each transaction. */
 const lastQueued = new WeakMap<object, Promise<unknown>>();
@@ -31,6 +28,8 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   readonly #transaction: ManagedTransaction | JoinedTransaction;
   readonly #outer: MysqlTransaction<Tx> | undefined;
   #client: Tx | undefined;
+  /** The connection under `#client`, if this library opened the transaction. */
+  #guarded: DriverConnection | undefined;
   /** Once the scope has ended, the message with which its statements fail. */
   #refusal: string | null = null;
   #isDoomed = false;
@@ -85,7 +84,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     // Some ORMs reveal their connection only through a promise.
     const given = isOrm ? client.connection!() : client;
     const connection = isOrm && given instanceof Promise ? given.then(requireConnection) : requireConnection(given);
-    const own = scopeByConnection.get(connection as DriverConnection);
+    const own = MysqlTransaction.#scopeOf(connection);
     if (own !== undefined) {
       // The joiner's savepoints can undo what the owner fires in them.
       Object.assign(own.#transaction, { hadForeignSavepoints: true });
@@ -93,8 +92,15 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     }
     // Handlers get what the application passed, except that a callback connection is wrapped in the promise API.
     const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
-    const joined = new JoinedTransaction(connections, connection, (revealed) => scopeByConnection.get(revealed));
+    const joined = new JoinedTransaction(connections, connection, MysqlTransaction.#scopeOf);
     return new MysqlTransaction(connections, joined, { client: handle as Tx });
+  }
+
+  /** The scope that handed out this connection, if any, so that our own transactions can be joined. */
+  static #scopeOf(connection: object): MysqlTransaction<unknown> | undefined {
+    const scope: unknown = Reflect.get(connection, SCOPE);
+    // An application's proxy around the connection forwards the property, but is joined like any other connection.
+    return scope instanceof MysqlTransaction && scope.#guarded === connection ? scope : undefined;
   }
 
   /** Narrows the `tx` or `within` argument of a storage method. */
@@ -106,9 +112,8 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   get client(): Tx {
     if (this.#client !== undefined) return this.#client;
-    const guarded = guardConnection(this.#transaction as ManagedTransaction, () => this.#whyRefused);
-    scopeByConnection.set(guarded, this);
-    return this.#client = guarded.promise() as Tx;
+    this.#guarded = guardConnection(this.#transaction as ManagedTransaction, this, () => this.#whyRefused);
+    return this.#client = this.#guarded.promise() as Tx;
   }
 
   get isJoined(): boolean {

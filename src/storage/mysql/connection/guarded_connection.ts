@@ -11,12 +11,18 @@ const RESERVED: ReadonlySet<PropertyKey> = new Set(
 const INDIRECT: ReadonlySet<PropertyKey> = new Set(["beginTransaction", "commit", "rollback", "promise"]);
 
 /**
+ * The property through which a guarded connection returns its scope. A `WeakMap` would keep each transaction in memory
+ * for too long; see "Memory" in docs/internals/delivery.md.
+ */
+export const SCOPE = Symbol("scope");
+
+/**
  * Wraps a transaction's connection for the application. Reports each statement's outcome, and throws once the
  * transaction has ended, when the connection may already serve another one.
  *
  * @param refusal returns the message to throw, or null while the connection may be used
  */
-export function guardConnection(tx: ManagedTransaction, refusal: () => string | null): DriverConnection {
+export function guardConnection(tx: ManagedTransaction, scope: object, refusal: () => string | null): DriverConnection {
   const { connection } = tx;
 
   function requireUsable(text: string): void {
@@ -58,6 +64,7 @@ export function guardConnection(tx: ManagedTransaction, refusal: () => string | 
 
   return new Proxy(connection, {
     get(target, property) {
+      if (property === SCOPE) return scope;
       if (property === "query") return query;
       if (property === "execute") return execute;
       if (property === "prepare") return prepare;
