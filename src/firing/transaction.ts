@@ -47,7 +47,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   readonly storageTx: StorageTransaction<Client>;
   afterCommit: AfterCommit[] = [];
   readonly #joined: boolean;
-  /** Its key in `ownScopes`, unless it is joined. */
+  /** This scope's key in `ownScopes`. Undefined in a transaction that the application opened. */
   readonly #ownKey: object | undefined;
   readonly #tracker = new Tracker();
   #veto: { readonly reason: unknown } | undefined;

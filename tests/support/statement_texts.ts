@@ -14,7 +14,7 @@ const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     "IgnoringBackoff": { receiverCount: 1, depth: 1, backoff: "ignored" },
   },
   recentTargets: { "": { window: 1 } },
-  claimOfMany: { "": { depth: 1, share: 1 } },
+  claimOfMany: { "": { depth: 1, initialRows: 1 } },
   claimTargets: { "": { depth: 1, backoff: "ignored" } },
   settleMessage: { "": { status: "dead" } },
   prunable: {

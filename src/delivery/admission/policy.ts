@@ -295,7 +295,8 @@ export function nextToStart<Queue extends WaitingRows>(
   queues: readonly Queue[],
   joinsBatch: (queue: Queue) => boolean,
 ): Queue | undefined {
-  // A broadcast has a queue for each of a thousand targets. Checking the few receivers then saves ranking them all.
+  // The search ends at a queue that no other can beat. Finding that rank takes a pass over the receivers, which pays
+  // only if there are more queues than receivers, as when each of a thousand targets has one.
   const unbeatable = queues.length > admission.states.size ? lowestPossibleRank(admission) : 0;
   let next: Queue | undefined;
   let lowest = Infinity;

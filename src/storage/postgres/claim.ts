@@ -52,7 +52,7 @@ function statementFor(
   // This one skips locked rows while it scans, so it needs no spare rows.
   if (receiverCount === 1) return statements.claimOfOne({ depth: wanted });
   if (receiverCount > MAX_UNION_BRANCHES) {
-    return statements.claimOfMany({ depth, share: powerOfTwo(Math.ceil(depth / receiverCount)) });
+    return statements.claimOfMany({ depth, initialRows: powerOfTwo(Math.ceil(depth / receiverCount)) });
   }
   const hasSpare = receiverCount <= MAX_RECEIVERS_WITH_SPARE;
   return statements.claim({ receiverCount, depth: hasSpare ? depthWithSpare : depth, backoff: "respected" });

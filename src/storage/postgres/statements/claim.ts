@@ -148,19 +148,20 @@ export function claimStatements(owed: string) {
 
     /**
      * Like `claim`, for so many receivers that planning a scan for each would take longer than sorting candidates.
-     * `share` is one receiver's part of `depth`, rounded up. It changes only how fast the rows are found.
+     * `initialRows` is how many rows it first reads of each receiver. That affects its speed, but not its result.
      */
-    claimOfMany: variants(({ depth, share }: { depth: number; share: number }) =>
+    claimOfMany: variants(({ depth, initialRows }: { depth: number; initialRows: number }) =>
       statement({
         name: "claim_of_many",
         parameters: CLAIM_PARAMETERS,
         sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
           const due: Due = { by: dueBy(now, dueForMs), now, backoff: "respected" };
+          const firstRows = firstRowsOfEach(owed, { cursors, initialRows, perReceiver: depth, due });
           const oldest = (count: number): string =>
             oldestClaimable(owed, { firstRows: "first_rows", count, perReceiver: depth, due });
           const leasedUntil = leaseEnd("delivery.receiver_key", { leases, now });
           return `
-            with first_rows as materialized (${firstRowsOfEach(owed, { cursors, share, perReceiver: depth, due })}),
+            with first_rows as materialized (${firstRows}),
             shallow_search as materialized (${oldest(depth)}),
             candidates as materialized (
               select * from shallow_search

@@ -43,14 +43,14 @@ export function claimable(
 }
 
 /**
- * Selects the first `share` claimable deliveries of each receiver in `cursors`, oldest first. They are the first sample
- * of `oldestClaimable`; see `improveSample` for `rows_left`.
+ * Selects the first `initialRows` claimable deliveries of each receiver in `cursors`, oldest first. They are the first
+ * sample of `oldestClaimable`; see `improveSample` for `rows_left`.
  *
  * An index scan checks a whole page before it returns a row, so reading a few rows costs little more than reading one.
  */
 export function firstRowsOfEach(
   owed: string,
-  { cursors, share, perReceiver, due }: { cursors: string; share: number } & Pick<Search, "perReceiver" | "due">,
+  { cursors, initialRows, perReceiver, due }: { cursors: string; initialRows: number; perReceiver: number; due: Due },
 ): string {
   const cursor = {
     key: "receiver.key",
@@ -66,8 +66,8 @@ export function firstRowsOfEach(
     ) receiver
     cross join lateral (
       select *, receiver.key as receiver_key,
-        case when row_number() over () = ${share} then ${perReceiver - share} else 0 end as rows_left
-      from (${claimable(owed, { cursor, due, limit: share })}) within_share
+        case when row_number() over () = ${initialRows} then ${perReceiver - initialRows} else 0 end as rows_left
+      from (${claimable(owed, { cursor, due, limit: initialRows })}) initial_rows
     ) first_row
     order by first_row.available_at, first_row.id`;
 }
