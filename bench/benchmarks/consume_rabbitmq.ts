@@ -2,7 +2,8 @@ import { type Channel, connect } from "amqplib";
 import postgres, { type TransactionSql } from "postgres4";
 import { consumer, type ConsumerContext, handle, runConsumer } from "../../mod.ts";
 import { rabbitmqSubscription } from "../../src/brokers/rabbitmq/mod.ts";
-import { PROCESSED } from "../contestants/consume_raw.ts";
+import { completesWithin } from "../../src/util/timeout.ts";
+import { processedTableSql } from "../contestants/consume_raw.ts";
 import { checkConsumed } from "../contestants/consumer.ts";
 import { Fired, storageAt } from "../contestants/owed.ts";
 import { publishBare } from "../contestants/publish_bare.ts";
@@ -61,7 +62,7 @@ export function consumeRabbitmqBenchmarks(resources: Resources): Benchmark[] {
 async function consumeBare({ n, transport, channel, databaseUrl }: Backlog): Promise<number> {
   const sql = postgres(databaseUrl, { max: CONCURRENCY });
   await using _closing = { [Symbol.asyncDispose]: () => sql.end() };
-  await sql.unsafe(PROCESSED("timestamptz"));
+  await sql.unsafe(processedTableSql("timestamptz"));
   const finished = Promise.withResolvers<void>();
   let startedAt = 0;
   let acknowledged = 0;
@@ -78,7 +79,7 @@ async function consumeBare({ n, transport, channel, databaseUrl }: Backlog): Pro
       if (++acknowledged === n) finished.resolve();
     }).catch(finished.reject);
   });
-  await finished.promise;
+  check(await completesWithin(finished.promise, TIMEOUT_MS), `${acknowledged} of ${n} messages arrived`);
   const seconds = (performance.now() - startedAt) / 1000;
   await checkConsumed(databaseUrl, n, "processed");
   return seconds;

@@ -5,10 +5,10 @@ import { openTables } from "../harness/tables.ts";
 import { storageAt } from "./owed.ts";
 import { checkConsumed, type OpenConsumer } from "./consumer.ts";
 
-/** Creates a minimal deduplication table. `at` is the type of its timestamp. */
-export const PROCESSED = (at: string): string =>
+/** The definition of a minimal deduplication table. */
+export const processedTableSql = (timestampType: string): string =>
   `create table processed (
-  consumer text not null, event_id text not null, processed_at ${at} not null, unique (consumer, event_id))`;
+  consumer text not null, event_id text not null, processed_at ${timestampType} not null, unique (consumer, event_id))`;
 
 const INTO_INBOX = "(consumer, message_id, topic, version, received_at, available_at, completed_at, attempts, " +
   "max_attempts, status)";
@@ -62,7 +62,7 @@ async function migrate(url: string): Promise<void> {
 export const consumesRawPostgres: OpenConsumer = async (url, max) => {
   const sql = postgres(url, { max, onnotice: () => {} });
   await using tables = openTables(url);
-  await tables.run(PROCESSED("timestamptz"));
+  await tables.run(processedTableSql("timestamptz"));
   return {
     take: (id) =>
       sql.begin(async (tx) => {
@@ -79,7 +79,7 @@ export const consumesRawPostgres: OpenConsumer = async (url, max) => {
 export const consumesRawLibsql: OpenConsumer = async (url) => {
   const client = createClient({ url });
   await client.execute("pragma journal_mode = wal");
-  await client.execute(PROCESSED("integer"));
+  await client.execute(processedTableSql("integer"));
   return {
     async take(id) {
       const job = jobOf(id);

@@ -2,6 +2,7 @@ import { check } from "../harness/benchmark.ts";
 import { jobOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 import { now } from "./clock.ts";
+import { checkSuccesses } from "./drain.ts";
 import { Run } from "./run.ts";
 import { Workers } from "./workers.ts";
 import type { Workload } from "./workload.ts";
@@ -12,9 +13,8 @@ const TIMED_EVENTS = 5;
 /** Sends events to the same n targets, as a webhook to every customer does. Each event waits for the previous one. */
 export const broadcast: Workload = {
   name: "broadcast",
-  description:
-    "no-op deliveries per second of one event to 10,000 targets, from its commit to the last acknowledgement",
-  labels: { broadcast: "No-op handler, one event to many targets, jobs/s" },
+  description: "no-op deliveries per second of events that each go to the same n targets",
+  labels: { broadcast: "No-op handler, repeated broadcast, deliveries/s" },
   n: 10_000,
   // The peers would write a job for each target, which is the workload `drain`.
   names: ["owed"],
@@ -33,6 +33,7 @@ export const broadcast: Workload = {
       if (fired > WARM_UP_EVENTS) elapsedMs += now() - committedAt;
       check(workers.received === fired * n, `${name} made ${workers.received} calls for ${fired * n} deliveries`);
     }
+    await checkSuccesses(run, workers.received);
     return { broadcast: TIMED_EVENTS * n / elapsedMs * 1000 };
   },
 };

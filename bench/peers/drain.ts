@@ -16,11 +16,16 @@ export async function drain(run: Run, n: number, processes = 1): Promise<Drained
   const drained = await timeDrain(run, n, processes);
   // Every job was acknowledged, so n calls means exactly one call per job.
   check(drained.calls === n, `${run.name} received ${drained.calls} jobs of ${n}`);
+  await checkSuccesses(run, n);
+  return drained;
+}
+
+/** Verifies that n jobs succeeded at their first attempt, if the peer keeps a record of that. */
+export async function checkSuccesses(run: Run, n: number): Promise<void> {
   const { succeeded } = run.peer;
   await using tables = openTables(run.db.url);
   const [kept] = succeeded ? await tables.numbers(succeeded) : [n];
   check(kept === n, `${run.name} keeps ${kept} successes of ${n}`);
-  return drained;
 }
 
 /** Drains n queued jobs, timed from the first handler call to the last acknowledgement. */

@@ -4,8 +4,8 @@ import { now, type Phase } from "./clock.ts";
 import type { Run } from "./run.ts";
 import { Workers } from "./workers.ts";
 
-/** Warm-up jobs, as a share of the measured ones. */
-const WARM_UP = 0.25;
+/** Unmeasured jobs that are sent first, for each measured one. */
+const WARM_UP_PER_JOB = 0.25;
 /** Time for a worker to go idle, or to fill its slots from a backlog. */
 const STARTUP_MS = 500;
 
@@ -14,7 +14,7 @@ const STARTUP_MS = 500;
  * have not started that long after the last commit get `Infinity`.
  */
 export async function delays(run: Run, n: number, timeoutMs = Infinity): Promise<readonly number[]> {
-  const all = Math.ceil(n * WARM_UP) + n;
+  const all = Math.ceil(n * WARM_UP_PER_JOB) + n;
   await run.db.settle();
   await using workers = await Workers.start(run);
   await sleep(STARTUP_MS);

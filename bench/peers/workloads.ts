@@ -48,7 +48,7 @@ export const workloads: readonly Workload[] = [
   },
   {
     name: "drain-10x",
-    description: "the same with n jobs and with ten times as many; share: the second rate divided by the first",
+    description: "the same with n jobs and with ten times as many; share-10x: the second rate divided by the first",
     costs: ["memory-1x", "memory-10x"],
     n: 150_000,
     names: ["owed"],

@@ -18,7 +18,7 @@ Fires, delivers and prunes at a steady rate for 20 minutes, then for 20 more wit
 middle, then for two while the tables are vacuumed and reindexed.
 Writes samples to bench/results/soak.json and a chart to bench/results/soak.svg.
 
-  --minutes  length of each run (default 20)
+  --minutes  length of each run (default 20); the checks need at least 10
   --rate     events per second (default 60% of the maximum sustainable rate)
   --resume   resume an interrupted run, skipping the phases already in soak.json`;
 

@@ -51,8 +51,10 @@ export interface SoakCheck {
 
 /** The minimum ratio of last-quarter to first-quarter throughput. */
 const MIN_RATE_RATIO = 0.85;
-/** The maximum growth factor for latency, memory, dead rows and size. */
-const MAX_GROWTH = 1.5;
+/** The maximum growth factor of each figure. */
+const MAX_GROWTH = { latencyP99Ms: 1.5, relayMegabytes: 1.15, tableMegabytes: 1.5, deadRows: 1.5 };
+/** A smaller rise in latency is noise. */
+const LATENCY_TOLERANCE_MS = 5;
 const MAX_RELAY_MEGABYTES = 200;
 
 /** Checks that nothing drifts, and that the tables recover from the held transaction. */
@@ -66,7 +68,12 @@ export function checkSoak({ phases: { plain = [], held = [], reclaimed = [] } }:
     // In the first quarter, the heap and the tables are still growing to their working size.
     checkGrowth("relayMegabytes", "MB of memory, from the second quarter to the last", quarter(plain, 1), steady),
     checkGrowth("tableMegabytes", "MB of tables, from the second quarter to the last", quarter(plain, 1), steady),
-    checkGrowth("deadRows", "dead rows, from the plain run to the end of the held one", steady, held.slice(-1)),
+    checkGrowth(
+      "deadRows",
+      "dead rows, from the plain run to the end of the held one",
+      steady,
+      quarter(quarter(held, 3), 3),
+    ),
     checkGrowth("tableMegabytes", "MB of tables, from the plain run to after the reindex", steady, reclaimed.slice(-1)),
   ];
 }
@@ -74,22 +81,30 @@ export function checkSoak({ phases: { plain = [], held = [], reclaimed = [] } }:
 function checkDelivery(phase: Phase, samples: readonly Sample[]): SoakCheck[] {
   const [first, last] = [quarter(samples, 0), quarter(samples, 3)];
   const share = mean(last.map(({ delivered }) => delivered)) / mean(first.map(({ delivered }) => delivered));
-  const [before, after] = [medianP99Of(first), medianP99Of(last)];
-  return [{
-    summary: `${phase}: the last quarter delivers ${share.toFixed(2)} of the first one's rate`,
-    passed: share >= MIN_RATE_RATIO,
-  }, {
-    summary: `${phase}: p99 latency of the median second is ${before} ms in the first quarter, ${after} in the last`,
-    passed: after <= Math.max(before * MAX_GROWTH, before + 5),
-  }];
+  const checkLatency = (which: string, rank: number): SoakCheck => {
+    const [before, after] = [latencyOf(first, rank), latencyOf(last, rank)];
+    return {
+      summary: `${phase}: p99 latency of ${which} is ${before} ms in the first quarter, ${after} in the last`,
+      passed: after <= Math.max(before * MAX_GROWTH.latencyP99Ms, before + LATENCY_TOLERANCE_MS),
+    };
+  };
+  return [
+    {
+      summary: `${phase}: the last quarter delivers ${share.toFixed(2)} of the first one's rate`,
+      passed: share >= MIN_RATE_RATIO,
+    },
+    checkLatency("the median second", 0.5),
+    // Pruning runs for a few seconds each minute, so it does not move the median.
+    checkLatency("the slowest second in twenty", 0.95),
+  ];
 }
 
 type Size = "relayMegabytes" | "tableMegabytes" | "deadRows";
 
-/** Compares peaks, because each size rises and falls with the cycles of pruning, vacuum and garbage collection. */
+/** Compares the peaks of two periods, because a size rises and falls with pruning, vacuum and garbage collection. */
 function checkGrowth(size: Size, what: string, earlier: readonly Sample[], later: readonly Sample[]): SoakCheck {
   const [before, after] = [peakOf(earlier, size), peakOf(later, size)];
-  return { summary: `${before.toFixed(0)} to ${after.toFixed(0)} ${what}`, passed: after <= before * MAX_GROWTH };
+  return { summary: `${before.toFixed(0)} to ${after.toFixed(0)} ${what}`, passed: after <= before * MAX_GROWTH[size] };
 }
 
 function peakOf(samples: readonly Sample[], size: Size): number {
@@ -101,9 +116,9 @@ function quarter(samples: readonly Sample[], index: number): readonly Sample[] {
   return samples.slice(index * size, (index + 1) * size);
 }
 
-function medianP99Of(samples: readonly Sample[]): number {
+function latencyOf(samples: readonly Sample[], rank: number): number {
   const times = samples.flatMap(({ latencyP99Ms }) => latencyP99Ms === null ? [] : [latencyP99Ms]);
-  return times.length === 0 ? 0 : quantile(times, 0.5);
+  return times.length === 0 ? 0 : quantile(times, rank);
 }
 
 function mean(values: readonly number[]): number {

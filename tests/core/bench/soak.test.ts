@@ -29,7 +29,7 @@ const missed = (of: Soak) => checkSoak(of).filter(({ passed }) => !passed).map((
 describe("the soak benchmark", () => {
   it("passes when all figures are stable", () => {
     assert.deepEqual(missed(soak(phase())), []);
-    assert.equal(checkSoak(soak(phase())).length, 9);
+    assert.equal(checkSoak(soak(phase())).length, 11);
   });
 
   it("fails on falling throughput, rising latency and leftover bloat", () => {
@@ -44,6 +44,13 @@ describe("the soak benchmark", () => {
       /^20 to 90 MB of tables, .* after the reindex/,
     );
     assert.deepEqual(missed(soak(phase(), phase({ tableMegabytes: 90 }))), []);
+  });
+
+  it("fails on stalls that leave the median second unchanged", () => {
+    const stalling = phase().map((sample) => sample.at > 77 ? { ...sample, latencyP99Ms: 900 } : sample);
+    assert.deepEqual(missed(soak(stalling)), [
+      "plain: p99 latency of the slowest second in twenty is 4 ms in the first quarter, 900 in the last",
+    ]);
   });
 
   it("fails if the memory or the tables keep growing, or the relay reaches 200 MB", () => {
