@@ -3,8 +3,10 @@
  * @module
  */
 import process from "node:process";
-import { runRelay } from "../../mod.ts";
-import { type Handler, outboxAt } from "../contestants/owed.ts";
+import postgres from "postgres4";
+import { createOutbox, event, receiver, runRelay } from "../../mod.ts";
+import { postgresStorage } from "../../src/storage/postgres/mod.ts";
+import type { Job } from "../harness/job.ts";
 import { quantile } from "../harness/statistics.ts";
 import type { RelayReport } from "./sample.ts";
 
@@ -21,13 +23,15 @@ let latenciesMs: number[] = [];
 let latencyP99Ms: number | null = null;
 let reports = 0;
 
-const recordLatency: Handler = (_job, ctx) => {
-  delivered++;
-  latenciesMs.push(Date.now() - ctx.occurredAt.getTime());
-  return Promise.resolve();
-};
-
-await using outbox = outboxAt(url, recordLatency, 1, { retention: RETENTION });
+// Matches the producer's `outboxAt`. Importing that would also load libSQL, and add to the memory that is measured.
+await using outbox = createOutbox({
+  storage: postgresStorage(url, { driver: postgres }),
+  receivers: [receiver(event<Job>("bench.fired"), "bench.receiver1", (_job, ctx) => {
+    delivered++;
+    latenciesMs.push(Date.now() - ctx.occurredAt.getTime());
+  })],
+  settings: { retention: RETENTION },
+});
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 const timer = setInterval(report, REPORT_INTERVAL_MS);
