@@ -11,10 +11,19 @@ import { raw, sql, type SqlText } from "./sql.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
+/** The guarded connections that scopes have handed out. */
+const ownConnections = new WeakSet<DriverConnection>();
+
 /** The latest work of `oneAtATime` in each transaction. */
 const lastQueued = new WeakMap<object, Promise<unknown>>();
 
 let savepointCount = 0;
+
+/** The scope that handed out this connection, if any, so that our own transactions can be joined. */
+function scopeOf(connection: DriverConnection): MysqlTransaction<unknown> | undefined {
+  // Any other connection may be the application's proxy, which must not see or forward this property.
+  return ownConnections.has(connection) ? Reflect.get(connection, SCOPE) : undefined;
+}
 
 /**
  * A *scope*: a whole transaction, or the part of one that belongs to a savepoint or a receiver. A scope refuses
@@ -28,8 +37,6 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   readonly #transaction: ManagedTransaction | JoinedTransaction;
   readonly #outer: MysqlTransaction<Tx> | undefined;
   #client: Tx | undefined;
-  /** The connection under `#client`, if this library opened the transaction. */
-  #guarded: DriverConnection | undefined;
   /** Once the scope has ended, the message with which its statements fail. */
   #refusal: string | null = null;
   #isDoomed = false;
@@ -84,7 +91,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     // Some ORMs reveal their connection only through a promise.
     const given = isOrm ? client.connection!() : client;
     const connection = isOrm && given instanceof Promise ? given.then(requireConnection) : requireConnection(given);
-    const own = MysqlTransaction.#scopeOf(connection);
+    const own = scopeOf(connection as DriverConnection);
     if (own !== undefined) {
       // The joiner's savepoints can undo what the owner fires in them.
       Object.assign(own.#transaction, { hadForeignSavepoints: true });
@@ -92,15 +99,8 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     }
     // Handlers get what the application passed, except that a callback connection is wrapped in the promise API.
     const handle = isOrm ? client.trx : client === connection ? (connection as DriverConnection).promise() : client;
-    const joined = new JoinedTransaction(connections, connection, MysqlTransaction.#scopeOf);
+    const joined = new JoinedTransaction(connections, connection, scopeOf);
     return new MysqlTransaction(connections, joined, { client: handle as Tx });
-  }
-
-  /** The scope that handed out this connection, if any, so that our own transactions can be joined. */
-  static #scopeOf(connection: object): MysqlTransaction<unknown> | undefined {
-    const scope: unknown = Reflect.get(connection, SCOPE);
-    // An application's proxy around the connection forwards the property, but is joined like any other connection.
-    return scope instanceof MysqlTransaction && scope.#guarded === connection ? scope : undefined;
   }
 
   /** Narrows the `tx` or `within` argument of a storage method. */
@@ -112,8 +112,9 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
 
   get client(): Tx {
     if (this.#client !== undefined) return this.#client;
-    this.#guarded = guardConnection(this.#transaction as ManagedTransaction, this, () => this.#whyRefused);
-    return this.#client = this.#guarded.promise() as Tx;
+    const guarded = guardConnection(this.#transaction as ManagedTransaction, this, () => this.#whyRefused);
+    ownConnections.add(guarded);
+    return this.#client = guarded.promise() as Tx;
   }
 
   get isJoined(): boolean {
