@@ -84,6 +84,9 @@ const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute",
  */
 const WRAPPED_QUERY = Symbol("wrapped query");
 
+/** The proxies that have that property. An application's own proxy must not see or forward it. */
+const guardedQueries = new WeakSet<object>();
+
 /** A lazy query starts when one of these methods is first called. */
 const PROMISE_METHODS: ReadonlySet<PropertyKey> = new Set(["then", "catch", "finally"]);
 
@@ -143,8 +146,8 @@ export function guard<Client extends object>(
 }
 
 /** Returns undefined unless the value is a guarded lazy query. */
-function wrappedQueryOf(value: unknown): Promise<unknown> | undefined {
-  return isPromise(value) ? Reflect.get(value, WRAPPED_QUERY) : undefined;
+function wrappedQueryOf(value: object): Promise<unknown> | undefined {
+  return guardedQueries.has(value) ? Reflect.get(value, WRAPPED_QUERY) : undefined;
 }
 
 function withoutGuards(argument: unknown): unknown {
@@ -278,6 +281,7 @@ function guardLazyQuery<Query extends Promise<unknown>>(
       };
     },
   });
+  guardedQueries.add(proxy);
   return proxy;
 }
 

@@ -20,6 +20,7 @@ export const SCOPE = Symbol("scope");
  * Wraps a transaction's connection for the application. Reports each statement's outcome, and throws once the
  * transaction has ended, when the connection may already serve another one.
  *
+ * @param scope the `MysqlTransaction` that hands out this connection
  * @param refusal returns the message to throw, or null while the connection may be used
  */
 export function guardConnection(tx: ManagedTransaction, scope: object, refusal: () => string | null): DriverConnection {
