@@ -83,10 +83,11 @@ export function detailsOf(all: readonly Measurement[]): string {
     );
     const workload: Column = ["Workload", ({ measurements }) => `\`${measurements[0]!.benchmark}\``];
     const size: Column = ["Jobs", ({ measurements }) => measurements[0]!.n.toLocaleString("en")];
+    const compared = rows.filter(({ measurements }) => measurements.some(({ contestant }) => !isOwed(contestant)));
     return [
       `### ${titleOf(runtime)}`,
       tableOf("Figure", rows, [workload, size, ...medians]),
-      ...ratios.length === 0 ? [] : [tableOf("Figure", rows, ratios), legendOf(all)],
+      ...ratios.length === 0 ? [] : [tableOf("Figure", compared, ratios), legendOf(all)],
     ];
   }).join("\n\n");
 }

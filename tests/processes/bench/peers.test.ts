@@ -115,6 +115,15 @@ describe("the peer benchmark", () => {
     ]);
   });
 
+  it("gives no ratios for a workload that no peer runs", () => {
+    const [, medians, ratios] = detailsOf([
+      ...measured("drain", "drain", { owed: [3000], graphile: [2000] }),
+      ...measured("broadcast", "broadcast", { owed: [1000] }),
+    ]).split("\n\n");
+    assert.match(medians!, /broadcast/);
+    assert.doesNotMatch(ratios!, /broadcast/);
+  });
+
   it("replaces only the marked sections of a page", () => {
     const page = (a: string, b: string) =>
       `# Title\n<!-- results:a -->${a}<!-- /results -->\nKept.\n<!-- results:b -->${b}<!-- /results -->\n`;
