@@ -88,7 +88,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} is stalled
-          description: Due deliveries do not start although slots are free. Look for failed claims and locked rows.
+          description: Due deliveries do not start although slots are free. Look for failed claims, slow writes and locked rows.
 
       - alert: OwedLeasesLost
         expr: sum by (job, outbox, receiver) (rate(owed_leases_lost_total[10m])) > 0

@@ -6,6 +6,9 @@ import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
 import { roundMsOf, upkeepOf } from "./tasks.ts";
 
+/** How soon a round is repeated if it left orphans alone because the writing of outcomes was behind. */
+const BACKPRESSURE_WAIT_MS = 100;
+
 /** Options of {@linkcode runMaintenance}. */
 export interface RunMaintenanceOptions {
   readonly signal: AbortSignal;
@@ -36,7 +39,9 @@ export async function runMaintenance(
       // rows. So the round does not await the tasks, and waits only briefly for slots.
       void upkeep.runDue();
       watchdog.extend();
-      const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
+      const { isBehind } = pipeline.completer.batcher;
+      if (servesOrphans(lane) && isBehind) waitMs = Math.min(BACKPRESSURE_WAIT_MS, roundMs);
+      const orphans = servesOrphans(lane) && !isBehind ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
       const ended = orphans?.rows.length && await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: roundMs / 2 });
       backoff.recordSuccess();
       // A full batch suggests that more orphans are waiting.

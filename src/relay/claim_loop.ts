@@ -14,6 +14,7 @@ import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { upkeepOf } from "../maintenance/tasks.ts";
 import type { DatabaseFault } from "../storage/operations.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
+import { realSleep } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
 import { logger } from "../util/log.ts";
@@ -30,6 +31,8 @@ const log = logger(["relay"]);
 const SLOW_CLAIM_MS = 50;
 /** How long the loop waits for an ordered delivery to finish and unblock its key, before it claims anyway. */
 const SETTLEMENT_WAIT_MS = 20;
+/** Shorter than a full write of outcomes takes, so that claims resume before the database runs out of work. */
+const BACKPRESSURE_POLL_MS = 5;
 /** How long all receivers may be too busy for more rows before the relay logs a warning. */
 const SATURATION_WARNING_MS = 30_000;
 /** How long a claim waits for the database check, whose pool the application may have filled. */
@@ -135,6 +138,7 @@ export class ClaimLoop {
           await this.#previous;
           if (isSaturated(admission)) await this.#waitForCapacity();
         }
+        await this.#waitForOutcomeWrites();
         if (signal.aborted) break;
         if (this.#alarm.rang) this.#pollBackoff.reset();
         this.#alarm.reset();
@@ -266,6 +270,17 @@ export class ClaimLoop {
     runner.batches.close();
     await scheduler.waitUntil(() => !isSaturated(admission), signal);
     waited.abort();
+  }
+
+  /**
+   * Waits while the writing of outcomes is behind. They would otherwise pile up in memory, and a crash would repeat
+   * all their deliveries. A failing write ends the wait, so that the pass fails and the loop handles the outage.
+   */
+  async #waitForOutcomeWrites(): Promise<void> {
+    while (this.pipeline.completer.batcher.isBehind && !this.#blockedBy && !this.#options.signal.aborted) {
+      await realSleep(BACKPRESSURE_POLL_MS);
+      this.#watchdog.extend();
+    }
   }
 
   /** Sleeps until a row is due, or a receiver that the last claim left out can take rows again. */

@@ -27,8 +27,8 @@ export class ClaimSizer {
    * @param unfinished how many attempts are queued, running or being recorded
    */
   onStarted(rows: readonly { readonly target: string }[], started: number, ms: number, unfinished: number): void {
-    // The writing of outcomes has fallen behind. One write holds no more rows than the largest claim, so it can catch
-    // up only while claims are smaller.
+    // The work that follows a handler and holds no slot has fallen behind, such as recording outcomes or calling
+    // `onFailure`. Smaller claims help it to catch up.
     if (unfinished > 3 * this.#max) return this.reset();
     const characters = rows.reduce((sum, { target }) => sum + target.length, 1);
     const growth = Math.min(MAX_GROWTH, MAX_TARGET_CHARACTERS / characters, CLAIM_SPAN_MS / ms);

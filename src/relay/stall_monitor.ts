@@ -215,7 +215,7 @@ export class StallMonitor {
       stalled.add(receiver);
       log.warn(
         "receiver {receiver} is stalled: it has due deliveries and slots are free, but none has started for {seconds} " +
-          "seconds. Look for failed claims and locked rows; otherwise restart the relay and report a bug",
+          "seconds. Look for failed claims, slow writes and locked rows; otherwise restart the relay and report a bug",
         { receiver, seconds: Math.round(forMs / 1000) },
       );
     }

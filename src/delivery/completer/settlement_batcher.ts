@@ -30,6 +30,7 @@ class PendingSettlement implements FencedSettlement {
   readonly fence: Fence;
   readonly settlement: Settlement;
   readonly answer: (answer: WriteResult) => void;
+  wasSent = false;
 
   constructor(fence: Fence, settlement: Settlement, answer: (answer: WriteResult) => void) {
     this.fence = fence;
@@ -73,6 +74,14 @@ export class SettlementBatcher {
     return this.#failure.signal;
   }
 
+  /**
+   * Whether more new settlements are waiting than the next write can take. Those of locked rows do not count, so that
+   * a long lock does not hold up other deliveries.
+   */
+  get isBehind(): boolean {
+    return this.#waiting.filter(({ wasSent }) => !wasSent).length > MAX_GROUP;
+  }
+
   /** Records a settlement. Resolves to the database's result, or `lost` if retrying was stopped. */
   settle(fence: Fence, settlement: Settlement): Promise<WriteResult> {
     const { promise, resolve } = Promise.withResolvers<WriteResult>();
@@ -98,6 +107,7 @@ export class SettlementBatcher {
       const answers = await this.#sendWithRetry(group);
       const busy: PendingSettlement[] = [];
       group.forEach((one, i) => {
+        one.wasSent = true;
         const answer = i < answers.length ? answers[i] : "lost";
         if (answer === "busy" && !this.#givenUp) busy.push(one);
         else one.answer(answer);

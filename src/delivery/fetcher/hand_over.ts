@@ -8,6 +8,8 @@ import type { Attempt } from "../attempt/attempt.ts";
 import { type ClaimResult, MAX_CLAIM_BYTES } from "./fetcher.ts";
 
 const log = logger(["delivery"]);
+/** Further successes take the ordinary path, so that they do not pile up unrecorded behind a slow hand-over. */
+const MAX_WAITING = 1000;
 
 /** The collaborators of {@linkcode HandOver}. */
 export interface HandOverOptions {
@@ -47,6 +49,7 @@ export class HandOver {
     if (!attempt.receiver?.policy.ordered || attempt.settlement?.kind !== "succeeded") return undefined;
     // The SQL intake is faster without it: a claim gives it a whole batch of one key's rows, and a hand-over only one.
     if (isIntake(attempt.receiver)) return undefined;
+    if (this.#waiting.length >= MAX_WAITING) return undefined;
     if (this.#waiting.push(attempt) > 1) return this.#nextGroup;
     return this.#nextGroup = this.#inTurn(async () => {
       await new Promise((resolve) => setImmediate(resolve));

@@ -49,8 +49,8 @@ function waitFindings(relays: readonly LiveRelay[]): Finding[] {
       const what = `receiver "${receiverKey}"${target && ` (target ${JSON.stringify(target)})`} has waited ` +
         `${formatDuration(forMs)} in relay ${relay.worker}: ${describeWait(reason, relay)}`;
       if (reason === "stalled") {
-        const hint =
-          "Look for failed claims in the relay's log, and for locked rows; otherwise restart it and report a bug";
+        const hint = "Look for failed claims in the relay's log, and for slow writes and locked rows; " +
+          "otherwise restart it and report a bug";
         stalls.push({ id: "W006", level: "warning", what, hint });
       } else if (forMs >= OVERDUE_MS && reason !== "paused" && !relay.suspended.includes(receiverKey)) {
         held.set(receiverKey, heldFinding(what));

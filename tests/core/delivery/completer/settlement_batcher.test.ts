@@ -124,6 +124,21 @@ describe("acknowledger", () => {
     assert.deepEqual(["2", "3", "4"].map((id) => bench.answers.get(id)), ["already", "lost", "gone"]);
   });
 
+  it("is behind once more than 1000 new outcomes wait, however many rows are locked", async () => {
+    const bench = new Bench();
+    bench.settle(...Array(1000).keys());
+    await turn();
+    bench.settle(1000);
+    bench.sent[0]!.answer(Array(1000).fill("busy"));
+    await turn();
+    bench.wakes[0]!();
+    await turn();
+    bench.settle(...Array.from({ length: 1000 }, (_, n) => 2000 + n));
+    assert.equal(bench.acknowledger.isBehind, false);
+    bench.settle(3000);
+    assert.equal(bench.acknowledger.isBehind, true);
+  });
+
   it("retries locked rows with newer outcomes, without blocking others", async () => {
     const bench = new Bench();
     bench.settle(1, 2);
