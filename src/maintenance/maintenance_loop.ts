@@ -2,12 +2,13 @@ import type { Core } from "../core.ts";
 import { type LaneSelection, servesOrphans } from "../delivery/lanes.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
+import { realSleep } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
 import { roundMsOf, upkeepOf } from "./tasks.ts";
 
-/** How soon a round is repeated if it left orphans alone because the writing of outcomes was behind. */
-const BACKPRESSURE_WAIT_MS = 100;
+/** How often a waiting round checks whether the writing of outcomes has caught up. */
+const BACKPRESSURE_POLL_MS = 50;
 
 /** Options of {@linkcode runMaintenance}. */
 export interface RunMaintenanceOptions {
@@ -27,6 +28,7 @@ export async function runMaintenance(
   { signal, batchSize, lane }: RunMaintenanceOptions,
   watchdog: LoopWatchdog,
 ): Promise<void> {
+  const { batcher } = pipeline.completer;
   const roundMs = roundMsOf(core);
   const backoff = new ErrorBackoff(core.settings.pollMs);
   await using upkeep = upkeepOf(core, "round", signal);
@@ -39,9 +41,16 @@ export async function runMaintenance(
       // rows. So the round does not await the tasks, and waits only briefly for slots.
       void upkeep.runDue();
       watchdog.extend();
-      const { isBehind } = pipeline.completer.batcher;
-      if (servesOrphans(lane) && isBehind) waitMs = Math.min(BACKPRESSURE_WAIT_MS, roundMs);
-      const orphans = servesOrphans(lane) && !isBehind ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
+      if (servesOrphans(lane) && batcher.isBehind) {
+        // More orphans would pile up unrecorded. The wait ends in time for the next announcement.
+        const until = core.clock.monotonic() + roundMs;
+        watchdog.tick(roundMs);
+        while (batcher.isBehind && core.clock.monotonic() < until && !signal.aborted) {
+          await realSleep(BACKPRESSURE_POLL_MS, signal);
+        }
+        continue;
+      }
+      const orphans = servesOrphans(lane) ? await pipeline.fetcher.fetchOrphans(batchSize) : undefined;
       const ended = orphans?.rows.length && await pipeline.submit(orphans, { signal, slotWaitTimeoutMs: roundMs / 2 });
       backoff.recordSuccess();
       // A full batch suggests that more orphans are waiting.

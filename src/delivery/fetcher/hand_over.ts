@@ -8,7 +8,7 @@ import type { Attempt } from "../attempt/attempt.ts";
 import { type ClaimResult, MAX_CLAIM_BYTES } from "./fetcher.ts";
 
 const log = logger(["delivery"]);
-/** Further successes take the ordinary path, so that they do not pile up unrecorded behind a slow hand-over. */
+/** The most successes that wait, unrecorded, behind a slow hand-over. Any more take the ordinary path. */
 const MAX_WAITING = 1000;
 
 /** The collaborators of {@linkcode HandOver}. */

@@ -27,7 +27,7 @@ async function givenHungWrite({ isOrphaned = false } = {}) {
   await firing.transaction((tx) => fireAll(tx, everyEvent.map((n) => Placed(n))));
 
   const write = Promise.withResolvers<void>();
-  const counts = { claimed: 0, recorded: 0, writes: 0, pollsSinceClaim: 0 };
+  const counts = { claimed: 0, recorded: 0, writes: 0, announcements: 0, pollsSinceClaim: 0 };
   const [claim, settle] = [storage.claim.bind(storage), storage.settle.bind(storage)];
   storage.claim = async (...args) => {
     const rows = await claim(...args);
@@ -40,6 +40,11 @@ async function givenHungWrite({ isOrphaned = false } = {}) {
     const answers = await settle(...args);
     counts.recorded += args[0].filter(({ settlement }) => settlement.kind !== "released").length;
     return answers;
+  };
+  const announce = storage.announce.bind(storage);
+  storage.announce = (...args) => {
+    counts.announcements++;
+    return announce(...args);
   };
 
   const withoutReceiver = { storage, receivers: [receiver(Placed, "other", () => {})] };
@@ -83,11 +88,17 @@ describe("a relay whose write of outcomes hangs", () => {
   it("stops claiming orphans, and marks the rest once the write ends", async () => {
     await using relay = await givenHungWrite({ isOrphaned: true });
     relay.write.resolve();
-    await waitFor(() => {
-      if (relay.watchdog.isWaiting) relay.clock.advance({ milliseconds: 100 });
-      return relay.counts.recorded === BACKLOG;
-    }, { what: "all outcomes" });
+    await waitFor(() => relay.counts.recorded === BACKLOG, { what: "all outcomes" });
     assert.deepEqual(relay.delivered, []);
+  });
+
+  it("still announces its receivers, so that other relays do not orphan their rows", async () => {
+    await using relay = await givenHungWrite({ isOrphaned: true });
+    const { claimed, announcements } = relay.counts;
+    relay.clock.advance({ minutes: 1 });
+    await waitFor(() => relay.counts.announcements > announcements && relay.watchdog.isWaiting, { what: "a round" });
+    assert.equal(relay.counts.announcements, announcements + 1);
+    assert.equal(relay.counts.claimed, claimed);
   });
 
   it("backs off if the write fails, and then recovers", async () => {
