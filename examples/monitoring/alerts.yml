@@ -23,7 +23,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The relay of {{ or $labels.outbox $labels.job }} on {{ $labels.instance }} no longer looks for work
-          description: It has ended, its claims fail or hang, or slow receivers hold all its slots. Read its log.
+          description: It has ended, its claims or writes fail or hang, or slow receivers hold all slots. Read its log.
 
       # A slow query sets owed_up to 0, but does no harm while its results are recent.
       - alert: OwedGaugesMissing
