@@ -62,7 +62,7 @@ export function drawSoak(soak: Soak, held: readonly [from: number, to: number]):
       LEFT,
       24,
       16,
-      `${soak.rate.toLocaleString("en")} events per second, fired, delivered and pruned`,
+      `Up to ${soak.rate.toLocaleString("en")} events per second, fired, delivered and pruned`,
       'font-weight="700"',
     ),
     text(LEFT, 44, 12, `${soak.runtime}, ${soak.date}, ${soak.minutes} minutes each`),
