@@ -13,6 +13,12 @@ import type { Storage } from "./storage/storage.ts";
 import type { Liveness } from "./util/liveness.ts";
 import { otherCopyHint, thisCopy } from "./util/copies.ts";
 
+/** The `app` of an outbox that sets none. Unrelated applications may all have it. */
+export const DEFAULT_APP = "app";
+
+/** What a process does with an outbox. A web process and its worker may differ in their settings. */
+export type Role = "fires" | "delivers";
+
 /** The internal state of an outbox, shared by all modules. */
 export interface Core<Client = unknown> {
   /** Tells it from the application's other outboxes. */
@@ -31,8 +37,6 @@ export interface Core<Client = unknown> {
   readonly liveness: Liveness;
   /** Conditions as last logged, so that only changes are logged again. */
   readonly logged: { missingPrivileges: string };
-  /** Event names that have already triggered the `warnOutsideTransaction` warning. */
-  readonly warnedEvents: Set<string>;
   /** Notifies relays of new work after a commit. Coalesced, and never fails. */
   readonly wake: () => void;
   /**
@@ -40,12 +44,12 @@ export interface Core<Client = unknown> {
    * steps, when they can no longer claim these rows.
    */
   readonly eager: (eventIds: readonly string[], receiverKeys: readonly string[]) => Promise<() => Promise<void>>;
-  /** Records this process's receivers in the database. */
+  /** Records a relay's receivers and declarations in the database. */
   readonly announce: () => Promise<void>;
   /** How long this process has announced them without interruption, in milliseconds. */
   readonly announcingForMs: () => number;
   /** Announces in the background if due. Called after commits, so a process that only fires needs no timer. */
-  readonly announceIfDue: () => void;
+  readonly announceIfDue: (role: Role) => void;
   /** Starts the due upkeep tasks of `deliverPending` in the background. */
   readonly startUpkeep: () => void;
   /** Records, in the background, a success whose row is not kept. */

@@ -1,6 +1,6 @@
 import { isInBackground, trackInBackground } from "./util/background.ts";
 import { type Clock, systemClock } from "./util/clock.ts";
-import { type Core, inside, type Join, needsOf, type Outbox, type TransactionOptions } from "./core.ts";
+import { type Core, DEFAULT_APP, inside, type Join, needsOf, type Outbox, type TransactionOptions } from "./core.ts";
 import type { AroundDelivery } from "./declaration/around.ts";
 import type { Tx } from "./declaration/context.ts";
 import type { AnyEventDefinition } from "./declaration/event.ts";
@@ -11,6 +11,7 @@ import { resolveSettings, type Settings } from "./declaration/settings.ts";
 import { rejectUnknownOptions, requireCallable, requireName } from "./util/validation.ts";
 import type { TaskBackend } from "./declaration/task.ts";
 import { Announcer } from "./maintenance/announcer.ts";
+import { Declarer } from "./maintenance/declarer.ts";
 import { claimEager } from "./delivery/eager.ts";
 import { commitWatcherOf } from "./firing/commit_watcher.ts";
 import { joinTransactions } from "./firing/joining.ts";
@@ -58,7 +59,7 @@ export interface CreateOutboxOptions<Client = unknown> {
   readonly settings?: Settings;
   /** Scheduling settings per lane. By default a lane delivers the oldest row first. */
   readonly lanes?: Lanes;
-  /** The application's name, under which its receivers are recorded. Default `"app"`. */
+  /** The application's name, which tells it from others on the same tables. Default `"app"`. */
   readonly app?: string;
   /** The application's release, recorded beside it. Default: none. */
   readonly release?: string;
@@ -108,7 +109,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   const storage = completeStorage(options.storage);
   const resolved = resolveSettings(settings);
   const registry = buildRegistry(receivers as readonly Receiver[], events);
-  const { app = "app", release = "" } = options;
+  const { app = DEFAULT_APP, release = "" } = options;
   requireName(app, "build the outbox", "app");
   if (options.release !== undefined) requireName(release, "build the outbox", "release");
   const { aroundDelivery, traceContext, tasks } = options;
@@ -116,7 +117,8 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   requireCallable(traceContext, "build the outbox", "traceContext");
   requireTasks(registry, tasks);
   const announcement = { app, release, receivers: registry.durableKeys };
-  const announcer = new Announcer(storage, announcement, resolved.orphanAfterMs, clock);
+  const declarer = new Declarer({ storage, registry, settings: resolved, identity: { app, release }, clock });
+  const announcer = new Announcer(storage, announcement, resolved.orphanAfterMs, clock, declarer);
   const background = new Set<Promise<void>>();
   const waker = new Waker(storage, resolved.notifyCoalesceMs);
   const observers = new Observers();
@@ -133,12 +135,11 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     databaseCheck: new DatabaseCheck(storage, needsOf({ settings: resolved, registry })),
     liveness: new Liveness(clock),
     logged: { missingPrivileges: "" },
-    warnedEvents: new Set(),
     wake: () => resolved.wake === "notify" && waker.wake(),
     eager: (eventIds, keys) => claimEager(core as Core, eventIds, keys),
-    announce: () => announcer.announce(),
+    announce: () => announcer.announce(background),
     announcingForMs: () => announcer.announcingForMs,
-    announceIfDue: () => announcer.announceIfDue(background),
+    announceIfDue: (role) => announcer.announceIfDue(background, role),
     startUpkeep: () => trackInBackground(background, upkeep.runDue()),
     rememberSuccess: successRecorder({ storage, clock, background }),
     traceContext: () => traceText(traceContext),

@@ -6,6 +6,9 @@ import { rejectUnknownOptions, requireInteger, show } from "../util/validation.t
 /** Default number of concurrent deliveries per relay. */
 export const DEFAULT_CONCURRENCY = 10;
 
+/** Default of the `retention` setting. */
+export const DEFAULT_RETENTION_MS: number = 90 * 86_400_000;
+
 /** Upper limit of `pruneBatchRows`. */
 export const MAX_PRUNE_ROWS = 1_000_000;
 
@@ -181,7 +184,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     maxRetryAfterMs: duration("maxRetryAfter", { days: 1 }),
     orphanAfterMs: duration("orphanAfter", { minutes: 15 }),
     retentionMs: given.retention === undefined
-      ? NINETY_DAYS_MS
+      ? DEFAULT_RETENTION_MS
       : longDuration(given.retention, 1, "the setting retention"),
     keepSettled: flag("keepSettled", given.keepSettled === undefined ? true : given.keepSettled),
     prune: flag("prune", given.prune === undefined ? true : given.prune),
@@ -198,8 +201,6 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     logErrorDetails: logErrorDetails === undefined ? undefined : flag("logErrorDetails", logErrorDetails),
   });
 }
-
-const NINETY_DAYS_MS = 90 * 86_400_000;
 
 // Zero is valid: every fire then sends a notification.
 function resolveNotifyCoalesce(given: Duration | undefined): number {

@@ -132,7 +132,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   const { fetcher, completer } = pipeline;
   // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.
   if (!within && request.orphanAfterMs > 0) {
-    core.announceIfDue();
+    core.announceIfDue("delivers");
     core.startUpkeep();
   }
   if (!within) await assignOrderKeys(core);

@@ -46,7 +46,7 @@ export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]):
 export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> | undefined {
   if (fired.length === 0) return undefined;
   core.liveness.isWriter = true;
-  core.announceIfDue();
+  core.announceIfDue("fires");
   // The application may have rolled a fire back to a savepoint of its own, so ask the database which events exist.
   if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core, fired)) {
     return filterCommitted(core, fired).then((committed) => run(core, committed));

@@ -5,6 +5,7 @@ import type { EventInstance } from "../declaration/event.ts";
 import { DatabaseUnreachable, OutcomeUnknown } from "../errors.ts";
 import { failureCauseOf } from "../util/failure_policy.ts";
 import { logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
 import { ambient, openTransaction } from "./ambient.ts";
 import { callsBack, fireInto } from "./fire_into.ts";
 import { type FireAllOptions, type FireOptions, validateFireOptions } from "./options.ts";
@@ -192,8 +193,7 @@ function warnOutside(core: Core, events: readonly EventInstance[]): void {
     return;
   }
   if (!core.settings.warnOutsideTransaction) return;
-  if (core.warnedEvents.has(name)) return;
-  core.warnedEvents.add(name);
+  if (!isFirstTime(core, `fired outside a transaction ${name}`)) return;
   log.warn("{event} was fired outside a transaction: it is stored even if the change it describes is not", {
     event: name,
     hint: `${JOIN_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,

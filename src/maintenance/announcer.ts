@@ -1,7 +1,9 @@
+import type { Role } from "../core.ts";
 import { trackInBackground } from "../util/background.ts";
 import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { Announcement, Storage } from "../storage/storage.ts";
+import type { Declarer } from "./declarer.ts";
 
 const log = logger(["firing"]);
 
@@ -15,19 +17,28 @@ export class Announcer {
   readonly #announcement: Announcement;
   readonly #orphanAfterMs: number;
   readonly #clock: Clock;
+  readonly #declarer: Declarer;
   #attemptedAt = -Infinity;
   /** When the current unbroken series of announcements began. All times are monotonic. */
   #since: number | undefined;
   #lastAt = -Infinity;
 
-  constructor(storage: Storage, announcement: Announcement, orphanAfterMs: number, clock: Clock) {
+  constructor(storage: Storage, announcement: Announcement, orphanAfterMs: number, clock: Clock, declarer: Declarer) {
     this.#storage = storage;
     this.#announcement = announcement;
     this.#orphanAfterMs = orphanAfterMs;
     this.#clock = clock;
+    this.#declarer = declarer;
   }
 
-  async announce(): Promise<void> {
+  /** Announces for a relay, and then declares in the background if that is due. */
+  announce(background: Set<Promise<void>>): Promise<void> {
+    const announcement = this.#announce();
+    this.#declareIfDue(background, announcement, "delivers");
+    return announcement;
+  }
+
+  async #announce(): Promise<void> {
     this.#attemptedAt = this.#clock.monotonic();
     try {
       await this.#storage.announce({ ...this.#announcement, now: this.#clock.now() });
@@ -50,13 +61,20 @@ export class Announcer {
     return this.#since === undefined ? 0 : this.#lastAt - this.#since;
   }
 
-  /** Announces in the background if due. Failures are only logged. */
-  announceIfDue(background: Set<Promise<void>>): void {
+  /** Announces and declares in the background, each if due. Failures are only logged. */
+  announceIfDue(background: Set<Promise<void>>, role: Role): void {
     // An announcement protects rows only for `orphanAfter`, so it is repeated well before then.
-    if (this.#clock.monotonic() - this.#attemptedAt < this.#orphanAfterMs / 3) return;
-    const running = this.announce().catch((error) => {
+    const isDue = this.#clock.monotonic() - this.#attemptedAt >= this.#orphanAfterMs / 3;
+    const announcement = isDue ? this.#announce() : undefined;
+    this.#declareIfDue(background, announcement, role);
+    if (announcement === undefined) return;
+    const logged = announcement.catch((error) => {
       log.debug("could not announce the receivers ({error})", { error: errorType(error) });
     });
-    trackInBackground(background, running);
+    trackInBackground(background, logged);
+  }
+
+  #declareIfDue(background: Set<Promise<void>>, announcement: Promise<void> | undefined, role: Role): void {
+    if (this.#declarer.isDue(role)) trackInBackground(background, this.#declarer.declareAfter(announcement, role));
   }
 }

@@ -3,6 +3,7 @@ import type { Core } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
 import { prune, type PruneCursors } from "../operations/remove/prune.ts";
+import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
 import { checkpointSuccesses } from "./last_successes.ts";
@@ -80,12 +81,12 @@ export function upkeepOf(core: Core, occasion: Occasion, signal: AbortSignal): U
 
 /** Prunes by the outbox's settings until done or aborted. Returns the number of events. */
 async function pruneExpired(core: Core, signal: AbortSignal, cursors: PruneCursors): Promise<number> {
-  const { retentionMs, pruneBatchRows: batchRows } = core.settings;
+  const policy = await readPrunePolicy(core);
   const totals = { events: 0, deliveries: 0 };
   try {
     await prune(core, {
-      retentionMs,
-      batchRows,
+      policy,
+      batchRows: core.settings.pruneBatchRows,
       limit: Infinity,
       cursors,
       signal,
@@ -93,7 +94,7 @@ async function pruneExpired(core: Core, signal: AbortSignal, cursors: PruneCurso
     });
     // Searches one page for deliveries without an event, and goes on only while it finds some.
     for (let isFinding = true; isFinding && !signal.aborted;) {
-      const { deliveries, hasMore } = await sweeperOf(core).prune(retentionMs);
+      const { deliveries, hasMore } = await sweeperOf(core).prune(policy);
       totals.deliveries += deliveries;
       isFinding = hasMore && deliveries > 0;
     }

@@ -6,6 +6,7 @@
  * rest of the library need not check. A "part" is a member that groups methods, such as `operations` or `inbox`.
  */
 import type { Instant } from "../util/instant.ts";
+import type { StorageApplications } from "./applications.ts";
 import type { StorageBacklog } from "./backlog.ts";
 import type { BackendDeliveryLog } from "./delivery_log.ts";
 import type { StorageErasure } from "./erasure.ts";
@@ -39,6 +40,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
+  readonly applications: StorageApplications;
   readonly failover: StorageFailover;
   /** Records successes of ordered deliveries, and claims the next row of each key if `claimOrdered` would. */
   handOver(request: HandOverRequest): Promise<HandedOver>;
@@ -154,6 +156,7 @@ const FALLBACKS: Members<Backend> = {
   pauses: {},
   targets: {},
   backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
+  applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   acceptEvents: unsupported("acceptEvents"),
 };

@@ -133,7 +133,7 @@ export interface PruneRequest {
    */
   readonly stopping: readonly string[] | null;
   /** Keeps the events for which this returns false. */
-  readonly only?: ((eventId: string) => boolean) | undefined;
+  readonly only?: ((eventId: string, eventName?: string) => boolean) | undefined;
   /** The previous batch's `next`. Default: start at the oldest event. */
   readonly after?: string | undefined;
 }
@@ -142,6 +142,8 @@ export interface PruneRequest {
 export interface PruneCandidate {
   /** The event's id. */
   readonly id: string;
+  /** The event's name. */
+  readonly name?: string;
   /** Its cursor in the scan order. */
   readonly cursor: string;
   /** Its number of deliveries, which may be capped once it reaches `maxRows`, or null if it must be kept. */
@@ -339,7 +341,8 @@ export interface StorageOperations {
    * Prunes one batch in one transaction: selects candidates, locks them in id order, rechecks them, records each
    * receiver's latest success, and deletes. An event larger than a batch loses its deliveries over several batches and
    * is deleted with the last. Locked or reopened candidates wait for the next pass. The cursor advances whenever a
-   * batch deletes nothing, so a pass always terminates.
+   * batch deletes nothing, so a pass always terminates. Under `own` and `ordinary`, an event stays for seven days, or
+   * its retention if that is shorter, after one of its deliveries became dead or orphaned.
    */
   prune(request: PruneRequest, now?: Instant): Promise<PruneBatch>;
   /** Returns the events that a `prune` batch would scan. */

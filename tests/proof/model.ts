@@ -168,7 +168,10 @@ export class Model {
       if (rows.some(this.isOwed)) return false;
       if (event.deleteWhen === "settled") return true;
       const keptMs = event.retentionSeconds === null ? retentionMs : event.retentionSeconds * 1000;
-      return event.recordedAt + BigInt(keptMs) * 1000n < now;
+      const repairMicros = BigInt(Math.min(keptMs, 7 * 86_400_000)) * 1000n;
+      const awaitsRepair = ({ status, completedAt }: (typeof rows)[number]): boolean =>
+        (status === "dead" || status === "orphaned") && now - completedAt! < repairMicros;
+      return event.recordedAt + BigInt(keptMs) * 1000n < now && !rows.some(awaitsRepair);
     };
     return [...this.events.values()].filter(ends).map(({ id }) => id);
   }

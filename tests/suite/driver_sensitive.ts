@@ -30,6 +30,8 @@ export const DRIVER_SENSITIVE = {
     "ordered receivers",
     "listDeliveries",
     "erase",
+    "pruning after a late failure",
+    "applications that share tables",
   ],
   consuming: ["deduplication", "failure handling", "exact values", "work outside of the database"],
   storage: [

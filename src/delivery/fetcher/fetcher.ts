@@ -16,6 +16,7 @@ import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
 import { claimHeads, orderedReceiversOf } from "./ordered_claims.ts";
 import { TargetClaims, type TargetClaimsDependencies } from "./target_claims.ts";
+import { withoutForeignReceivers } from "./foreign_receivers.ts";
 
 const log = logger(["delivery"]);
 
@@ -229,8 +230,8 @@ export class Fetcher {
 
   /**
    * Claims rows of receivers that no process has listed for `orphanAfter`, so that they can be marked as orphaned.
-   * Younger rows are left alone, so that an old relay in a rolling deploy, or a second application on the schema, does
-   * not orphan them.
+   * Younger rows are left alone, so that an old relay in a rolling deploy does not orphan them. So are the rows of other
+   * applications on the same tables.
    */
   async fetchOrphans(limit: number): Promise<ClaimResult> {
     const { storage, registry, settings } = this.#core;
@@ -243,7 +244,10 @@ export class Fetcher {
     const strangers = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
     // Events fired from SQL are never orphaned: they have no other delivery, and wait for a release that accepts them.
     if (strangers.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
-    const keys = pauses.unpaused(strangers, now()).filter((key) => key !== INTAKE_KEY && !pauses.hasPausedTarget(key));
+    const active = pauses.unpaused(strangers, now()).filter((key) =>
+      key !== INTAKE_KEY && !pauses.hasPausedTarget(key)
+    );
+    const keys = await withoutForeignReceivers(this.#core, active);
     if (keys.length === 0) return { rows: [], sentAt };
     const receivers = keys.map((key) => ({ key, leaseMs: settings.leaseMs }));
     const request = { worker, receivers, ...this.#sizeOf(limit), dueForMs: orphanAfterMs, now: now() };

@@ -6,6 +6,7 @@ import type { DatabaseFault, MissingRight } from "../../storage/operations.ts";
 import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
+import { sharedReceiverFindings } from "./shared_receivers.ts";
 import { backlogFindings } from "./backlog.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import { owedCommand } from "../../util/command_line.ts";
@@ -94,6 +95,7 @@ async function stateFindings(
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
+    ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection.now),
     ...await backlogFindings(core, now),
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),

@@ -1,4 +1,5 @@
 import type { Core } from "../../core.ts";
+import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/intake.ts";
 import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/shared/erased.ts";
@@ -12,7 +13,7 @@ export function receiverFindings(inspection: Inspection, { registry, settings, i
   const running = inspection.announced.filter(({ app, lastSeen }) => lastSeen > since && app !== INTAKE_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);
   return [
-    ...orphanFindings(inspection, listed, elsewhere),
+    ...orphanFindings(inspection, listed, elsewhere, app),
     ...eventFindings(inspection.owing, registry.events, elsewhere),
     ...[...elsewhere].map(([key, by]) => elsewhereFinding(key, by, app, inspection)),
     ...absentFindings(registry.durableKeys, running.filter((one) => one.app === app), inspection),
@@ -21,7 +22,13 @@ export function receiverFindings(inspection: Inspection, { registry, settings, i
 
 type Elsewhere = ReadonlyMap<string, readonly AnnouncedReceiver[]>;
 
-function orphanFindings({ owing, announced, now }: Inspection, listed: Set<string>, elsewhere: Elsewhere): Finding[] {
+function orphanFindings(
+  { owing, announced, now }: Inspection,
+  listed: Set<string>,
+  elsewhere: Elsewhere,
+  app: string,
+): Finding[] {
+  const owners = foreignReceivers(announced, app);
   return [...sums(owing.filter(({ receiverKey }) => !listed.has(receiverKey)), (one) => one.receiverKey)]
     .map(([key, count]): Finding => {
       const owed = `${deliveriesAre(count)} owed to receiver "${key}"`;
@@ -40,7 +47,9 @@ function orphanFindings({ owing, announced, now }: Inspection, listed: Set<strin
         id: "W001",
         level: "warning",
         what: `${owed}, which no running process lists${was}`,
-        hint: "List it as durable again under this key, or cancel its deliveries; otherwise relays mark them orphaned",
+        hint: owners.has(key)
+          ? `Relays of this application leave them to app "${owners.get(key)}". If that one is gone, cancel them`
+          : "List it as durable again under this key, or cancel its deliveries; otherwise relays mark them orphaned",
       };
     });
 }
@@ -74,7 +83,8 @@ function elsewhereFinding(
     what: `receiver "${key}" is listed by ${describeProcess(own ?? by[0]!, now)}, and not here`,
     hint: own === undefined
       ? "No action needed if another application uses these tables on purpose"
-      : "Give every process of the application the same list; this is expected during a deployment",
+      : "Give every process of the application the same list; this is expected during a deployment. If that is " +
+        "another application, give each its own schema or prefix",
   };
 }
 

@@ -6,17 +6,16 @@ import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { type Duration, longDuration } from "../../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import type { PruneArm, PruneBatch, PruneRequest } from "../../storage/operations.ts";
+import { isFirstTime } from "../../util/once.ts";
+import type { PruneBatch, PruneRequest } from "../../storage/operations.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
+import { type PrunePolicy, readPrunePolicy } from "./prune_policy.ts";
 import { RemovedEventSweeper } from "./removed_events.ts";
 
 const log = logger(["relay"]);
 
 const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "onProgress"];
-// The retention rules, in the order in which they are applied. `ordinary` is the `retention` setting, and `own` an
-// event's own period. `own` runs last, to finish events left partly deleted by an interrupted or concurrent prune.
-const RETENTION_RULES: readonly PruneArm[] = ["succeeded", "settled", "ordinary", "own"];
 const MAX_BATCH_EVENTS = 500;
 /** A batch size at which every delivery of an event is counted. */
 const ALL_ROWS = 2 ** 31 - 1;
@@ -37,7 +36,7 @@ export interface PruneProgress extends Progress {
 
 /** Options of {@linkcode pruneEvents}. */
 export interface PruneEventsOptions {
-  /** Overrides the `retention` setting. Does not affect events that declare their own retention. */
+  /** Overrides the `retention` setting. Does not shorten an event's own retention, or another application's. */
   readonly olderThan?: Duration;
   /** The reference time, for tests. Default: the database's clock. */
   readonly now?: InstantLike;
@@ -58,7 +57,9 @@ export interface PruneEventsOptions {
 /**
  * Deletes expired events and their deliveries. An event expires by its declared retention: `"succeeded"` once all
  * deliveries succeed, `"settled"` once none is owed, or a duration. Other events use the `retention` setting. Events
- * with owed deliveries are never deleted. Idle relays prune automatically; see the `prune` setting.
+ * with owed deliveries are never deleted. After a delivery becomes dead or orphaned, an event that expires by age stays
+ * for seven days, or for its retention if that is shorter. Another application's events on the same tables keep that
+ * application's retention. Idle relays prune automatically; see the `prune` setting.
  *
  * Each batch commits separately. A partly deleted event cannot be replayed, and the next prune finishes it even if
  * retention has changed. Each receiver's last success time is preserved. It also finishes erasures and, unless `limit`
@@ -83,24 +84,23 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   rejectUnknownOptions(options, OPTIONS, "prune events");
   const core = coreOf(outbox, "prune events");
   const { olderThan, batchRows, limit, dryRun = false, onProgress } = options;
-  const { retentionMs: usual, pruneBatchRows } = core.settings;
-  const retentionMs = olderThan === undefined ? usual : longDuration(olderThan, 1, "the option olderThan");
+  const olderThanMs = olderThan === undefined ? undefined : longDuration(olderThan, 1, "the option olderThan");
   const now = options.now === undefined ? undefined : instantOf(options.now, "the option now");
   if (batchRows !== undefined) requireInteger(batchRows, 1, MAX_PRUNE_ROWS, "the option batchRows");
   requireLimit(limit);
   requireCanChange(core, options, "prune events");
   const { operations } = core.storage;
   const { record, confirmed } = scopeOf(isSupported(operations.pruneCandidates) ? options : {});
-  if (record) return await previewPrune(core, { retentionMs, limit: limit ?? Infinity, now }, record);
   const request: CheckedPrune = {
-    retentionMs,
-    batchRows: batchRows ?? pruneBatchRows,
+    policy: await readPrunePolicy(core, olderThanMs),
+    batchRows: batchRows ?? core.settings.pruneBatchRows,
     limit: limit ?? Infinity,
     now,
     signal: options.signal,
     onProgress,
     only: confirmed && ((eventId) => confirmed.includes(eventId)),
   };
+  if (record) return await previewPrune(core, request, record);
   const sweeper = new RemovedEventSweeper(core);
   const isFull = limit === undefined && !confirmed;
   const finishErasures = () => sweeper.finishErasures("all", options.signal);
@@ -108,21 +108,19 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   if (!dryRun) await (isFull ? finishErasures() : sweeper.attempt(finishErasures, options.signal));
   // Only a full prune removes deliveries whose event was deleted by hand, because limits and previews count events.
   const stranded = isFull ? await sweepDeletedEvents(sweeper, request, dryRun) : 0;
-  const { events, deliveries } = dryRun
-    ? await operations.countPrunable(retentionMs, limit ?? null, now ?? core.clock.now(), blockingReceivers(core))
-    : await prune(core, request);
+  const { events, deliveries } = dryRun ? await countPrunable(core, request) : await prune(core, request);
   return { events, deliveries: deliveries + stranded };
 }
 
 /** Does a relay's cleanup after deleted events in full. Returns the number of deliveries deleted. */
 async function sweepDeletedEvents(
   sweeper: RemovedEventSweeper,
-  { retentionMs, now, signal }: CheckedPrune,
+  { policy, now, signal }: CheckedPrune,
   dryRun: boolean,
 ): Promise<number> {
   let total = 0;
   for (let hasMore = true; hasMore; signal?.throwIfAborted()) {
-    const page = await sweeper.prune(retentionMs, { now, dryRun });
+    const page = await sweeper.prune(policy, { now, dryRun });
     total += page.deliveries;
     hasMore = page.hasMore;
   }
@@ -130,23 +128,37 @@ async function sweepDeletedEvents(
   return total;
 }
 
+async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned> {
+  const { policy: { retentionMs, longerMs, blockingReceivers }, limit, now = core.clock.now() } = request;
+  // The storage counts in one statement, but only for a single retention.
+  if (longerMs.length > 0) return await previewPrune(core, request, () => {});
+  return await core.storage.operations.countPrunable(
+    retentionMs,
+    limit < Infinity ? limit : null,
+    now,
+    blockingReceivers,
+  );
+}
+
 /** Counts and records the events that a prune would delete, in the same order. */
 async function previewPrune(
   core: Core,
-  { retentionMs, limit, now }: Pick<CheckedPrune, "retentionMs" | "limit" | "now">,
+  { policy, limit, now, signal }: CheckedPrune,
   record: (eventId: string) => void,
 ): Promise<Pruned> {
   const { operations } = core.storage;
-  const request = { retentionMs, maxRows: ALL_ROWS, maxEvents: MAX_BATCH_EVENTS, stopping: blockingReceivers(core) };
   const total = { events: 0, deliveries: 0 };
   // An event that expires by its outcome may have expired by age too.
   const expiredByOutcome = new Set<string>();
-  for (const arm of RETENTION_RULES) {
+  for (const pass of passesOf(core, policy)) {
+    const request = { ...pass, maxRows: ALL_ROWS, maxEvents: MAX_BATCH_EVENTS };
     for (let after: string | undefined = ""; after !== undefined && total.events < limit;) {
-      const page = await operations.pruneCandidates({ ...request, arm, after }, now ?? core.clock.now());
-      for (const { id, deliveries } of page) {
+      signal?.throwIfAborted();
+      const page = await operations.pruneCandidates({ ...request, after }, now ?? core.clock.now());
+      for (const { id, name, deliveries } of page) {
         if (deliveries === null || expiredByOutcome.has(id) || total.events === limit) continue;
-        if (arm === "succeeded" || arm === "settled") expiredByOutcome.add(id);
+        if (pass.only?.(id, name) === false) continue;
+        if (pass.arm === "succeeded" || pass.arm === "settled") expiredByOutcome.add(id);
         record(id);
         total.events++;
         total.deliveries += deliveries;
@@ -157,23 +169,50 @@ async function previewPrune(
   return total;
 }
 
-/** Receivers whose dead deliveries block their keys; null if there are no declarations to consult. */
-function blockingReceivers({ registry }: Core): string[] | null {
-  if (registry.durableKeys.length === 0) return null;
-  const receivers = [...registry.receivers.values()];
-  return receivers.filter(({ policy }) => policy.ordered && policy.onDead === "block").map(({ key }) => key);
+/** One scan for expired events. */
+type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "only">;
+
+/**
+ * The scans of a prune, in order. `ordinary` applies the `retention` setting, and runs once more for each longer one that
+ * another application has. `own` is an event's own period. It runs last, to finish events that an interrupted or
+ * concurrent prune has left partly deleted.
+ */
+function passesOf(core: Core, policy: PrunePolicy): Pass[] {
+  const common = { retentionMs: policy.retentionMs, stopping: policy.blockingReceivers };
+  const byAge = [policy.retentionMs, ...policy.longerMs].filter(Number.isFinite).map((retentionMs): Pass => ({
+    ...common,
+    arm: "ordinary",
+    retentionMs,
+    only(_eventId, eventName = "") {
+      const longest = policy.retentionOf(eventName);
+      if (longest.retentionMs > retentionMs) warnOfKeptEvents(core, longest.app, eventName);
+      return longest.retentionMs === retentionMs;
+    },
+  }));
+  return [{ ...common, arm: "succeeded" }, { ...common, arm: "settled" }, ...byAge, { ...common, arm: "own" }];
 }
 
-/** Where the search under each retention rule resumes. */
-export type PruneCursors = Map<PruneArm, string>;
+function warnOfKeptEvents(core: Core, app: string, event: string): void {
+  if (!isFirstTime(core, `kept events for ${app}`)) return;
+  log.warn(
+    "events such as {event} outlive this outbox's retention, because app {app} uses the same tables and may need them " +
+      "longer. Give each application its own schema or prefix. If that one is gone, delete its rows from the tables " +
+      "declarations and receivers",
+    { event, app },
+  );
+}
+
+/** Where each scan resumes. */
+export type PruneCursors = Map<string, string>;
 
 /** Validated prune options. */
 export interface CheckedPrune {
-  readonly retentionMs: number;
+  readonly policy: PrunePolicy;
   readonly batchRows: number;
   readonly limit: number;
   readonly now?: Instant | undefined;
-  readonly only?: PruneRequest["only"];
+  /** Keeps the events for which this returns false. */
+  readonly only?: ((eventId: string) => boolean) | undefined;
   /**
    * Skips the pages in which earlier prunes deleted nothing, and records further ones. Their events are kept for owed or
    * dead deliveries. Events that expire later sort after them, and so are still found.
@@ -189,10 +228,9 @@ export interface CheckedPrune {
  * @throws the signal's reason when it aborts
  */
 export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> {
-  const { retentionMs, batchRows: maxRows, limit, only, cursors, signal, onProgress } = request;
+  const { policy, batchRows: maxRows, limit, only, cursors, signal, onProgress } = request;
   const { operations } = core.storage;
   const nowOf = () => request.now ?? core.clock.now();
-  const stopping = blockingReceivers(core);
   let events = 0;
   let deliveries = 0;
   const deletes = (batch: PruneBatch): boolean => {
@@ -202,24 +240,26 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
     if (deleted) onProgress?.({ done: events, deliveries });
     return deleted;
   };
-  for (const arm of RETENTION_RULES) {
-    let after: string | null = cursors?.get(arm) ?? "";
+  for (const pass of passesOf(core, policy)) {
+    const scan = `${pass.arm} ${pass.retentionMs}`;
+    const isChosen: PruneRequest["only"] = (id, name) => only?.(id) !== false && pass.only?.(id, name) !== false;
+    let after: string | null = cursors?.get(scan) ?? "";
     // A batch counts the rows of every candidate event, so use fewer candidates when events are large.
     let size = MAX_BATCH_EVENTS;
     while (after !== null && events < limit) {
       signal?.throwIfAborted();
       const maxEvents: number = Math.min(size, limit - events);
-      const batch = await operations.prune({ arm, retentionMs, maxRows, maxEvents, stopping, only, after }, nowOf());
+      const batch = await operations.prune({ ...pass, maxRows, maxEvents, only: isChosen, after }, nowOf());
       const deleted = deletes(batch);
       // Stop if a batch neither deletes nor advances, even if the storage returns a cursor.
       after = !deleted && batch.next === after ? null : batch.next;
-      if (!deleted && after !== null) cursors?.set(arm, after);
+      if (!deleted && after !== null) cursors?.set(scan, after);
       size = deleted ? Math.min(MAX_BATCH_EVENTS, 2 * batch.events + 1) : MAX_BATCH_EVENTS;
       // Finish a partly deleted event before starting another; it now sorts first under `own`. If a concurrent prune
       // has finished it, this deletes another expired event instead.
       for (let isPartlyDeleted = deleted && batch.events === 0; isPartlyDeleted;) {
         signal?.throwIfAborted();
-        const first = { arm: "own", retentionMs, maxRows, maxEvents: 1, stopping, only, after: "" } as const;
+        const first = { ...pass, arm: "own", maxRows, maxEvents: 1, only, after: "" } as const;
         const part = await operations.prune(first, nowOf());
         isPartlyDeleted = deletes(part) && part.events === 0;
       }

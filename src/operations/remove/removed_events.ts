@@ -2,6 +2,7 @@ import type { StorageErasure } from "../../storage/erasure.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { type ErasureHost, ErasureRun } from "./erasure_run.ts";
+import type { PrunePolicy } from "./prune_policy.ts";
 import { BATCH_ROWS } from "../shared/filters.ts";
 
 const log = logger(["relay"]);
@@ -80,11 +81,12 @@ export class RemovedEventSweeper {
     return { hasMore: next !== null };
   }
 
-  /** Deletes or counts a page of the deliveries that have no event and ended more than `retentionMs` ago. */
+  /** Deletes or counts a page of the deliveries that have no event and ended longer ago than any application keeps events. */
   async prune(
-    retentionMs: number,
+    policy: PrunePolicy,
     { now = this.#core.clock.now(), dryRun = false }: { now?: Instant | undefined; dryRun?: boolean } = {},
   ): Promise<{ deliveries: number; hasMore: boolean }> {
+    const retentionMs = policy.longerMs.findLast(Number.isFinite) ?? policy.retentionMs;
     const below = firstIdAt((now === undefined ? Date.now() : Number(now / 1000n)) - retentionMs + 1);
     const request = { retentionMs, below, after: this.#pruneCursor, dryRun };
     const erasure = await this.#ifSeesAllEvents();

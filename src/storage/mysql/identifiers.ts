@@ -9,6 +9,7 @@ const TABLES = {
   turns: "ordered_turns",
   successes: "receiver_successes",
   receivers: "receivers",
+  declarations: "declarations",
   limits: "receiver_limits",
   pauses: "pauses",
   heartbeats: "heartbeats",

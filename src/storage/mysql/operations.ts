@@ -13,7 +13,7 @@ import type { NewDelivery } from "../records.ts";
 import { ownClaims } from "../shared/claimed.ts";
 import { flag, instant, json, nullable, text } from "../sql/columns.ts";
 import { SqlOperations } from "../sql/operations.ts";
-import type { Choice } from "../sql/prune.ts";
+import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { Runner } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -131,8 +131,14 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     return await addMissing(this.#session("add deliveries"), this.#tables, deliveries, now);
   }
 
-  protected async deleteChosen(request: PruneRequest, choice: Choice): Promise<Prunable> {
-    return await deleteChosen(this.#session("prune events"), this.#tables, request, choice);
+  protected async deleteChosen(request: PruneRequest, choice: Choice, now?: Instant): Promise<Prunable> {
+    return await deleteChosen(
+      this.#session("prune events"),
+      this.#tables,
+      request.arm,
+      pruneSettingsOf(request, now),
+      choice,
+    );
   }
 
   protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {

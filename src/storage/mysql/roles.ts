@@ -19,6 +19,7 @@ const PRODUCER: MysqlGrants = [
   ["dedupe_keys", ALL],
   ["locks", ALL],
   ["receivers", ALL],
+  ["declarations", ["select", "insert", "update"]],
 ];
 
 /** What a producer needs in addition to remove events that it has written. */
@@ -33,6 +34,7 @@ const RELAY: MysqlGrants = [
   ["dedupe_keys", ALL],
   ["locks", ALL],
   ["receivers", ALL],
+  ["declarations", ["select", "insert", "update"]],
   ["receiver_successes", ["select", "insert", "update"]],
   ["ordered_turns", ["select", "insert", "update"]],
   ["receiver_limits", ALL],

@@ -45,6 +45,7 @@ const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
  */
 const WITH_SHORT_TIMEOUT: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
   "announce",
+  "declare",
   "rememberSuccess",
   "predecessor",
   "findEvents",

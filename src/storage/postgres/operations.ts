@@ -13,7 +13,7 @@ import type {
 import type { NewDelivery } from "../records.ts";
 import { validIds } from "../shared/keys.ts";
 import { SqlOperations } from "../sql/operations.ts";
-import type { Choice } from "../sql/prune.ts";
+import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
@@ -146,15 +146,16 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     );
   }
 
-  protected async deleteChosen(request: PruneRequest, { ids, part }: Choice): Promise<Prunable> {
-    const { arm: rule, maxRows, stopping: blockingReceivers } = request;
+  protected async deleteChosen(request: PruneRequest, { ids, part }: Choice, now?: Instant): Promise<Prunable> {
+    const { arm: rule, maxRows } = request;
+    const settings = pruneSettingsOf(request, now);
     const { byIndexes, lockPrunable, prune, prunePart } = this.#statements;
     return await withSettings(this.#connections, byIndexes, "prune events", async (run) => {
       const lockedEventIds = (await query(run, lockPrunable, { eventIds: ids })).map(({ id }) => id);
       if (lockedEventIds.length === 0) return { events: 0, deliveries: 0 };
       const [deleted] = part === null
-        ? await query(run, prune[rule], { lockedEventIds, maxRows, blockingReceivers })
-        : await query(run, prunePart[rule], { lockedEventId: lockedEventIds[0]!, maxRows: part, blockingReceivers });
+        ? await query(run, prune[rule], { lockedEventIds, maxRows, ...settings })
+        : await query(run, prunePart[rule], { lockedEventId: lockedEventIds[0]!, maxRows: part, ...settings });
       return deleted!;
     });
   }

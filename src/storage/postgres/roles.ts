@@ -13,6 +13,7 @@ export const PRODUCER: Grants = [
   ["events", ["select", "insert"]],
   ["deliveries", ["insert"]],
   ["receivers", ["select", "insert", "update", "delete"]],
+  ["declarations", ["select", "insert", "update"]],
 ];
 
 /** What `fireAll` needs to remove the events that it wrote before it found a duplicate. */
@@ -26,6 +27,7 @@ export const RELAY: Grants = [
   ["history", ["select", "insert", "delete"]],
   ["every_delivery", ["select"]],
   ["receivers", ["select", "insert", "update", "delete"]],
+  ["declarations", ["select", "insert", "update"]],
   ["receiver_successes", ["select", "insert", "update"]],
   ["ordered_turns", ["select", "insert", "update"]],
   ["receiver_limits", ["select", "insert", "update", "delete"]],

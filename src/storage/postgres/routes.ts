@@ -83,7 +83,7 @@ const QUERY_ROUTES: readonly { readonly route: Route; readonly queries: readonly
   },
   {
     route: { pool: "work", timeout: "short", reportsMissingMigrations: true },
-    queries: ["announce", "countClaimed", "predecessor"],
+    queries: ["announce", "declare", "countClaimed", "predecessor"],
   },
   {
     // Relays and consumers wait for these writes.

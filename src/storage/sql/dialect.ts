@@ -107,6 +107,7 @@ type Table =
   | "events"
   | "deliveries"
   | "receivers"
+  | "declarations"
   | "heartbeats"
   | "pauses"
   | "inbox"

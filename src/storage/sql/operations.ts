@@ -37,7 +37,7 @@ import {
   matchingDeliveries,
 } from "./fragments.ts";
 import { copyMethods } from "./own_methods.ts";
-import { type Choice, choose } from "./prune.ts";
+import { type Choice, choose, pruneSettingsOf } from "./prune.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
@@ -69,7 +69,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   protected abstract addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number>;
 
   /** Deletes those of the chosen events (at least one) that are still prunable, in one transaction. */
-  protected abstract deleteChosen(request: PruneRequest, choice: Choice): Promise<Prunable>;
+  protected abstract deleteChosen(request: PruneRequest, choice: Choice, now?: Instant): Promise<Prunable>;
 
   /** Keeps the rows that `within` is delivering from looking free to its own statements; see `ownClaims`. */
   protected abstract renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void>;
@@ -166,20 +166,18 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   async prune(request: PruneRequest, now?: Instant): Promise<PruneBatch> {
     const choice = choose(await this.pruneCandidates(request, now), request);
     if (choice.ids.length === 0) return { events: 0, deliveries: 0, next: choice.next };
-    const { events, deliveries } = await this.deleteChosen(request, choice);
+    const { events, deliveries } = await this.deleteChosen(request, choice, now);
     return { events, deliveries, next: events + deliveries > 0 ? choice.next : choice.nextIfNoneDeleted };
   }
 
   async pruneCandidates(request: PruneRequest, now?: Instant): Promise<PruneCandidate[]> {
-    const { arm, after, maxEvents, maxRows, retentionMs, stopping } = request;
+    const { arm, after, maxEvents, maxRows } = request;
     return await this.#runner.on("find events to prune").run("prunable", {
       rule: arm,
       after: after ?? "",
       maxEvents,
       maxRows,
-      blockingReceivers: stopping,
-      now,
-      retentionMs,
+      ...pruneSettingsOf(request, now),
     });
   }
 

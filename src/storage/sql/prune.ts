@@ -6,6 +6,8 @@
  * event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
  */
 import type { PruneArm, PruneCandidate, PruneRequest } from "../operations.ts";
+import type { PruneSettings } from "./queries/operations.ts";
+import type { Now } from "./queries/query.ts";
 
 /**
  * A sentinel retention that marks a partly pruned event. An event larger than a batch loses its deliveries first,
@@ -13,6 +15,12 @@ import type { PruneArm, PruneCandidate, PruneRequest } from "../operations.ts";
  * therefore treat a marked event as deleted, and the `own` rule finds it first, whatever the current retentions.
  */
 export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
+
+/**
+ * How long an event stays after one of its deliveries became dead or orphaned, unless its retention is shorter. Retention
+ * counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it.
+ */
+export const REPAIR_SECONDS = 7 * 86_400;
 
 /** What a batch will delete, subject to a recheck once the events are locked. */
 export interface Choice {
@@ -36,8 +44,8 @@ export function choose(
     index === candidates.length - 1 && candidates.length < maxEvents ? null : candidates[index]!.cursor;
   const ids: string[] = [];
   let remaining = maxRows;
-  for (const [index, { id, deliveries }] of candidates.entries()) {
-    if (deliveries === null || only?.(id) === false) continue;
+  for (const [index, { id, name, deliveries }] of candidates.entries()) {
+    if (deliveries === null || only?.(id, name) === false) continue;
     const rows = deliveries + 1;
     if (rows <= remaining) {
       ids.push(id);
@@ -59,6 +67,11 @@ export function choose(
   }
   const next = candidates.length === 0 ? null : cursorAfter(candidates.length - 1);
   return { ids, part: null, next, nextIfNoneDeleted: next };
+}
+
+/** The settings by which a batch finds events, and checks them again before it deletes them. */
+export function pruneSettingsOf({ retentionMs, stopping }: PruneRequest, now: Now): PruneSettings {
+  return { now, retentionMs, blockingReceivers: stopping };
 }
 
 /** Builds one variant of a statement for each retention rule. */

@@ -1,4 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
+import type { StorageApplications } from "../applications.ts";
 import type { StorageBacklog } from "../backlog.ts";
 import type { StorageHeartbeats } from "../heartbeats.ts";
 import type { StorageInbox } from "../inbox.ts";
@@ -25,6 +26,7 @@ import type {
   StorageTransaction,
 } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest, StorageTargets } from "../targets.ts";
+import { applicationsOn } from "./applications.ts";
 import { backlogOn } from "./backlog.ts";
 import { type ColumnsOf, instant, integer, nullable, text } from "./columns.ts";
 import { isOfReceiver, statusOf } from "./fragments.ts";
@@ -59,6 +61,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
+  readonly applications: StorageApplications;
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
@@ -69,6 +72,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     this.heartbeats = heartbeatsOn(runner, (read) => this.ifHeartbeatsReadable(read));
     this.pauses = pausesOn(runner);
     this.backlog = backlogOn(runner);
+    this.applications = applicationsOn(runner);
     this.targets = {
       ...targetsOn(runner),
       claim: (request, within) => this.claimTargets(request, within),

@@ -12,7 +12,7 @@ import type { NewDelivery } from "../records.ts";
 import { idCursor } from "../shared/keys.ts";
 import { expectedSchemaObjects } from "../shared/migrations.ts";
 import { SqlOperations } from "../sql/operations.ts";
-import type { Choice } from "../sql/prune.ts";
+import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row } from "./drivers/client.ts";
@@ -136,10 +136,15 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return added!.length;
   }
 
-  protected async deleteChosen(request: PruneRequest, { ids: eventIds, part }: Choice): Promise<Prunable> {
-    const { arm: rule, stopping: blockingReceivers } = request;
+  protected async deleteChosen(
+    request: PruneRequest,
+    { ids: eventIds, part }: Choice,
+    now?: Instant,
+  ): Promise<Prunable> {
+    const rule = request.arm;
+    const settings = pruneSettingsOf(request, now);
     const { sql } = this.#database;
-    const rememberSuccesses = sql.rememberPruned[rule].bind({ eventIds, blockingReceivers });
+    const rememberSuccesses = sql.rememberPruned[rule].bind({ eventIds, ...settings });
     const countDeleted = sql.changes.bind({});
     const countIn = (rows: readonly Row[]): number => sql.changes.decode(rows)[0]!.count;
 
@@ -147,15 +152,15 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
       const eventId = eventIds[0]!;
       const [_remembered, _deleted, deliveryCount] = await this.#database.write([
         rememberSuccesses,
-        sql.prunePart[rule].bind({ eventId, blockingReceivers, maxRows: part }),
+        sql.prunePart[rule].bind({ eventId, maxRows: part, ...settings }),
         countDeleted,
-        sql.beginPrune[rule].bind({ eventId, blockingReceivers }),
+        sql.beginPrune[rule].bind({ eventId, ...settings }),
       ]);
       return { events: 0, deliveries: countIn(deliveryCount!) };
     }
     const [_remembered, _deliveries, deliveryCount, _events, eventCount] = await this.#database.write([
       rememberSuccesses,
-      sql.pruneDeliveries[rule].bind({ eventIds, blockingReceivers }),
+      sql.pruneDeliveries[rule].bind({ eventIds, ...settings }),
       countDeleted,
       sql.prune.bind({ eventIds }),
       countDeleted,

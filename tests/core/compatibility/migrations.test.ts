@@ -22,9 +22,11 @@ const PINNED = {
     "9 target_indexes 179f1bee5a73168865514e49bbcc697e05dd4afdfe201385d7702f7a9824f105",
     "10 heartbeats fd39f108c8a414617354ddc1915797a8851a6e0e9ce2460b64b1f44c158e1d62",
     "11 fire_function a137414f948936b85a57eb66704070523973969abd77b86e208632878287aa97",
+    "12 declarations 00024e9ebf5450aac4af7133eb2244e5c459f554346cb7d99a72f9c1382bbf2f",
   ],
   mysql: [
     "1 tables d21739cda0b0c0c88283cf30627dcdf5e3173b92ad5fea0a77df1230ef6382c5",
+    "2 declarations 1d20e86fc3e7ec6670bcc486a41a21177e80f42818dfb48d5cd159af1f53cac2",
   ],
   libsql: [
     "1 tables 676fe7784fdf1bdbb186b55fcc2d438dd9a4368541ba2d477a7ffed2f06651c7",
@@ -36,6 +38,7 @@ const PINNED = {
     "7 targets 44d967b89797ff32e0ff25bf61e373c83462fec8d8304f1743d590659ebd1f69",
     "8 heartbeats b7cc9ce1cca242fca671b3fa2a149ac097e6070799c8f5c396ff0a4e88d24d06",
     "9 latency_index e80d8fa832c19df9162571c954dbce32dab2fc8a5d13c101cdb413e172c84f2c",
+    "10 declarations 828672cea60283d66eb719feac08e59000900e9e3a56d9d45a2c8074cbae2238",
   ],
 };
 

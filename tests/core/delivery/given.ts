@@ -44,7 +44,6 @@ export function coreOf(storage: Partial<Storage>, settings: Settings = {}, optio
     aroundDelivery: undefined,
     tasks: undefined,
     logged: { missingPrivileges: "" },
-    warnedEvents: new Set(),
     background: new Set(),
     closing: new AbortController().signal,
   };

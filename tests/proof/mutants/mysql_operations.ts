@@ -118,14 +118,14 @@ export const mysqlOperationMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/statements/prune.ts", RACES, [
     [
       "MySQL: a prune rechecks its events under the lock",
-      'where ${isPrunable(tables, rule, "event", blockingReceivers)}',
+      'where ${isPrunable(tables, rule, "event", settings)}',
       "",
       "a prune and a requeue",
     ],
     [
       "MySQL: a prune keeps owed deliveries",
-      "(delivery.completed_at is null",
-      "(false",
+      "sql`delivery.completed_at is null or",
+      "sql`false or",
       "keeps an event with owed deliveries",
       SUITE,
     ],
@@ -141,6 +141,13 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "delivery.order_phase = 'blocking'",
       "false",
       "dead delivery that blocks its key",
+      OUTBOX,
+    ],
+    [
+      "MySQL: a prune keeps a delivery that has just died",
+      "delivery.status in ('dead', 'orphaned')",
+      "false",
+      "pruning after a late failure",
       OUTBOX,
     ],
   ]),

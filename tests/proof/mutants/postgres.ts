@@ -15,9 +15,15 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, OUTBOX, [
     [
       "Postgres: pruning keeps a dead row that blocks its key",
-      " and not ${blocksKey(owed, eventId, blockingReceivers)}",
+      " and not ${blocksKey(owed, eventId, settings.blockingReceivers)}",
       "",
       "dead delivery that blocks its key",
+    ],
+    [
+      "Postgres: pruning keeps a delivery that has just died",
+      " and not ${awaitsRepair(owed, eventId, settings)}",
+      "",
+      "pruning after a late failure",
     ],
   ]),
   ...mutantsOf(
@@ -375,7 +381,7 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "Postgres: a dry run counts no unsuccessful deliveries",
-      '${hasOnlySuccesses(owed, "event.id")}',
+      '${isPrunable(owed, "succeeded", "event.id", settings)}',
       "true",
       cases("prune"),
     ],
@@ -402,22 +408,22 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: pruning keeps unsuccessful deliveries",
-      "? hasOnlySuccesses(owed, eventId)",
-      '? "true"',
+      "return hasOnlySuccesses(owed, eventId)",
+      'return "true"',
       cases("prune"),
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "Postgres: pruning rechecks for blocked keys before deleting",
-      'from locked\n            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}',
-      'from locked where ${isPrunable(owed, rule, "locked.id", "\'[]\'::json")}',
+      'from locked\n            where ${isPrunable(owed, rule, "locked.id", settings)}',
+      'from locked where ${isPrunable(owed, rule, "locked.id", { ...settings, blockingReceivers: "\'[]\'::json" })}',
       "rechecks for a blocked key",
       "tests/postgres/storage/pruning.slow.test.ts",
     ],
     [
       "Postgres: pruning rechecks its candidates before deleting",
-      'from locked\n            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}',
+      'from locked\n            where ${isPrunable(owed, rule, "locked.id", settings)}',
       "from locked",
       cases("prune races"),
     ],

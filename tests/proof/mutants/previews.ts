@@ -18,6 +18,6 @@ export const previewMutants: readonly Mutant[] = [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
   ...mutantsOf("src/storage/sql/prune.ts", FORMS, [
-    ["a confirmed prune keeps other events", " || only?.(id) === false", "", "events that expire later"],
+    ["a confirmed prune keeps other events", " || only?.(id, name) === false", "", "events that expire later"],
   ]),
 ];

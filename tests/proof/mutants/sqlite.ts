@@ -210,18 +210,25 @@ export const sqliteMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, SUITE, [
     ["SQLite: pruning keeps owed deliveries", "owed.completed_at is null", "false", cases("prune")],
     ["SQLite: pruning keeps unsuccessful deliveries", "unsuccessful.status <> 'succeeded'", "false", cases("prune")],
+    [
+      "SQLite: pruning keeps a delivery that has just died",
+      " and not ${awaitsRepair(tables, eventId, settings)}",
+      "",
+      "pruning after a late failure",
+      "tests/core/outbox/virtual_time.test.ts",
+    ],
   ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "SQLite: pruning rechecks for blocked keys before deleting",
-      'where ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}',
-      'where ${isPrunable(tables, rule, "chosen.value", "\'[]\'")}',
+      'where ${isPrunable(tables, rule, "chosen.value", settings)}',
+      'where ${isPrunable(tables, rule, "chosen.value", { ...settings, blockingReceivers: "\'[]\'" })}',
       "rechecks for a blocked key",
       "tests/core/storage/sqlite/prune.test.ts",
     ],
     [
       "SQLite: pruning rechecks its candidates before deleting",
-      'where ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}',
+      'where ${isPrunable(tables, rule, "chosen.value", settings)}',
       "",
       cases("prune races"),
     ],

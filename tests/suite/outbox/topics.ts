@@ -36,6 +36,8 @@ import { onCommitCases } from "./firing/on_commit.ts";
 import { orderCases } from "./delivery/order.ts";
 import { handOverCases } from "./delivery/hand_over.ts";
 import { orderedCases } from "./delivery/ordered.ts";
+import { lateFailureCases } from "./maintenance/late_failures.ts";
+import { sharedTableCases } from "./maintenance/shared_tables.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
 import { rejectedOutcomeCases } from "./delivery/rejected_outcomes.ts";
@@ -199,6 +201,8 @@ export const topics: Readonly<Record<string, Cases>> = {
   assertFired: assertFiredCases,
   "the relay": relayCases,
   pruneEvents: pruneCases,
+  "pruning after a late failure": lateFailureCases,
+  "applications that share tables": sharedTableCases,
   "the relay's prune": sweepCases,
   quietReceivers: quietCases,
   probes: probeCases,

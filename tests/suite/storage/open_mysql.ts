@@ -14,6 +14,7 @@ const tables = [
   "receiver_successes",
   "receiver_limits",
   "heartbeats",
+  "declarations",
   "pauses",
   "notes",
   ...ofConsumers,

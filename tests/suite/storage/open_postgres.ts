@@ -15,6 +15,7 @@ const tables = [
   "receiver_successes",
   "receiver_limits",
   "heartbeats",
+  "declarations",
   "pauses",
   "notes",
   ...ofConsumers,

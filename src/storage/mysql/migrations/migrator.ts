@@ -27,6 +27,7 @@ import { select, selectValues } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
 import { DATABASE_CLOCK, raw, sql, type SqlText } from "../sql.ts";
 import { createTables } from "./001_tables.ts";
+import { createDeclarations } from "./002_declarations.ts";
 import { existingObjects, objectsCreatedBy } from "./schema_objects.ts";
 
 /** The number of migrations in 0.3.0, the first release for MySQL. */
@@ -43,7 +44,10 @@ const log = logger(["storage", "mysql"]);
 
 /** All migrations, in order. Append-only: databases store the checksum of each released text. */
 export function mysqlMigrations(prefix: string): readonly Migration[] {
-  return [{ version: 1, name: "tables", sql: createTables(prefix) }];
+  return [
+    { version: 1, name: "tables", sql: createTables(prefix) },
+    { version: 2, name: "declarations", sql: createDeclarations(prefix) },
+  ];
 }
 
 /** The name of the lock that migrators of these tables take. Such names are server-wide, and at most 64 characters. */

@@ -1,15 +1,16 @@
 /** Deletes events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches. */
-import type { Prunable, PruneArm, PruneRequest } from "../../operations.ts";
+import type { Prunable, PruneArm } from "../../operations.ts";
 import { ERASURE_MARKS } from "../../shared/erased.ts";
 import { instant, integer, nullable, text } from "../../sql/columns.ts";
-import { type Choice, PARTLY_PRUNED_SECONDS } from "../../sql/prune.ts";
-import type { PruneQueries } from "../../sql/queries/operations.ts";
-import type { List, Now, Optional } from "../../sql/queries/query.ts";
+import { type Choice, PARTLY_PRUNED_SECONDS, REPAIR_SECONDS } from "../../sql/prune.ts";
+import type { PruneQueries, PruneSettings } from "../../sql/queries/operations.ts";
+import type { Optional } from "../../sql/queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, joinSql, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { isIntact } from "./fragments/events.ts";
 import { deliveriesOfEvents, listedEvents } from "./fragments/lists.ts";
 import { deleteIds, deleteRows, idsOf } from "./fragments/rows.ts";
 import { rememberSuccesses } from "./successes.ts";
@@ -23,8 +24,8 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
      * Lists the next events that a retention rule applies to, in the order of that rule's index. The cursor is
      * "<time> <id>". Events that must be kept count toward `maxEvents` too, which bounds the work.
      */
-    async prunable(session, { rule, after, maxEvents, blockingReceivers, now, retentionMs }) {
-      const { index, ruleApplies, sortTime } = scanOf(tables, rule, "event", { now, retentionMs });
+    async prunable(session, { rule, after, maxEvents, ...settings }) {
+      const { index, ruleApplies, sortTime } = scanOf(tables, rule, "event", settings);
       const isAfterCursor = when(after || null, (cursor) => {
         const [time, id] = cursor.split(" ");
         return sql`(${sortTime} = ${BigInt(time!)} and event.id > ${id} or ${sortTime} > ${BigInt(time!)})`;
@@ -39,23 +40,24 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
           limit ${maxEvents}`,
         columns: {
           id: text("event.id"),
+          name: text("event.name"),
           time: instant(sortTime),
           deliveries: nullable(integer(
-            sql`if(${isPrunable(tables, rule, "event", blockingReceivers)}, ${deliveryCount(tables, "event")}, null)`,
+            sql`if(${isPrunable(tables, rule, "event", settings)}, ${deliveryCount(tables, "event")}, null)`,
           )),
         },
       });
-      return scanned.map(({ id, time, deliveries }) => ({ id, cursor: `${time} ${id}`, deliveries }));
+      return scanned.map(({ id, name, time, deliveries }) => ({ id, name, cursor: `${time} ${id}`, deliveries }));
     },
 
     /** Counts what the four rules would delete. An event that matches several counts once. */
-    countPrunable(session, { maxEvents, blockingReceivers, now, retentionMs }) {
+    countPrunable(session, { maxEvents, ...settings }) {
       const eventsOfEachRule = RULES.map((rule) => {
-        const { index, ruleApplies } = scanOf(tables, rule, "event", { now, retentionMs });
+        const { index, ruleApplies } = scanOf(tables, rule, "event", settings);
         return sql`(
           select event.id
           from ${tables.events} event force index (${index})
-          where ${ruleApplies} and ${isPrunable(tables, rule, "event", blockingReceivers)}
+          where ${ruleApplies} and ${isPrunable(tables, rule, "event", settings)}
           ${limitClause(maxEvents)}
         )`;
       });
@@ -77,7 +79,8 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
 export function deleteChosen(
   session: MysqlSession,
   tables: MysqlTables,
-  { arm: rule, stopping: blockingReceivers }: Pick<PruneRequest, "arm" | "stopping">,
+  rule: PruneArm,
+  settings: PruneSettings,
   { ids, part }: Choice,
 ): Promise<Prunable> {
   return session.atomically(async (tx) => {
@@ -88,7 +91,7 @@ export function deleteChosen(
         sql`
         select ${columns}
         from ${listedEvents(tables, "event", lockedIds)}
-        where ${isPrunable(tables, rule, "event", blockingReceivers)}`,
+        where ${isPrunable(tables, rule, "event", settings)}`,
       columns: { id: text("event.id") },
     });
     if (events.length === 0) return { events: 0, deliveries: 0 };
@@ -134,7 +137,7 @@ function scanOf(
   tables: MysqlTables,
   rule: PruneArm,
   alias: string,
-  { now, retentionMs }: { now: Now; retentionMs: number },
+  { now, retentionMs }: PruneSettings,
 ): RuleScan {
   const event = raw(alias);
   if (rule === "succeeded" || rule === "settled") {
@@ -168,18 +171,29 @@ function scanOf(
 
 /**
  * Whether an event's deliveries allow a retention rule to delete it. A dead delivery that blocks its ordering key is
- * kept, because deleting it would let the key's later ones run.
+ * kept, because deleting it would let the key's later ones run. So is one that became dead or orphaned too recently; see
+ * `REPAIR_SECONDS`. That does not apply to an erased or partly pruned event, whose retention is negative.
  */
-function isPrunable(tables: MysqlTables, rule: PruneArm, event: string, blockingReceivers: Optional<List>): SqlText {
+function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
+  const { now, retentionMs, blockingReceivers } = settings;
+  const event = raw(alias);
   const blocksKey = sql`delivery.order_phase = 'blocking'
     and ${when(blockingReceivers, (receiverKeys) => sql`delivery.receiver_key in (${receiverKeys})`)}`;
-  const mustBeKept = rule === "succeeded"
-    ? sql`delivery.status <> 'succeeded'`
-    : sql`(delivery.completed_at is null or ${blocksKey})`;
+  const retention = sql`coalesce(${event}.retention_seconds * 1000000, ${micros(retentionMs)})`;
+  const awaitsRepair = sql`delivery.status in ('dead', 'orphaned')
+    and ${isIntact(alias)}
+    and ${clock(now)} - delivery.completed_at < least(${REPAIR_SECONDS} * 1000000, ${retention})`;
+  const isUnsettled = sql`delivery.completed_at is null or ${blocksKey}`;
+  const mustBeKept = {
+    succeeded: sql`delivery.status <> 'succeeded'`,
+    settled: isUnsettled,
+    own: sql`${isUnsettled} or ${awaitsRepair}`,
+    ordinary: sql`${isUnsettled} or ${awaitsRepair}`,
+  }[rule];
   return sql`(
     select 1
     from ${tables.deliveries} delivery force index (event)
-    where delivery.event_id = ${raw(event)}.id and ${mustBeKept}
+    where delivery.event_id = ${event}.id and (${mustBeKept})
     limit 1
   ) is null`;
 }

@@ -99,6 +99,17 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         return [];
       }),
 
+    /** Stores an app's declarations. Locks their rows in one order, so that two of its processes cannot deadlock. */
+    async declare(session, { app, declarations, now }) {
+      const rows = declarations.toSorted((a, b) => `${a.kind} ${a.name}` < `${b.kind} ${b.name}` ? -1 : 1)
+        .map(({ kind, name, definition }) => sql`(${app}, ${kind}, ${name}, ${clock(now)}, ${definition})`);
+      await session.execute(sql`
+        insert into ${tables.declarations} (app, kind, name, last_seen, definition)
+        values ${rows} as incoming
+        on duplicate key update last_seen = incoming.last_seen, definition = incoming.definition`);
+      return [];
+    },
+
     /**
      * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Finds the deliveries without locks, then
      * locks them by id and checks them again. Skips locked rows.

@@ -11,6 +11,7 @@ import { TARGET_LIMITS } from "./008_target_limits.ts";
 import { TARGET_INDEXES } from "./009_target_indexes.ts";
 import { HEARTBEATS } from "./010_heartbeats.ts";
 import { FIRE_FUNCTION } from "./011_fire_function.ts";
+import { DECLARATIONS } from "./012_declarations.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -25,6 +26,7 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "target_indexes", text: TARGET_INDEXES },
   { name: "heartbeats", text: HEARTBEATS },
   { name: "fire_function", text: FIRE_FUNCTION },
+  { name: "declarations", text: DECLARATIONS },
 ];
 
 /** The number of migrations in 0.1.0. */

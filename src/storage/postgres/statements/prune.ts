@@ -7,14 +7,11 @@
 import type { PruneArm } from "../../operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
-import type { List, Optional } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { isIntact } from "./fragments/deliveries.ts";
 import {
-  blocksKey,
   expiryOf,
-  hasNothingOwed,
-  hasOnlySuccesses,
   isPastDefaultRetention,
   isPastOwnRetention,
   isPrunable,
@@ -24,8 +21,12 @@ import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import { rememberFrom } from "./successes.ts";
 
-/** The receivers whose dead deliveries block their keys; see `blocksKey`. */
-const BLOCKING_RECEIVERS: parameter.Type<Optional<List>> = optional(parameter.json<List>());
+/** The parameters for `PruneSettings`. */
+const SETTINGS = {
+  now: parameter.clock,
+  retentionMs: parameter.float,
+  blockingReceivers: optional(parameter.json<List>()),
+};
 
 const MIN_UUID = "'00000000-0000-0000-0000-000000000000'";
 const MIN_BIGINT = "-9223372036854775808";
@@ -53,9 +54,7 @@ export function pruneStatements(owed: string) {
           after: parameter.text,
           maxEvents: parameter.integer,
           maxRows: parameter.integer,
-          blockingReceivers: BLOCKING_RECEIVERS,
-          now: parameter.clock,
-          retentionMs: parameter.float,
+          ...SETTINGS,
         },
         sql: ({ after, maxEvents, now, retentionMs }, columns) => `
           with scanned as materialized (
@@ -65,11 +64,12 @@ export function pruneStatements(owed: string) {
           select ${columns}
           from scanned
           order by scanned.expiry, scanned.id`,
-        columns: ({ maxRows, blockingReceivers }) => ({
+        columns: ({ maxRows, ...settings }) => ({
           id: text("scanned.id"),
+          name: text(`(select event.name from ${owed}.events event where event.id = scanned.id)`),
           cursor: text("scanned.cursor"),
           deliveries: nullable(integer(`case
-            when ${isPrunable(owed, rule, "scanned.id", blockingReceivers)}
+            when ${isPrunable(owed, rule, "scanned.id", settings)}
             then ${deliveryCount(owed, "scanned.id", `limit ${maxRows}`)}
           end`)),
         }),
@@ -78,30 +78,20 @@ export function pruneStatements(owed: string) {
     /** Counts what the four rules would delete. An event that matches several counts once. Locks nothing. */
     countPrunable: statement({
       name: "count_prunable",
-      parameters: {
-        now: parameter.clock,
-        retentionMs: parameter.float,
-        maxEvents: optional(parameter.bigint),
-        blockingReceivers: BLOCKING_RECEIVERS,
-      },
-      sql: ({ now, retentionMs, maxEvents, blockingReceivers }, columns) => `
-        with expired as (
+      parameters: { maxEvents: optional(parameter.bigint), ...SETTINGS },
+      sql: ({ maxEvents, ...settings }, columns) => `
+        with prunable as (
           select event.id from ${owed}.events event
-          where event.delete_when = 'succeeded' and ${hasOnlySuccesses(owed, "event.id")}
+          where event.delete_when = 'succeeded' and ${isPrunable(owed, "succeeded", "event.id", settings)}
           union
           select event.id from ${owed}.events event
-          where event.delete_when = 'settled' and ${hasNothingOwed(owed, "event.id")}
+          where event.delete_when = 'settled' and ${isPrunable(owed, "settled", "event.id", settings)}
           union
           select event.id from ${owed}.events event
-          where ${isPastOwnRetention(owed, "event", { now, retentionMs })} and ${hasNothingOwed(owed, "event.id")}
+          where ${isPastOwnRetention(owed, "event", settings)} and ${isPrunable(owed, "own", "event.id", settings)}
           union
           select event.id from ${owed}.events event
-          where ${isPastDefaultRetention("event", { now, retentionMs })} and ${hasNothingOwed(owed, "event.id")}
-        ),
-        prunable as (
-          select expired.id
-          from expired
-          where not ${blocksKey(owed, "expired.id", blockingReceivers)}
+          where ${isPastDefaultRetention("event", settings)} and ${isPrunable(owed, "ordinary", "event.id", settings)}
           limit ${maxEvents}
         )
         select ${columns} from prunable`,
@@ -134,16 +124,16 @@ export function pruneStatements(owed: string) {
         parameters: {
           lockedEventIds: parameter.json<List>(),
           maxRows: parameter.integer,
-          blockingReceivers: BLOCKING_RECEIVERS,
+          ...SETTINGS,
         },
-        sql: ({ lockedEventIds, maxRows, blockingReceivers }, columns) => `
+        sql: ({ lockedEventIds, maxRows, ...settings }, columns) => `
           with locked as materialized (
             select listed.id::uuid as id from json_array_elements_text(${lockedEventIds}) listed(id)
           ),
           prunable as materialized (
             select locked.id, ${deliveryCount(owed, "locked.id")} as delivery_count
             from locked
-            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}
+            where ${isPrunable(owed, rule, "locked.id", settings)}
           ),
           batch as materialized (
             select counted.id
@@ -187,13 +177,13 @@ export function pruneStatements(owed: string) {
         parameters: {
           lockedEventId: parameter.uuid,
           maxRows: parameter.integer,
-          blockingReceivers: BLOCKING_RECEIVERS,
+          ...SETTINGS,
         },
-        sql: ({ lockedEventId, maxRows, blockingReceivers }, columns) => `
+        sql: ({ lockedEventId, maxRows, ...settings }, columns) => `
           with prunable as materialized (
             select locked.id
             from (select ${lockedEventId} as id) locked
-            where ${isPrunable(owed, rule, "locked.id", blockingReceivers)}
+            where ${isPrunable(owed, rule, "locked.id", settings)}
           ),
           chosen_successes as materialized (
             select success.ctid

@@ -1,3 +1,4 @@
+import type { Declaration } from "../../applications.ts";
 import type { EventRecord } from "../../records.ts";
 import type { List, Now, Optional, Query } from "./query.ts";
 
@@ -17,6 +18,9 @@ export interface OutboxQueries {
 
   /** Records that a release of an app lists these receivers, and deletes its other releases' expired announcements. */
   announce: Query<{ receivers: List; app: string; release: string; now: Now }>;
+
+  /** Stores an app's declarations, in place of those with the same kind and name. */
+  declare: Query<{ app: string; declarations: readonly Declaration[]; now: Now }>;
 
   /**
    * Fills in the ordering key of owed deliveries that were fired before their receiver became ordered. Returns one row

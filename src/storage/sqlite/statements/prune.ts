@@ -7,25 +7,21 @@
 import type { PruneArm } from "../../operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
-import type { List, Optional } from "../../sql/queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import {
-  blocksKey,
   expiryOf,
-  hasNothingOwed,
-  hasOnlySuccesses,
   isPastDefaultRetention,
   isPastOwnRetention,
   isPrunable,
-  type RetentionSql,
+  type PruneSql,
 } from "./fragments/retention.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import { ON_CONFLICT_KEEP_LATEST } from "./successes.ts";
 import type { Tables } from "./tables.ts";
 
-/** The receivers whose dead deliveries block their keys; see `blocksKey`. */
-const BLOCKING_RECEIVERS: parameter.Type<Optional<List>> = optional(parameter.list);
+/** The parameters for `PruneSettings`. */
+const SETTINGS = { now: parameter.clock, retentionMs: parameter.duration, blockingReceivers: optional(parameter.list) };
 
 const MIN_INTEGER = "-9223372036854775808";
 
@@ -38,14 +34,8 @@ export function pruneStatements(tables: Tables) {
      */
     prunable: ({ rule }) =>
       statement({
-        parameters: {
-          after: parameter.text,
-          maxEvents: parameter.integer,
-          blockingReceivers: BLOCKING_RECEIVERS,
-          now: parameter.clock,
-          retentionMs: parameter.duration,
-        },
-        sql: ({ after, maxEvents, now, retentionMs: retention }, columns) => {
+        parameters: { after: parameter.text, maxEvents: parameter.integer, ...SETTINGS },
+        sql: ({ after, maxEvents, ...settings }, columns) => {
           const sortTime = rule === "own" ? expiryOf("event") : "event.recorded_at";
           // A cast reads only the leading number.
           const afterTime = `iif(${after} = '', ${MIN_INTEGER}, cast(${after} as integer))`;
@@ -53,20 +43,21 @@ export function pruneStatements(tables: Tables) {
           return `
             select ${columns}
             from (
-              select event.id, event.rowid as row_id, ${sortTime} as sort_time
+              select event.id, event.name, event.rowid as row_id, ${sortTime} as sort_time
               from ${tables.events} event
-              where ${ruleApplies(tables, rule, "event", { now, retention })}
+              where ${ruleApplies(tables, rule, "event", settings)}
                 and ${sortTime} >= ${afterTime}
                 and (${sortTime} > ${afterTime} or event.rowid > ${afterRowId})
               order by ${sortTime}, event.rowid
               limit ${maxEvents}
             ) scanned`;
         },
-        columns: ({ blockingReceivers }) => ({
+        columns: (settings) => ({
           id: text("scanned.id"),
+          name: text("scanned.name"),
           cursor: text("scanned.sort_time || ' ' || scanned.row_id"),
           deliveries: nullable(integer(`case
-            when ${isPrunable(tables, rule, "scanned.id", blockingReceivers)}
+            when ${isPrunable(tables, rule, "scanned.id", settings)}
             then ${deliveryCount(tables, "scanned.id")}
           end`)),
         }),
@@ -74,30 +65,20 @@ export function pruneStatements(tables: Tables) {
 
     /** Counts what the four rules would delete. An event that matches several counts once. */
     countPrunable: statement({
-      parameters: {
-        now: parameter.clock,
-        retentionMs: parameter.duration,
-        maxEvents: optional(parameter.integer),
-        blockingReceivers: BLOCKING_RECEIVERS,
-      },
-      sql: ({ now, retentionMs: retention, maxEvents, blockingReceivers }, columns) => `
-        with expired as (
+      parameters: { maxEvents: optional(parameter.integer), ...SETTINGS },
+      sql: ({ maxEvents, ...settings }, columns) => `
+        with prunable as (
           select event.id from ${tables.events} event
-          where event.delete_when = 'succeeded' and ${hasOnlySuccesses(tables, "event.id")}
+          where event.delete_when = 'succeeded' and ${isPrunable(tables, "succeeded", "event.id", settings)}
           union
           select event.id from ${tables.events} event
-          where event.delete_when = 'settled' and ${hasNothingOwed(tables, "event.id")}
+          where event.delete_when = 'settled' and ${isPrunable(tables, "settled", "event.id", settings)}
           union
           select event.id from ${tables.events} event
-          where ${isPastOwnRetention(tables, "event", { now, retention })} and ${hasNothingOwed(tables, "event.id")}
+          where ${isPastOwnRetention(tables, "event", settings)} and ${isPrunable(tables, "own", "event.id", settings)}
           union
           select event.id from ${tables.events} event
-          where ${isPastDefaultRetention("event", { now, retention })} and ${hasNothingOwed(tables, "event.id")}
-        ),
-        prunable as (
-          select expired.id
-          from expired
-          where not ${blocksKey(tables, "expired.id", blockingReceivers)}
+          where ${isPastDefaultRetention("event", settings)} and ${isPrunable(tables, "ordinary", "event.id", settings)}
           limit coalesce(${maxEvents}, -1) -- A negative limit means none.
         )
         select ${columns} from prunable`,
@@ -110,13 +91,13 @@ export function pruneStatements(tables: Tables) {
     /** Saves each receiver's last success among the deliveries that are about to be deleted. */
     rememberPruned: perRule((rule) =>
       statement({
-        parameters: { eventIds: parameter.list, blockingReceivers: BLOCKING_RECEIVERS },
-        sql: ({ eventIds, blockingReceivers }) => `
+        parameters: { eventIds: parameter.list, ...SETTINGS },
+        sql: ({ eventIds, ...settings }) => `
           insert into ${tables.successes} (receiver_key, last_succeeded_at)
           select delivery.receiver_key, max(delivery.completed_at)
           from json_each(${eventIds}) chosen
           cross join ${tables.deliveries} delivery indexed by ${tables.eventIndex} on delivery.event_id = chosen.value
-          where delivery.status = 'succeeded' and ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}
+          where delivery.status = 'succeeded' and ${isPrunable(tables, rule, "chosen.value", settings)}
           group by delivery.receiver_key
           ${ON_CONFLICT_KEEP_LATEST}`,
       })
@@ -125,13 +106,13 @@ export function pruneStatements(tables: Tables) {
     /** Deletes the deliveries of those events that are still prunable. */
     pruneDeliveries: perRule((rule) =>
       statement({
-        parameters: { eventIds: parameter.list, blockingReceivers: BLOCKING_RECEIVERS },
-        sql: ({ eventIds, blockingReceivers }) => `
+        parameters: { eventIds: parameter.list, ...SETTINGS },
+        sql: ({ eventIds, ...settings }) => `
           delete from ${tables.deliveries}
           where event_id in (
             select chosen.value
             from json_each(${eventIds}) chosen
-            where ${isPrunable(tables, rule, "chosen.value", blockingReceivers)}
+            where ${isPrunable(tables, rule, "chosen.value", settings)}
           )`,
       })
     ),
@@ -151,13 +132,13 @@ export function pruneStatements(tables: Tables) {
     /** Deletes `maxRows` deliveries of an event that is too large for one batch, if it is still prunable. */
     prunePart: perRule((rule) =>
       statement({
-        parameters: { eventId: parameter.text, blockingReceivers: BLOCKING_RECEIVERS, maxRows: parameter.integer },
-        sql: ({ eventId, blockingReceivers, maxRows }) => `
+        parameters: { eventId: parameter.text, maxRows: parameter.integer, ...SETTINGS },
+        sql: ({ eventId, maxRows, ...settings }) => `
           delete from ${tables.deliveries}
           where id in (
             select delivery.id
             from ${tables.deliveries} delivery indexed by ${tables.eventIndex}
-            where delivery.event_id = ${eventId} and ${isPrunable(tables, rule, eventId, blockingReceivers)}
+            where delivery.event_id = ${eventId} and ${isPrunable(tables, rule, eventId, settings)}
             limit ${maxRows}
           )`,
       })
@@ -166,11 +147,11 @@ export function pruneStatements(tables: Tables) {
     /** Marks the event of `prunePart` as partly pruned; see `PARTLY_PRUNED_SECONDS`. */
     beginPrune: perRule((rule) =>
       statement({
-        parameters: { eventId: parameter.text, blockingReceivers: BLOCKING_RECEIVERS },
-        sql: ({ eventId, blockingReceivers }) => `
+        parameters: { eventId: parameter.text, ...SETTINGS },
+        sql: ({ eventId, ...settings }) => `
           update ${tables.events}
           set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
-          where id = ${eventId} and ${isPrunable(tables, rule, eventId, blockingReceivers)}`,
+          where id = ${eventId} and ${isPrunable(tables, rule, eventId, settings)}`,
       })
     ),
 
@@ -183,9 +164,9 @@ export function pruneStatements(tables: Tables) {
 }
 
 /** Whether a retention rule applies to an event now, whatever the state of its deliveries. */
-function ruleApplies(tables: Tables, rule: PruneArm, event: string, retention: RetentionSql): string {
-  if (rule === "own") return isPastOwnRetention(tables, event, retention);
-  if (rule === "ordinary") return isPastDefaultRetention(event, retention);
+function ruleApplies(tables: Tables, rule: PruneArm, event: string, settings: PruneSql): string {
+  if (rule === "own") return isPastOwnRetention(tables, event, settings);
+  if (rule === "ordinary") return isPastDefaultRetention(event, settings);
   return `${event}.delete_when = '${rule}'`;
 }
 

@@ -1,4 +1,5 @@
 /** SQLite's statements for `OutboxQueries`, which says what each is for. */
+import type { Declaration } from "../../applications.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
@@ -9,7 +10,7 @@ import type { Tables } from "./tables.ts";
 const ANNOUNCEMENT_RETENTION_MICROS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000_000;
 
 /** Builds the statements that find events and track which receivers exist. */
-export function queryStatements({ events, deliveries, receivers: announcements }: Tables) {
+export function queryStatements({ events, deliveries, receivers: announcements, declarations: stored }: Tables) {
   /** Each set of filters has its own text, because `? is null or ...` would keep SQLite from using an index. */
   const findEvents = variants(({ hasName, hasIds }: { hasName: boolean; hasIds: boolean }) =>
     statement({
@@ -86,5 +87,15 @@ export function queryStatements({ events, deliveries, receivers: announcements }
             and last_seen < ${now} - ${ANNOUNCEMENT_RETENTION_MICROS}`,
       }),
     ],
+
+    /** Stores an app's declarations. */
+    declare: statement({
+      parameters: { app: parameter.text, declarations: parameter.json<readonly Declaration[]>(), now: parameter.clock },
+      sql: ({ app, declarations, now }) => `
+        insert or replace into ${stored} (app, kind, name, last_seen, definition)
+        select ${app}, declaration.value ->> 'kind', declaration.value ->> 'name', ${now},
+          declaration.value ->> 'definition'
+        from json_each(${declarations}) declaration`,
+    }),
   } satisfies SomeStatements;
 }

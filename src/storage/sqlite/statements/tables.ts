@@ -9,6 +9,7 @@ export function tablesOf(names: Names) {
     events: names("events"),
     deliveries: names("deliveries"),
     receivers: names("receivers"),
+    declarations: names("declarations"),
     limits: names("receiver_limits"),
     heartbeats: names("heartbeats"),
     pauses: names("pauses"),

@@ -22,7 +22,7 @@ async function removed(given: Given, options: Partial<CreateOutboxOptions> = {})
 }
 
 const announce = (given: Given, { clock }: ReturnType<typeof clocked>) =>
-  given.storage.announce({ app: "other", release: "", receivers: ["gone"], now: clock.now() });
+  given.storage.announce({ app: "app", release: "other", receivers: ["gone"], now: clock.now() });
 
 export const orphanCases: Cases = {
   "an unknown receiver's row is orphaned after the grace period": async (given) => {
@@ -62,7 +62,7 @@ export const orphanCases: Cases = {
     await announce(given, process);
     process.clock.advance({ hours: 3 }); // nobody could announce
     assert.deepEqual(await living(process, 14), {});
-    await announce(given, process); // the other application is back
+    await announce(given, process); // the other process is back
     assert.deepEqual(await living(process, 14), {});
     assert.deepEqual(await given.outcomes(), ["stays succeeded 1", "gone pending 0"]);
   },

@@ -427,8 +427,9 @@ export const relayCases: Cases = {
   "does not hoard rows behind slow receivers": async (given) => {
     const release = Promise.withResolvers<void>();
     const ran: number[] = [];
+    let slowStarted = 0;
     const receivers = [
-      onOrder("slow", () => release.promise),
+      onOrder("slow", () => (slowStarted++, release.promise)),
       receiver(StockReserved, "fast", ({ orderId }) => ran.push(orderId)),
     ];
     const settings = { poll: { milliseconds: 50 }, reservedSlots: 0 };
@@ -437,12 +438,8 @@ export const relayCases: Cases = {
     const concurrency = Math.min(3, given.storage.capabilities.maxConcurrency);
     await given.fire(busy, ...upTo(concurrency).map(order), ...upTo(30).map((orderId) => StockReserved({ orderId })));
     const first = await given.relay(busy, { concurrency });
-    await waitFor(
-      async () => (await given.outcomes()).filter((one) => one.startsWith("slow claimed")).length === concurrency,
-      {
-        what: "the slow ones",
-      },
-    );
+    // A row that is claimed but not yet started would be released when its relay stops.
+    await waitFor(() => slowStarted === concurrency, { what: "the slow ones" });
     const second = await given.relay(free, { concurrency });
     await waitFor(() => ran.length === 30, { what: "the fast ones, while the slow ones run" });
     release.resolve();

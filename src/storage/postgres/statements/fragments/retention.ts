@@ -1,12 +1,19 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
 import type { PruneArm } from "../../../operations.ts";
 import { ERASURE_MARKS } from "../../../shared/erased.ts";
+import { REPAIR_SECONDS } from "../../../sql/prune.ts";
+import { isIntact } from "./deliveries.ts";
 import { isNullWithoutIndex } from "./planner.ts";
 
 /** The SQL of the current time, and of the default retention in milliseconds. */
 export interface RetentionSql {
   readonly now: string;
   readonly retentionMs: string;
+}
+
+/** The SQL of `PruneSettings`. */
+export interface PruneSql extends RetentionSql {
+  readonly blockingReceivers: string;
 }
 
 /** When an event's own retention ends, in microseconds. Must match the expression of `events_own_retention`. */
@@ -58,13 +65,32 @@ function smallestUuidAt(time: string): string {
 }
 
 /** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
-export function isPrunable(owed: string, rule: PruneArm, eventId: string, blockingReceivers: string): string {
-  const isFinished = rule === "succeeded" ? hasOnlySuccesses(owed, eventId) : hasNothingOwed(owed, eventId);
-  return `${isFinished} and not ${blocksKey(owed, eventId, blockingReceivers)}`;
+export function isPrunable(owed: string, rule: PruneArm, eventId: string, settings: PruneSql): string {
+  if (rule === "succeeded") return hasOnlySuccesses(owed, eventId);
+  const isSettled = `${hasNothingOwed(owed, eventId)} and not ${blocksKey(owed, eventId, settings.blockingReceivers)}`;
+  return rule === "settled" ? isSettled : `${isSettled} and not ${awaitsRepair(owed, eventId, settings)}`;
+}
+
+/**
+ * Whether an event has a delivery that became dead or orphaned too recently; see `REPAIR_SECONDS`. Never true of an erased
+ * or partly pruned event, whose retention is negative.
+ */
+function awaitsRepair(owed: string, eventId: string, { now, retentionMs }: RetentionSql): string {
+  return `exists (
+    select from ${owed}.deliveries delivery
+    where delivery.event_id = ${eventId}
+      and delivery.status in ('dead', 'orphaned')
+      and extract(epoch from ${now} - delivery.completed_at) < (
+        select least(${REPAIR_SECONDS}, coalesce(its_event.retention_seconds, ${retentionMs} / 1000))
+        from ${owed}.events its_event
+        where its_event.id = delivery.event_id and ${isIntact("its_event")}
+      )
+    offset 0
+  )`;
 }
 
 /** Whether all of an event's deliveries are settled. `offset 0` forces a lookup per event, here and below. */
-export function hasNothingOwed(owed: string, eventId: string): string {
+function hasNothingOwed(owed: string, eventId: string): string {
   return `not exists (
     select from ${owed}.deliveries delivery
     where delivery.event_id = ${eventId} and ${isNullWithoutIndex("delivery.completed_at")}
@@ -73,7 +99,7 @@ export function hasNothingOwed(owed: string, eventId: string): string {
 }
 
 /** Whether all of an event's deliveries have succeeded, and have therefore left `deliveries`. */
-export function hasOnlySuccesses(owed: string, eventId: string): string {
+function hasOnlySuccesses(owed: string, eventId: string): string {
   return `not exists (select from ${owed}.deliveries delivery where delivery.event_id = ${eventId} offset 0)`;
 }
 
@@ -82,7 +108,7 @@ export function hasOnlySuccesses(owed: string, eventId: string): string {
  *
  * @param blockingReceivers a JSON list of the receivers whose dead deliveries block, or null if any receiver's may
  */
-export function blocksKey(owed: string, eventId: string, blockingReceivers: string): string {
+function blocksKey(owed: string, eventId: string, blockingReceivers: string): string {
   return `exists (
     select from ${owed}.deliveries delivery
     where delivery.event_id = ${eventId}

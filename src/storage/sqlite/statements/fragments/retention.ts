@@ -1,12 +1,15 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
 import type { PruneArm } from "../../../operations.ts";
 import { ERASURE_MARKS } from "../../../shared/erased.ts";
+import { REPAIR_SECONDS } from "../../../sql/prune.ts";
 import type { Tables } from "../tables.ts";
+import { isIntact } from "./deliveries.ts";
 
-/** The SQL of the current time and of the default retention, both in microseconds. */
-export interface RetentionSql {
+/** The SQL of `PruneSettings`. In SQL, the time and the retention are both microseconds. */
+export interface PruneSql {
   readonly now: string;
-  readonly retention: string;
+  readonly retentionMs: string;
+  readonly blockingReceivers: string;
 }
 
 /** When an event's own retention ends. Must match the expression of the index `events_own_retention`. */
@@ -20,7 +23,7 @@ export function expiryOf(event: string): string {
  * An erased event's retention is only a mark of the erasure's progress, so the default retention applies. While the
  * erasure is unfinished, an event that caused others is kept, because the erasure can find those only through it.
  */
-export function isPastOwnRetention(tables: Tables, event: string, { now, retention }: RetentionSql): string {
+export function isPastOwnRetention(tables: Tables, event: string, { now, retentionMs: retention }: PruneSql): string {
   return `${event}.retention_seconds is not null
     and ${expiryOf(event)} < ${now}
     and (
@@ -33,18 +36,37 @@ export function isPastOwnRetention(tables: Tables, event: string, { now, retenti
 }
 
 /** Whether the default retention applies to an event, and has ended. */
-export function isPastDefaultRetention(event: string, { now, retention }: RetentionSql): string {
+export function isPastDefaultRetention(event: string, { now, retentionMs: retention }: PruneSql): string {
   return `${event}.retention_seconds is null and ${event}.recorded_at < ${now} - ${retention}`;
 }
 
 /** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
-export function isPrunable(tables: Tables, rule: PruneArm, eventId: string, blockingReceivers: string): string {
-  const isFinished = rule === "succeeded" ? hasOnlySuccesses(tables, eventId) : hasNothingOwed(tables, eventId);
-  return `${isFinished} and not ${blocksKey(tables, eventId, blockingReceivers)}`;
+export function isPrunable(tables: Tables, rule: PruneArm, eventId: string, settings: PruneSql): string {
+  if (rule === "succeeded") return hasOnlySuccesses(tables, eventId);
+  const isSettled = `${hasNothingOwed(tables, eventId)}
+    and not ${blocksKey(tables, eventId, settings.blockingReceivers)}`;
+  return rule === "settled" ? isSettled : `${isSettled} and not ${awaitsRepair(tables, eventId, settings)}`;
+}
+
+/**
+ * Whether an event has a delivery that became dead or orphaned too recently; see `REPAIR_SECONDS`. Never true of an erased
+ * or partly pruned event, whose retention is negative.
+ */
+function awaitsRepair(tables: Tables, eventId: string, { now, retentionMs: retention }: PruneSql): string {
+  return `exists (
+    select 1 from ${tables.deliveries} ended indexed by ${tables.eventIndex}
+    where ended.event_id = ${eventId}
+      and ended.status in ('dead', 'orphaned')
+      and ${now} - ended.completed_at < (
+        select min(${REPAIR_SECONDS} * 1000000, coalesce(its_event.retention_seconds * 1000000, ${retention}))
+        from ${tables.events} its_event
+        where its_event.id = ended.event_id and ${isIntact("its_event")}
+      )
+  )`;
 }
 
 /** Whether all of an event's deliveries are settled. */
-export function hasNothingOwed(tables: Tables, eventId: string): string {
+function hasNothingOwed(tables: Tables, eventId: string): string {
   return `not exists (
     select 1 from ${tables.deliveries} owed indexed by ${tables.eventIndex}
     where owed.event_id = ${eventId} and owed.completed_at is null
@@ -52,7 +74,7 @@ export function hasNothingOwed(tables: Tables, eventId: string): string {
 }
 
 /** Whether all of an event's deliveries have succeeded. */
-export function hasOnlySuccesses(tables: Tables, eventId: string): string {
+function hasOnlySuccesses(tables: Tables, eventId: string): string {
   return `not exists (
     select 1 from ${tables.deliveries} unsuccessful indexed by ${tables.eventIndex}
     where unsuccessful.event_id = ${eventId} and unsuccessful.status <> 'succeeded'
@@ -64,7 +86,7 @@ export function hasOnlySuccesses(tables: Tables, eventId: string): string {
  *
  * @param blockingReceivers a JSON list of the receivers whose dead deliveries block, or null if any receiver's may
  */
-export function blocksKey(tables: Tables, eventId: string, blockingReceivers: string): string {
+function blocksKey(tables: Tables, eventId: string, blockingReceivers: string): string {
   return `exists (
     select 1 from ${tables.deliveries} dead indexed by ${tables.eventIndex}
     where dead.event_id = ${eventId}

@@ -1,0 +1,60 @@
+import { type Declarant, declarationsOf } from "../operations/shared/declarations.ts";
+import type { Core, Role } from "../core.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
+import { owedCommand } from "../util/command_line.ts";
+import { errorType, logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
+
+const log = logger(["firing"]);
+
+/** Declarations do not expire. They are repeated in case a process of the previous release has written its own since. */
+const REPEAT_MS = 3_600_000;
+const RETRY_MS = 60_000;
+
+/**
+ * Records in the database which events this process declares and how long it keeps them, so that no other application on
+ * the same tables prunes them sooner. `prune_policy.ts` reads these declarations.
+ */
+export class Declarer {
+  readonly #source: Declarant & Pick<Core, "storage" | "clock">;
+  /** In monotonic time. */
+  readonly #dueAt: Record<Role, number> = { fires: -Infinity, delivers: -Infinity };
+
+  constructor(source: Declarant & Pick<Core, "storage" | "clock">) {
+    this.#source = source;
+  }
+
+  isDue(role: Role): boolean {
+    return this.#source.clock.monotonic() >= this.#dueAt[role];
+  }
+
+  /**
+   * Declares once `announcement` has succeeded, so that both use one connection, and only one waits out an outage. Never
+   * rejects, because deliveries do not depend on it.
+   */
+  async declareAfter(announcement: Promise<void> | undefined, role: Role): Promise<void> {
+    const { storage, identity, clock } = this.#source;
+    const startedAt = clock.monotonic();
+    // Set now, so that calls in the meantime do not start another write.
+    this.#dueAt[role] = startedAt + RETRY_MS;
+    try {
+      await announcement;
+    } catch {
+      return; // The announcer reports it.
+    }
+    try {
+      const declarations = declarationsOf(this.#source, role);
+      if (declarations.length > 0) await storage.applications.declare(identity.app, declarations, clock.now());
+      this.#dueAt[role] = startedAt + REPEAT_MS;
+    } catch (error) {
+      // An outage is reported elsewhere. A rejection lasts, and the database logs each one.
+      const isRejected = rejectionScope(error) !== undefined;
+      if (isRejected) this.#dueAt[role] = startedAt + REPEAT_MS;
+      log[isRejected && isFirstTime(this, "rejected") ? "warn" : "debug"](
+        "could not record this application's retention ({error}), so another on the same tables may prune its events; " +
+          "run `{migrate}`, and grant select, insert and update on the table declarations",
+        { error: errorType(error), migrate: owedCommand("migrate") },
+      );
+    }
+  }
+}

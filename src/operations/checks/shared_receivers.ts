@@ -1,0 +1,43 @@
+import type { Core } from "../../core.ts";
+import type { DeclarationRecord } from "../../storage/applications.ts";
+import type { Instant } from "../../util/instant.ts";
+import { type Profile, profilesIn } from "../shared/declarations.ts";
+import type { Finding } from "./finding.ts";
+
+/** How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten. */
+const RECENT_MICROS = 25n * 3_600_000_000n;
+
+/**
+ * Finds the receivers that are listed here, and that several applications deliver. Claims go by the receiver's key alone,
+ * so each of them runs the others' deliveries. A process that only fires does not count.
+ */
+export function sharedReceiverFindings(
+  declarations: readonly DeclarationRecord[],
+  { registry }: Pick<Core, "registry">,
+  now: Instant,
+): Finding[] {
+  const delivering = profilesIn(declarations)
+    .filter(({ role, lastSeen }) => role === "delivers" && now - lastSeen < RECENT_MICROS);
+  return registry.durableKeys.flatMap((key): Finding[] => {
+    const profiles = delivering.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));
+    const apps = new Set(profiles.map(({ app }) => `"${app}"`));
+    if (apps.size < 2) return [];
+    const mayBeOneApplication = profiles.some((whole) => profiles.every((part) => isPartOf(part, whole)));
+    return [{
+      id: "R003",
+      level: mayBeOneApplication ? "info" : "warning",
+      what: `receiver "${key}" is delivered by the apps ${
+        [...apps].join(" and ")
+      }, so each runs the other's deliveries`,
+      hint: mayBeOneApplication
+        ? "No action needed if they run the same code. Otherwise give each application its own schema or prefix"
+        : "Give each application its own schema or prefix, or rename the receiver in one of them",
+    }];
+  });
+}
+
+/** Whether each receiver of `part` is in `whole`, for the same events. */
+function isPartOf(part: Profile, whole: Profile): boolean {
+  const receivers = new Set(whole.receivers.map((receiver) => JSON.stringify(receiver)));
+  return part.receivers.every((receiver) => receivers.has(JSON.stringify(receiver)));
+}

@@ -1,0 +1,31 @@
+import type { Instant } from "../util/instant.ts";
+import type { AnnouncedReceiver } from "./operations.ts";
+
+/** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
+export interface Declaration {
+  readonly kind: string;
+  /** Tells it from the application's other declarations of this kind. */
+  readonly name: string;
+  /** JSON text. */
+  readonly definition: string;
+}
+
+/** A stored declaration. It stays until it is replaced, because an application may run only once a year. */
+export interface DeclarationRecord extends Declaration {
+  readonly app: string;
+  /** When it was last written. */
+  readonly lastSeen: Instant;
+}
+
+/** When any release of an application last announced a receiver. */
+export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
+
+/** What the applications that use these tables have recorded about themselves. */
+export interface StorageApplications {
+  /** Stores an application's declarations, in place of those with the same kind and name. */
+  declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
+  /** Returns every application's declarations; none if the table is missing or this role may not read it. */
+  declarations(): Promise<DeclarationRecord[]>;
+  /** Returns one entry for each receiver of each application. */
+  lastAnnouncements(): Promise<LastAnnouncement[]>;
+}

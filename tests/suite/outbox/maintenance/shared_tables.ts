@@ -1,0 +1,286 @@
+import assert from "node:assert/strict";
+import {
+  checkOutbox,
+  type CreateOutboxOptions,
+  deliverPending,
+  event,
+  type EventInstance,
+  type Outbox,
+  PermanentFailure,
+  pruneEvents,
+  type PruneEventsOptions,
+  type Receiver,
+  receiver,
+  unblockKey,
+} from "../../../../mod.ts";
+import { runOnce } from "../../../../src/relay/run_once.ts";
+import { backgroundWork } from "../../../support/relay.ts";
+import { clocked, living } from "../clocked.ts";
+import { type Cases, type Given, later } from "../given.ts";
+
+const Paid = event<null>("invoice.paid");
+const Placed = event<null>("order.placed");
+const Created = event<null>("user.created");
+const Retired = event<null>("invoice.drafted");
+
+const on = (events: Parameters<typeof receiver>[0] | typeof Paid[], key: string): Receiver =>
+  receiver(events as typeof Paid, key, () => {});
+
+/** Options for an application. Without a name or a retention, it has the default. */
+function app(name: string | undefined, days?: number): Partial<CreateOutboxOptions> {
+  return { ...name && { app: name }, ...days && { settings: { retention: { days } } } };
+}
+
+/** Starts a process that fires these events and delivers them. */
+async function ran(given: Given, receivers: Receiver[], options: object, ...events: EventInstance[]): Promise<Outbox> {
+  const outbox = given.outbox(receivers, options);
+  await given.fire(outbox, ...events);
+  await deliverPending(outbox);
+  await backgroundWork(outbox);
+  return outbox;
+}
+
+/** Starts a process that only fires. */
+async function fired(given: Given, outbox: Outbox, ...events: EventInstance[]): Promise<void> {
+  await given.fire(outbox, ...events);
+  await backgroundWork(outbox);
+}
+
+/** Prunes some days from now, and returns the names of the events that remain. */
+async function leftAfter(given: Given, outbox: Outbox, days: number, options: PruneEventsOptions = {}) {
+  const now = later({ hours: 24 * days });
+  const counted = await pruneEvents(outbox, { ...options, now, dryRun: true });
+  assert.deepEqual(await pruneEvents(outbox, { ...options, now }), counted, "A dry run counts what a prune deletes");
+  return (await given.events()).map(({ name }) => name).sort();
+}
+
+async function clashes(outbox: Outbox): Promise<string[]> {
+  return (await checkOutbox(outbox)).filter(({ id }) => id === "R003").map(({ level, what }) => `${level}: ${what}`);
+}
+
+/** An ordered receiver's first delivery is dead, and a process that lacks the receiver is returned. */
+async function deadInOrder(given: Given, onDead: "block" | "continue") {
+  const Moved = event<null>("account.moved", { key: () => "account-1" });
+  const mail = receiver(Moved, "mail", () => {});
+  const ledger = receiver(Moved, "ledger", () => {
+    throw new PermanentFailure("needs a person");
+  }, { ordered: true, onDead });
+  const full = await ran(given, [mail, ledger], {}, Moved(null));
+  const lacking = await ran(given, [mail], {});
+  return { full, lacking };
+}
+
+export const sharedTableCases: Cases = {
+  "each application's events keep its own retention": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    await ran(given, [on(Created, "welcome")], app("accounts"), Created(null));
+    const shop = await ran(given, [on(Placed, "receipt")], app("shop", 1), Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 2), ["invoice.paid", "user.created"]);
+    assert.ok((await leftAfter(given, shop, 3649, { olderThan: { seconds: 1 } })).includes("invoice.paid"));
+    assert.deepEqual(await leftAfter(given, shop, 3651), []);
+    assert.deepEqual(given.logs.problems().length, 1);
+    assert.match(given.logs.problems()[0]!, /invoice\.paid outlive .* app billing .* its own schema/);
+  },
+
+  "an application with the longer retention prunes its events, and logs nothing": async (given) => {
+    const billing = await ran(given, [on(Paid, "ledger")], app("billing", 100), Paid(null));
+    await ran(given, [on(Placed, "receipt")], app("shop", 1), Placed(null));
+    assert.deepEqual(await leftAfter(given, billing, 101), []);
+    assert.deepEqual(given.logs.problems(), []);
+  },
+
+  "a relay's prune keeps another application's events": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    const { outbox, clock } = clocked(given, [on(Placed, "receipt")], app("shop", 1));
+    await given.fire(outbox, Placed(null));
+    clock.advance({ days: 400 });
+    const { upkeep } = await runOnce(outbox, { deadlineMs: 600_000, concurrency: 1, signal: undefined });
+    await backgroundWork(outbox);
+    assert.deepEqual([upkeep.pruned, (await given.events()).map(({ name }) => name)], [1, ["invoice.paid"]]);
+  },
+
+  "an unnamed application keeps its retention against another with different receivers": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app(undefined, 3650), Paid(null));
+    const shop = await ran(given, [on(Placed, "receipt")], {}, Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 200), ["invoice.paid"]);
+  },
+
+  "an application without receivers keeps its events": async (given) => {
+    await fired(given, given.outbox([], { ...app("audit", 3650), events: [Paid] }), Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")]), 200), ["invoice.paid"]);
+  },
+
+  "an event that two applications declare keeps the longer retention": async (given) => {
+    await ran(given, [on(Created, "ledger")], app("billing"), Created(null));
+    const shop = await ran(given, [on(Created, "welcome")], app("shop", 1));
+    assert.deepEqual(await leftAfter(given, shop, 89), ["user.created"]);
+    assert.deepEqual(await leftAfter(given, shop, 91), []);
+  },
+
+  "events that another application no longer declares keep its retention": async (given) => {
+    await ran(given, [on([Paid, Retired], "ledger")], app("billing", 3650), Retired(null));
+    const billing = await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    const shop = given.outbox([on(Placed, "receipt")], app("shop"));
+    assert.deepEqual(await leftAfter(given, shop, 200), ["invoice.drafted", "invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, billing, 3651), []);
+  },
+
+  "a receiver of the same name does not make another application's events ours": async (given) => {
+    await ran(given, [on([Created, Paid], "email")], app("billing"), Paid(null));
+    const shop = await ran(given, [on(Created, "email")], app("shop", 1));
+    assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
+  },
+
+  "a web process at the defaults does not replace the retention of its worker": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    await fired(given, given.outbox([on(Paid, "ledger")], app("billing")), Paid(null));
+    assert.equal((await leftAfter(given, given.outbox([on(Placed, "receipt")], app("shop")), 200)).length, 2);
+  },
+
+  "the events of an application that has declared nothing are kept": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing"), Paid(null));
+    await given.database.query(`delete from ${given.database.table("declarations")}`); // as with release 0.5.0
+    const shop = await ran(given, [on(Placed, "receipt")], app("shop"), Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 10_000), ["invoice.paid"]);
+  },
+
+  "deleting an application's records ends its retention": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    for (const table of ["declarations", "receivers"]) {
+      await given.database.query(`delete from ${given.database.table(table)} where app = 'billing'`);
+    }
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")], app("shop")), 91), []);
+  },
+
+  ...Object.fromEntries(["billing", undefined].map((name) => [
+    `lowering the retention of ${name ? "a named" : "an unnamed"} application applies to its retired events too`,
+    async (given: Given) => {
+      await ran(given, [on(Retired, "drafts"), on(Paid, "ledger")], app(name, 3650), Paid(null), Retired(null));
+      assert.deepEqual(await leftAfter(given, given.outbox([on(Paid, "ledger")], app(name, 1)), 2), []);
+      assert.deepEqual(given.logs.problems(), []);
+    },
+  ])),
+
+  "a worker's retention applies although its web process has another name": async (given) => {
+    const receivers = [on(Paid, "ledger")];
+    await ran(given, [on([Paid, Retired], "ledger")], app("worker"), Retired(null));
+    await fired(given, given.outbox(receivers, app("web")), Paid(null));
+    assert.deepEqual(await leftAfter(given, await ran(given, receivers, app("worker", 1)), 2), []);
+
+    await fired(given, given.outbox(receivers, app("web", 3650)), Paid(null));
+    const worker = await ran(given, receivers, app("worker", 3650));
+    assert.deepEqual(await leftAfter(given, worker, 2, { olderThan: { days: 1 } }), []);
+    assert.deepEqual(given.logs.problems(), []);
+  },
+
+  "a worker's lower retention waits until its web process has it too": async (given) => {
+    const receivers = [on(Paid, "ledger")];
+    await fired(given, given.outbox(receivers, app("web", 3650)), Paid(null));
+    const worker = await ran(given, receivers, app("worker", 1));
+    assert.deepEqual(await leftAfter(given, worker, 2), ["invoice.paid"]);
+    await fired(given, given.outbox(receivers, app("web", 1)), Paid(null));
+    await deliverPending(worker);
+    assert.deepEqual(await leftAfter(given, worker, 2), []);
+  },
+
+  "an outbox without events prunes everything only by a period that it was given": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([]), 200), ["invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, given.outbox([], app("shop", 1)), 200), ["invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, given.outbox([]), 200, { olderThan: { days: 90 } }), []);
+  },
+
+  "a process that lacks a receiver keeps the dead delivery that blocks its key": async (given) => {
+    const { full, lacking } = await deadInOrder(given, "block");
+    assert.deepEqual(await leftAfter(given, lacking, 1000), ["account.moved"]);
+    await unblockKey(full, "ledger", "account-1");
+    assert.deepEqual(await leftAfter(given, lacking, 1000), []);
+  },
+
+  "a removed receiver's dead delivery is pruned if it is known not to block": async (given) => {
+    const { lacking } = await deadInOrder(given, "continue");
+    assert.deepEqual(await leftAfter(given, lacking, 91), []);
+  },
+
+  "a removed receiver's dead delivery is kept if it may block": async (given) => {
+    const { lacking } = await deadInOrder(given, "continue");
+    await given.database.query(`delete from ${given.database.table("declarations")}`); // as with release 0.5.0
+    assert.deepEqual(await leftAfter(given, lacking, 91), ["account.moved"]);
+  },
+
+  "a relay does not orphan the deliveries of an application that runs from a scheduler": async (given) => {
+    const billing = given.outbox([on(Paid, "ledger")], app("billing"));
+    await fired(given, billing, Paid(null));
+    const shop = clocked(given, [on(Placed, "receipt")], app("shop"));
+    assert.deepEqual(await living(shop, 20), {});
+    assert.deepEqual(given.logs.problems().length, 1);
+    assert.match(given.logs.problems()[0]!, /deliveries to ledger wait for app billing.* cancel them/);
+    const finding = (await checkOutbox(shop.outbox)).find(({ id }) => id === "W001");
+    assert.match(finding!.hint, /leave them to app "billing"/);
+    assert.deepEqual(await deliverPending(billing), { succeeded: 1 });
+  },
+
+  "a receiver that one application has dropped stays with another that lists it": async (given) => {
+    const shop = clocked(given, [on(Placed, "receipt")], app("shop"));
+    await given.storage.announce({
+      app: "shop",
+      release: "",
+      receivers: ["email"],
+      now: shop.clock.now()! - 60_000_000n,
+    });
+    await fired(given, given.outbox([on(Paid, "email")], app("billing")), Paid(null));
+    assert.deepEqual(await living(shop, 20), {});
+  },
+
+  "a receiver that a web process and its worker have both dropped is orphaned": async (given) => {
+    const before = [on(Paid, "ledger"), on(Placed, "gone")];
+    await ran(given, before, app("worker"));
+    await fired(given, given.outbox(before, app("web")), Placed(null));
+    const worker = clocked(given, [on(Paid, "ledger")], app("worker"));
+    worker.clock.advance({ minutes: 1 });
+    await given.storage.announce({ app: "web", release: "", receivers: ["ledger"], now: worker.clock.now() });
+    assert.deepEqual(await living(worker, 20), { orphaned: 1 });
+  },
+
+  "an application's former name does not keep a receiver from being orphaned": async (given) => {
+    await fired(given, given.outbox([on(Placed, "gone")]), Placed(null));
+    const shop = clocked(given, [on(Paid, "ledger")], app("shop"));
+    shop.clock.advance({ minutes: 1 });
+    await given.storage.announce({ app: "shop", release: "", receivers: ["gone"], now: shop.clock.now() });
+    assert.deepEqual(await living(shop, 20), { orphaned: 1 });
+  },
+
+  "check reports a receiver that two applications deliver": async (given) => {
+    const billing = await ran(given, [on(Paid, "email"), on(Paid, "ledger")], app("billing"));
+    const shop = await ran(given, [on(Placed, "email")], app("shop"));
+    const clash =
+      `warning: receiver "email" is delivered by the apps "billing" and "shop", so each runs the other's deliveries`;
+    assert.deepEqual([await clashes(billing), await clashes(shop)], [[clash], [clash]]);
+    const findings = await checkOutbox(shop, { now: later({ hours: 26 }) });
+    assert.deepEqual(findings.filter(({ id }) => id === "R003"), [], "An application that has stopped is forgotten");
+
+    await ran(given, [on(Placed, "shop.email")], app("shop"));
+    assert.deepEqual(await clashes(billing), []);
+  },
+
+  "check accepts a web process and its worker with different names": async (given) => {
+    const receivers = [on(Paid, "email"), on(Paid, "ledger")];
+    const web = given.outbox(receivers, app("web"));
+    await fired(given, web, Paid(null));
+    const worker = await ran(given, receivers, app("worker"));
+    assert.deepEqual([await clashes(web), await clashes(worker)], [[], []]);
+
+    await ran(given, receivers.slice(0, 1), app("mailer"));
+    assert.match((await clashes(worker)).join("\n"), /^info: receiver "email" .* "mailer" and "worker"[^\n]*$/);
+  },
+
+  "a process that cannot record its declarations warns once, and works": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    await database.query(`drop table ${database.table("declarations")}`);
+    const outbox = await ran(given, [on(Paid, "ledger")], { storage: database.storage }, Paid(null));
+    assert.deepEqual(await pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), { events: 1, deliveries: 1 });
+    assert.deepEqual(given.logs.problems().length, 1);
+    assert.match(given.logs.problems()[0]!, /could not record this application's retention .* migrate.* grant/);
+  },
+};
