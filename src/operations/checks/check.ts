@@ -95,7 +95,7 @@ async function stateFindings(
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
-    ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection.now),
+    ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection),
     ...await backlogFindings(core, now),
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/applications.ts";
-import type { Instant } from "../../util/instant.ts";
+import type { Inspection } from "../../storage/operations.ts";
 import { type Profile, profilesIn } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
 
@@ -14,9 +14,9 @@ const RECENT_MICROS = 25n * 3_600_000_000n;
 export function sharedReceiverFindings(
   declarations: readonly DeclarationRecord[],
   { registry }: Pick<Core, "registry">,
-  now: Instant,
+  { announced, now }: Inspection,
 ): Finding[] {
-  const delivering = profilesIn(declarations)
+  const delivering = profilesIn(declarations, announced)
     .filter(({ role, lastSeen }) => role === "delivers" && now - lastSeen < RECENT_MICROS);
   return registry.durableKeys.flatMap((key): Finding[] => {
     const profiles = delivering.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));

@@ -36,7 +36,7 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
   const retentionMs = olderThanMs ?? core.settings.retentionMs;
   const declarations = await core.storage.applications.declarations();
   const announcements = await core.storage.applications.lastAnnouncements();
-  const profiles = profilesIn(declarations);
+  const profiles = profilesIn(declarations, announcements);
   const others = isMaintenanceScript(core, olderThanMs) ? [] : [
     ...profiles.flatMap((profile) => declaredRetention(core, profile) ?? []),
     ...unknownRetentions(core, profiles, announcements),

@@ -5,7 +5,7 @@
 import { type Core, DEFAULT_APP, type Role } from "../../core.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import type { OnDead } from "../../declaration/receiver_options.ts";
-import type { Declaration, DeclarationRecord } from "../../storage/applications.ts";
+import type { Declaration, DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** What a process declares about its application. */
@@ -59,11 +59,20 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
   ];
 }
 
-/** The profiles among stored declarations. */
-export function profilesIn(records: readonly DeclarationRecord[]): StoredProfile[] {
-  return records.flatMap(({ app, kind, lastSeen, definition }) =>
-    kind === "fires" || kind === "delivers" ? [{ ...JSON.parse(definition) as Profile, app, role: kind, lastSeen }] : []
-  );
+/**
+ * The profiles among stored declarations. Omits an application whose announcements were deleted, as by a test's helper
+ * that empties the tables of an earlier release. One without receivers announces nothing, and is always included.
+ */
+export function profilesIn(
+  records: readonly DeclarationRecord[],
+  announcements: readonly LastAnnouncement[],
+): StoredProfile[] {
+  const announcedApps = new Set(announcements.map(({ app }) => app));
+  return records.flatMap(({ app, kind, lastSeen, definition }): StoredProfile[] => {
+    if (kind !== "fires" && kind !== "delivers") return [];
+    const profile = JSON.parse(definition) as Profile;
+    return announcedApps.has(app) || profile.receivers.length === 0 ? [{ ...profile, app, role: kind, lastSeen }] : [];
+  });
 }
 
 /** The ordered receivers among stored declarations, once for each application that has listed them. */

@@ -7,6 +7,7 @@ const tables = [
   "events",
   "deliveries",
   "receivers",
+  "declarations",
   "receiver_successes",
   "receiver_limits",
   "heartbeats",

@@ -11,6 +11,7 @@ const tables = [
   "events",
   "deliveries",
   "receivers",
+  "declarations",
   "receiver_successes",
   "receiver_limits",
   "pauses",

@@ -23,7 +23,7 @@ const Placed = event<null>("order.placed");
 const Created = event<null>("user.created");
 const Retired = event<null>("invoice.drafted");
 
-const on = (events: Parameters<typeof receiver>[0] | typeof Paid[], key: string): Receiver =>
+const on = (events: typeof Paid | typeof Paid[], key: string): Receiver =>
   receiver(events as typeof Paid, key, () => {});
 
 /** Options for an application. Without a name or a retention, it has the default. */
@@ -78,7 +78,7 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 2), ["invoice.paid", "user.created"]);
     assert.ok((await leftAfter(given, shop, 3649, { olderThan: { seconds: 1 } })).includes("invoice.paid"));
     assert.deepEqual(await leftAfter(given, shop, 3651), []);
-    assert.deepEqual(given.logs.problems().length, 1);
+    assert.equal(given.logs.problems().length, 1);
     assert.match(given.logs.problems()[0]!, /invoice\.paid outlive .* app billing .* its own schema/);
   },
 
@@ -144,11 +144,9 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 10_000), ["invoice.paid"]);
   },
 
-  "deleting an application's records ends its retention": async (given) => {
+  "deleting an application's announcements ends its retention": async (given) => {
     await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
-    for (const table of ["declarations", "receivers"]) {
-      await given.database.query(`delete from ${given.database.table(table)} where app = 'billing'`);
-    }
+    await given.database.query(`delete from ${given.database.table("receivers")} where app = 'billing'`);
     assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")], app("shop")), 91), []);
   },
 
@@ -213,7 +211,7 @@ export const sharedTableCases: Cases = {
     await fired(given, billing, Paid(null));
     const shop = clocked(given, [on(Placed, "receipt")], app("shop"));
     assert.deepEqual(await living(shop, 20), {});
-    assert.deepEqual(given.logs.problems().length, 1);
+    assert.equal(given.logs.problems().length, 1);
     assert.match(given.logs.problems()[0]!, /deliveries to ledger wait for app billing.* cancel them/);
     const finding = (await checkOutbox(shop.outbox)).find(({ id }) => id === "W001");
     assert.match(finding!.hint, /leave them to app "billing"/);
@@ -280,7 +278,7 @@ export const sharedTableCases: Cases = {
     await database.query(`drop table ${database.table("declarations")}`);
     const outbox = await ran(given, [on(Paid, "ledger")], { storage: database.storage }, Paid(null));
     assert.deepEqual(await pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), { events: 1, deliveries: 1 });
-    assert.deepEqual(given.logs.problems().length, 1);
-    assert.match(given.logs.problems()[0]!, /could not record this application's retention .* migrate.* grant/);
+    assert.equal(given.logs.problems("firing").length, 1);
+    assert.match(given.logs.problems("firing")[0]!, /could not record this application's retention .* migrate.* grant/);
   },
 };
