@@ -2,6 +2,7 @@
 // a transaction, compare ranks, run the handler and classify a failure.
 
 import { isThrown } from "../retry/control_errors.ts";
+import { checkReturned } from "../retry/handler_mistakes.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { DatabaseUnreachable, NoLongerNeeded } from "../errors.ts";
 import type { Core } from "../core.ts";
@@ -159,7 +160,8 @@ export async function runHandler(work: PreparedMessage, scope: TxScope | null, s
   const { consumer, handler, payload } = work;
   const ctx = new HandlerContext(consumer, work, scope);
   const run = () => runWithAmbient(ctx.ambient, () => handler.work(payload, ctx));
-  await runWithTimeout(consumer, { ctx, scope, stop }, run);
+  const returned = await runWithTimeout(consumer, { ctx, scope, stop }, run);
+  checkReturned(returned, consumer, `the handler of topic "${ctx.topic}" in consumer "${consumer.name}"`);
 }
 
 /** A message ready for its handler, or its settlement if no handler can run. */

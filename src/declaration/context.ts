@@ -79,7 +79,8 @@ export interface DeliveryContext<Client = unknown> {
    * To give its `client` a type, declare the receiver with `withTransactionType<YourTransaction>().receiver`.
    *
    * @throws {LeaseLost} if another worker has claimed the delivery; the attempt ends and nothing is recorded
-   * @throws {TypeError} for an on-commit receiver, which has nothing to acknowledge, or after the receiver returned
+   * @throws {TypeError} for an on-commit receiver, which has nothing to acknowledge, after the receiver returned, or
+   * if given a callback
    */
   transaction(): Promise<Tx<Client>>;
   /**

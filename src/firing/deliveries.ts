@@ -1,16 +1,20 @@
 // Builds an event's delivery rows: which receivers and targets get one, and when each is due.
 
 import type { Core } from "../core.ts";
-import type { Receiver } from "../declaration/receiver.ts";
+import { listensTo, listensToAll, type Receiver } from "../declaration/receiver.ts";
 import { show } from "../util/validation.ts";
 import { isolate } from "../util/async_context.ts";
 import { longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/shared/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
+import { logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
+
+const log = logger(["firing"]);
 
 /** An event to build deliveries for. */
 export interface EventWithReceivers {
@@ -64,6 +68,7 @@ export function deliveryRow(
   target: string,
   due: Due,
 ): NewDelivery {
+  if (receiver.policy.ordered && event.key === null) warnIfNeverKeyed(core, receiver);
   return {
     eventId: event.id,
     receiverKey: receiver.key,
@@ -73,6 +78,19 @@ export function deliveryRow(
     dueAt: due.dueAt,
     dueInMs: due.dueInMs,
   };
+}
+
+/** Warns once of an ordered receiver none of whose events declares a key, so that nothing is ordered. */
+function warnIfNeverKeyed(core: Core, receiver: Receiver): void {
+  if (!isFirstTime(core, `no ordering key for ${receiver.key}`)) return;
+  // A publisher of every event is ordered by default, in case any event has a key.
+  if (receiver.policy.publishes !== undefined && listensToAll(receiver)) return;
+  if ([...core.registry.events.values()].some((event) => event.key && listensTo(receiver, event))) return;
+  log.warn(
+    "receiver {receiver} is ordered, but none of its events has a key, so they may arrive in any order; give event() " +
+      "the option key, or remove ordered",
+    { receiver: receiver.key },
+  );
 }
 
 /** When a delivery is due: at an instant, after a delay, or immediately if both are null. */

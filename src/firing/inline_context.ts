@@ -7,6 +7,8 @@ import { isolate } from "../util/async_context.ts";
 import { dateOf } from "../util/instant.ts";
 import type { NewEvent } from "../storage/records.ts";
 import { type Ambient, ambient, ambientTransaction, type Cause, NO_SCOPE, runWithAmbient } from "./ambient.ts";
+import { isThrown } from "../retry/control_errors.ts";
+import { checkReturned, rejectTransactionCallback } from "../retry/handler_mistakes.ts";
 import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 
@@ -91,7 +93,9 @@ export class InlineContext implements DeliveryContext {
       transaction: this.#scope ? ambientTransaction(this.#core, true) : ambient()?.transaction,
     };
     try {
-      await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
+      const returned = await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
+      // There is no delivery to cancel, so returning that error is as good as returning nothing.
+      if (!isThrown(returned, NoLongerNeeded)) checkReturned(returned, this.#core, `receiver "${this.receiverKey}"`);
     } catch (error) {
       if (!(error instanceof NoLongerNeeded)) throw error;
       if (!this.#scope) return;
@@ -103,7 +107,8 @@ export class InlineContext implements DeliveryContext {
     }
   }
 
-  transaction(): Promise<Tx> {
+  transaction(...args: unknown[]): Promise<Tx> {
+    rejectTransactionCallback(args, this.receiverKey);
     if (this.#scope) return Promise.resolve(this.#scope);
     return Promise.reject(
       new TypeError(

@@ -49,16 +49,16 @@ export class PermanentFailure extends Error {
  * @example A rate limit that spends no attempt
  * ```ts
  * import { event, receiver, RetryAfter } from "@owed/outbox";
+ * import { retryAfterSeconds } from "@owed/outbox/webhook";
  *
  * const ReceiptQueued = event<{ to: string }>("receipts.queued");
  * const send = receiver(ReceiptQueued, "receipts.send", async () => {
  *   const response = await fetch("https://mail.example/send", { method: "POST" });
  *   if (response.status === 429) {
- *     throw new RetryAfter({ seconds: Number(response.headers.get("retry-after")) }, {
- *       reason: "sending rate exceeded",
- *       counts: false,
- *     });
+ *     const seconds = retryAfterSeconds(response.headers) ?? 60;
+ *     throw new RetryAfter({ seconds }, { reason: "sending rate exceeded", counts: false });
  *   }
+ *   if (!response.ok) throw new Error(`The mail service answered ${response.status}`);
  * }, { lane: "mail", giveUpAfter: { days: 2 } });
  * console.log(send.key);
  * ```

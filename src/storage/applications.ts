@@ -28,4 +28,6 @@ export interface StorageApplications {
   declarations(): Promise<DeclarationRecord[]>;
   /** Returns one entry for each receiver of each application. */
   lastAnnouncements(): Promise<LastAnnouncement[]>;
+  /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
+  knownConsumers(names: readonly string[]): Promise<string[]>;
 }

@@ -30,6 +30,7 @@ export const DRIVER_SENSITIVE = {
     "ordered receivers",
     "listDeliveries",
     "erase",
+    "unknown names",
     "pruning after a late failure",
     "applications that share tables",
   ],

@@ -1,5 +1,6 @@
 import type { BatchContext } from "../../declaration/batch.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
+import { checkReturned } from "../../retry/handler_mistakes.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
 import type { Attempt, AttemptBatch } from "../attempt/attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
@@ -119,10 +120,14 @@ export class Batch implements AttemptBatch {
     const context = new DurableBatchContext(attempts);
     // A batch has no single causing event; only events fired through one of its deliveries have a cause.
     const ambient = { cause: undefined, scope: NO_SCOPE, transaction: first.context!.ambient.transaction };
+    const { core } = first.context!;
     const handler = first.receiver!.handler as unknown as BatchHandler;
     try {
       // The handler serves all members, so it must not inherit the async context of any one's middleware.
-      await first.isolate(() => runWithAmbient(ambient, handler, attempts.map(({ payload }) => payload), context));
+      const returned = await first.isolate(() =>
+        runWithAmbient(ambient, handler, attempts.map(({ payload }) => payload), context)
+      );
+      checkReturned(returned, core, `receiver "${first.delivery.receiverKey}"`);
       const failures = context.end();
       for (const [index, result] of results.entries()) {
         if (failures.has(index)) result.reject(failures.get(index));

@@ -1,5 +1,6 @@
 import type { BatchContext, BatchDelivery } from "../../declaration/batch.ts";
 import type { Tx } from "../../declaration/context.ts";
+import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { type Logger, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
@@ -52,7 +53,8 @@ export class DurableBatchContext implements BatchContext {
     return abort.signal;
   }
 
-  transaction(): Promise<Tx> {
+  transaction(...args: unknown[]): Promise<Tx> {
+    rejectTransactionCallback(args, this.receiverKey);
     // An interrupted delivery's context would reject the call.
     const running = this.#attempts.find(({ outcome }) => outcome === undefined) ?? this.#attempts[0]!;
     return running.context!.transaction();

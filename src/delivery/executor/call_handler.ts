@@ -1,5 +1,6 @@
 import { runWithAmbient } from "../../firing/ambient.ts";
 import { isThrown } from "../../retry/control_errors.ts";
+import { checkReturned } from "../../retry/handler_mistakes.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
@@ -21,13 +22,29 @@ export class OutOfTurn extends Error {
 export function callHandler(attempt: Attempt): void {
   try {
     const result: unknown = runWithAmbient(attempt.context!.ambient, callReceiver, attempt);
-    if (typeof (result as PromiseLike<unknown> | null | undefined)?.then !== "function") return attempt.end(SUCCEEDED);
+    if (typeof (result as PromiseLike<unknown> | null | undefined)?.then !== "function") {
+      return attempt.end(outcomeOfReturn(attempt, result));
+    }
     // A custom thenable may throw where a promise would reject.
     attempt.running = Promise.resolve(result);
     // Also handles rejections after an interruption. Inside the try, because an overridden `then` can throw.
-    attempt.running.then(() => attempt.end(SUCCEEDED), (error) => attempt.end(outcomeOfRejection(error)));
+    attempt.running.then(
+      (value) => attempt.end(outcomeOfReturn(attempt, value)),
+      (error) => attempt.end(outcomeOfRejection(error)),
+    );
   } catch (error) {
     attempt.end({ kind: "failed", error });
+  }
+}
+
+function outcomeOfReturn({ context, delivery }: Attempt, value: unknown): Outcome {
+  // An attempt that was interrupted may have dropped its context, and has an outcome already.
+  if (value === undefined || context === undefined) return SUCCEEDED;
+  try {
+    checkReturned(value, context.core, `receiver "${delivery.receiverKey}"`);
+    return SUCCEEDED;
+  } catch (error) {
+    return { kind: "failed", error };
   }
 }
 

@@ -18,6 +18,7 @@ import type { ClaimedDelivery, EventRecord } from "../../storage/records.ts";
 import type { IntakeDelivery } from "../../storage/intake.ts";
 import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt/attempt.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
+import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver_transaction.ts";
 
 const log = logger(["receiver"]);
@@ -135,7 +136,8 @@ export class DurableContext implements AttemptContext, FiringSource {
     return this;
   }
 
-  transaction(): Promise<Tx> {
+  transaction(...args: unknown[]): Promise<Tx> {
+    rejectTransactionCallback(args, this.receiverKey);
     return this.#track(async () => await this.#transaction().opened);
   }
 

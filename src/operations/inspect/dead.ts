@@ -7,6 +7,7 @@ import { endedPages } from "../shared/ended.ts";
 import { requireKeys, requireTarget } from "../shared/filters.ts";
 import { fingerprintOf, requireFingerprint } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
+import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 
 /** Options of {@linkcode deadDeliveries}. */
 export interface DeadDeliveriesOptions {
@@ -94,7 +95,9 @@ export async function deadDeliveries(outbox: Outbox, options: DeadDeliveriesOpti
     page.forEach((row) => groups.add(row));
     onProgress?.({ done: done += page.length });
   }
-  return groups.largestFirst().map(({ count, first, last }) => ({
+  const found = groups.largestFirst();
+  await warnOfUnknownReceivers(core, OPERATION, receivers, found.map(({ last }) => last));
+  return found.map(({ count, first, last }) => ({
     receiverKey: last.receiverKey,
     fingerprint: fingerprintOf(last.lastError),
     count,

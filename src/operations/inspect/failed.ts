@@ -7,6 +7,7 @@ import { type DeliveryExample, exampleOf, groupKeyOf } from "./dead.ts";
 import { BATCH_ROWS, pagesOf, requireKeys, requireTarget } from "../shared/filters.ts";
 import { fingerprintOf } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
+import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 
 /** Options of {@linkcode failedDeliveries}. */
 export interface FailedDeliveriesOptions {
@@ -75,7 +76,9 @@ export async function failedDeliveries(outbox: Outbox, options: FailedDeliveries
     }
     onProgress?.({ done: done += page.length });
   }
-  return groups.largestFirst().map(({ count, first }) => ({
+  const found = groups.largestFirst();
+  await warnOfUnknownReceivers(core, OPERATION, receivers, found.map(({ first }) => first));
+  return found.map(({ count, first }) => ({
     receiverKey: first.receiverKey,
     fingerprint: fingerprintOf(first.lastError),
     count,

@@ -21,6 +21,7 @@ import {
   requireText,
 } from "../shared/filters.ts";
 import { hasFingerprint, requireFingerprint } from "../shared/fingerprint.ts";
+import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 
 export type { ListedDelivery, ListedStatus, StatusCount };
 
@@ -115,7 +116,8 @@ const [EARLIEST, LATEST] = [-62_135_596_800_000_000n, 253_402_300_799_000_000n];
  * ```
  */
 export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOptions = {}): Promise<DeliveryPage> {
-  const { storage, clock } = coreOf(outbox, OPERATION);
+  const core = coreOf(outbox, OPERATION);
+  const { storage, clock } = core;
   const log = storage.operations.deliveryLog;
   rejectUnknownOptions(options, [...FILTERS, "since", "until", "after", "limit", "signal"], OPERATION);
   const { error, fingerprint, limit = 20, signal } = options;
@@ -127,6 +129,7 @@ export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOpti
   const rows = fingerprint === undefined && (error === undefined || isExactInSql(error))
     ? await log.list(match, limit + 1, clock.now())
     : await searchErrors(log, match, options, limit + 1, clock.now());
+  await warnOfUnknownReceivers(core, OPERATION, options.receivers, rows);
   const deliveries = rows.slice(0, limit);
   return { deliveries, next: rows.length > limit ? deliveries.at(-1)!.id : null };
 }

@@ -6,6 +6,7 @@ import { batchesOf, requireChoices, requireKeys, requireLimit, requireTarget } f
 import { activeIn, type Pause } from "../pause.ts";
 import { type LiveRelay, liveRelays, suspendedUntil } from "../monitor/workers.ts";
 import { compareStrings } from "../../util/compare.ts";
+import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 
 /**
  * What is wrong with a fan-out target, most pressing first:
@@ -119,6 +120,7 @@ export async function listTargets(outbox: Outbox, options: ListTargetsOptions = 
   const now = core.clock.now();
   const records = (await log.targets({ receiverKeys: receivers, target }, now))
     .filter((record) => record.target !== ERASED_TEXT);
+  await warnOfUnknownReceivers(core, OPERATION, receivers, records);
   const snapshot = await core.storage.pauses.read(now);
   const pauses = activeIn(core, snapshot);
   const relays = await liveRelays(core, now);

@@ -5,6 +5,7 @@ import { isSupported } from "../../storage/backend.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
+import { trackInBackground } from "../../util/background.ts";
 import type { Progress } from "../../util/progress.ts";
 import { byId } from "../../storage/shared/claimed.ts";
 import type { CancelFilter } from "../../storage/operations.ts";
@@ -19,6 +20,7 @@ import {
 } from "../shared/filters.ts";
 import { otherCopyHint } from "../../util/copies.ts";
 import { scopeOf } from "../shared/preview.ts";
+import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -184,6 +186,12 @@ async function cancel(
       if (dryRun) done += ids.length;
     }
   }
+  const { receiverKeys = [] } = filter;
+  const found = done > 0 && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
+  const warning = warnOfUnknownReceivers(core, OPERATION, receiverKeys, found);
+  // The lookup takes a connection of its own, and the caller's transaction may hold the only one.
+  if (within) trackInBackground(core.background, warning);
+  else await warning;
   return { cancelled: done };
 }
 

@@ -4,6 +4,7 @@ import type { DeadMessageRecord, DeadReason } from "../../storage/inbox.ts";
 import { hasFingerprint } from "../shared/fingerprint.ts";
 import { Groups, type RowGroup } from "../shared/groups.ts";
 import { changeAll, filterOf, messagePages, type MessageSelection, SELECTION } from "./message_selection.ts";
+import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
 
 /** Options of {@linkcode deadMessages}. */
 export interface DeadMessagesOptions extends MessageSelection {
@@ -86,6 +87,7 @@ export async function deadMessages(outbox: Outbox, options: DeadMessagesOptions 
     page.forEach((row) => groups.add(row));
     options.onProgress?.({ done: done += page.length });
   }
+  await warnOfUnknownConsumers(core, what, filter.consumers);
   return groups.largestFirst().map(groupOf);
 }
 

@@ -6,6 +6,7 @@ import { DEAD_REASONS, type DeadReason, type MessageFilter } from "../../storage
 import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, pagesOf, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
+import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
 
 /** Filters for inbox messages. An omitted filter matches everything. */
 export interface MessageSelection {
@@ -73,6 +74,7 @@ export async function changeAll<Row extends MessageRow>(
   requireLimit(options.limit);
   requireFlag(options.dryRun, what, "dryRun");
   rejectSelfDeadlock(core, what);
+  await warnOfUnknownConsumers(core, what, filter.consumers);
   let done = 0;
   if (limit === 0) return done;
   const seen = new Set<string>();

@@ -49,5 +49,24 @@ export function applicationsOn(runner: Runner): StorageApplications {
           lastSeen: instant("max(announcement.last_seen)"),
         },
       }),
+
+    async knownConsumers(names) {
+      const reader = new Reader(runner, "look up consumers");
+      const known: string[] = [];
+      for (const name of names) {
+        // The smallest table comes first, because not every backend has an index of the inbox that suits this.
+        for (const table of ["consumers_seen", "dead_messages", "inbox"] as const) {
+          const [row] = await reader.rows({
+            sql: (columns) =>
+              sql`select ${columns} from ${db.table(table)} known where known.consumer = ${name} limit 1`,
+            columns: { consumer: text("known.consumer") },
+          });
+          if (row === undefined) continue;
+          known.push(row.consumer);
+          break;
+        }
+      }
+      return known;
+    },
   };
 }

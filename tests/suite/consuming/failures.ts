@@ -26,6 +26,30 @@ const failing = (error: unknown) => () => {
 };
 
 export const failureCases: Cases = {
+  "a returned control error counts as thrown": async (given) => {
+    const returning = (error: Error) => billing(given, async (order, ctx) => (await noting(given)(order, ctx), error));
+    assert.equal(await receiveMessage(returning(new RetryAfter({ hours: 1 })), message({ id: "m1" })), "parked");
+    assert.equal(await receiveMessage(returning(new PermanentFailure("no")), message({ id: "m2" })), "dead");
+    const outside = billing(given, () => new RetryAfter({ hours: 1 }), { site: "outside" });
+    assert.equal(await receiveMessage(outside, message({ id: "m3" })), "parked");
+    assert.deepEqual(await given.notes(), []);
+  },
+
+  "a generator handler fails its message": async (given) => {
+    assert.equal(await receiveMessage(billing(given, async function* () {}), message({ id: "m1" })), "parked");
+    assert.match(
+      (await inbox(given))[0]!.last_error!,
+      /^TypeError: .*topic "order.placed" in consumer "billing".* generator/,
+    );
+  },
+
+  "any other returned error is a success, with one warning": async (given) => {
+    const returning = billing(given, () => new RangeError("a secret"));
+    for (const id of ["m1", "m2"]) assert.equal(await receiveMessage(returning, message({ id })), "processed");
+    assert.equal(given.logs.problems().length, 1);
+    assert.match(given.logs.problems()[0]!, /consumer "billing" returned RangeError, which counts as a success/);
+  },
+
   "parks a failed message and processes it on retry": async (given) => {
     let fails = true;
     const seen: unknown[] = [];

@@ -36,6 +36,8 @@ import { onCommitCases } from "./firing/on_commit.ts";
 import { orderCases } from "./delivery/order.ts";
 import { handOverCases } from "./delivery/hand_over.ts";
 import { orderedCases } from "./delivery/ordered.ts";
+import { handlerMistakeCases } from "./retry/handler_mistakes.ts";
+import { unknownNameCases } from "./operations/unknown_names.ts";
 import { lateFailureCases } from "./maintenance/late_failures.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
@@ -200,6 +202,8 @@ export const topics: Readonly<Record<string, Cases>> = {
   drainOutbox: drainCases,
   assertFired: assertFiredCases,
   "the relay": relayCases,
+  "mistakes in handlers": handlerMistakeCases,
+  "unknown names": unknownNameCases,
   pruneEvents: pruneCases,
   "pruning after a late failure": lateFailureCases,
   "applications that share tables": sharedTableCases,

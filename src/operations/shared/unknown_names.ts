@@ -1,0 +1,64 @@
+/**
+ * Warns of a receiver or consumer that an operation names and that no process has recorded. Operations accept any name,
+ * so that operators can clean up after a removed one, and a misspelt name would otherwise just select nothing.
+ */
+import type { Core } from "../../core.ts";
+import { errorType, logger } from "../../util/log.ts";
+import { isFirstTime } from "../../util/once.ts";
+
+const log = logger(["operations"]);
+
+/**
+ * Returns the keys that this outbox does not list, and that no earlier call has returned. Each key therefore costs one
+ * lookup at most. The command calls this first, because it has its own notice.
+ */
+export function takeUncheckedReceivers(core: Core, keys: readonly string[] = []): string[] {
+  return keys.filter((key) => !core.registry.receivers.has(key) && isFirstTime(core, `unknown receiver ${key}`));
+}
+
+/**
+ * Never rejects.
+ *
+ * @param found rows that the operation has found, whose receivers exist even if nobody announces them
+ */
+export async function warnOfUnknownReceivers(
+  core: Core,
+  operation: string,
+  keys: readonly string[] | undefined,
+  found: readonly { readonly receiverKey: string }[],
+): Promise<void> {
+  const unchecked = takeUncheckedReceivers(core, keys).filter((key) => !found.some((row) => row.receiverKey === key));
+  await warnUnlessKnown(operation, "receiver", unchecked, async () => {
+    const announcements = await core.storage.applications.lastAnnouncements();
+    return announcements.map(({ receiverKey }) => receiverKey);
+  });
+}
+
+/** Never rejects. */
+export async function warnOfUnknownConsumers(
+  core: Core,
+  operation: string,
+  names: readonly string[] = [],
+): Promise<void> {
+  const unchecked = names.filter((name) => isFirstTime(core, `unknown consumer ${name}`));
+  await warnUnlessKnown(operation, "consumer", unchecked, () => core.storage.applications.knownConsumers(unchecked));
+}
+
+async function warnUnlessKnown(
+  operation: string,
+  kind: "receiver" | "consumer",
+  names: readonly string[],
+  readKnown: () => Promise<string[]>,
+): Promise<void> {
+  if (names.length === 0) return;
+  try {
+    const known = await readKnown();
+    for (const name of names.filter((name) => !known.includes(name))) {
+      log.warn(`asked to ${operation} of ${kind} "{${kind}}", which no process has recorded; check its spelling`, {
+        [kind]: name,
+      });
+    }
+  } catch (error) {
+    log.debug(`could not look up a ${kind} ({error})`, { error: errorType(error) });
+  }
+}

@@ -1,0 +1,147 @@
+import assert from "node:assert/strict";
+import {
+  anyEvent,
+  deliverPending,
+  type DeliveryContext,
+  event,
+  lazy,
+  NoLongerNeeded,
+  NotYet,
+  PermanentFailure,
+  publish,
+  type Receiver,
+  receiver,
+  RetryAfter,
+} from "../../../../mod.ts";
+import { inProcessBroker } from "../../../../src/testing/mod.ts";
+import { type Cases, type Given, later } from "../given.ts";
+import { onOrder, order, OrderPlaced } from "../samples.ts";
+
+type Work = (ctx: DeliveryContext) => unknown;
+
+/** Each way in which a durable receiver's handler is called. */
+const KINDS: Record<string, (work: Work) => Receiver> = {
+  plain: (work) => onOrder("plain", (_, ctx) => work(ctx)),
+  async: (work) => onOrder("async", async (_, ctx) => await work(ctx)),
+  lazy: (work) => onOrder("lazy", lazy(() => Promise.resolve((_: unknown, ctx: DeliveryContext) => work(ctx)))),
+  eager: (work) => onOrder("eager", (_, ctx) => work(ctx), { eager: true }),
+  batch: (work) => receiver(OrderPlaced, "batch", (_, ctx) => work(ctx as never), { batch: {} }),
+};
+
+const keys = Object.keys(KINDS);
+
+/** Delivers an order to a receiver of each kind, and asserts that all end alike. */
+async function assertEach(given: Given, work: Work, outcome: string, error?: RegExp): Promise<void> {
+  const outbox = given.outbox(Object.values(KINDS).map((declare) => declare(work)));
+  await given.fire(outbox, order());
+  await deliverPending(outbox);
+  assert.deepEqual(await given.outcomes(), keys.map((key) => `${key} ${outcome}`));
+  if (error) { for (const { lastError } of await given.rows()) assert.match(lastError!, error); }
+}
+
+const withCallback = (ctx: DeliveryContext): unknown =>
+  Reflect.apply(ctx.transaction, ctx, [() => assert.fail("called")]);
+const CALLBACK_ERROR = /takes no callback\. Write const tx = await ctx\.transaction\(\)/;
+
+export const handlerMistakeCases: Cases = {
+  "ctx.transaction(callback) fails the attempt": (given) => assertEach(given, withCallback, "failed 1", CALLBACK_ERROR),
+
+  "ctx.transaction(callback) fails the attempt although it is not awaited": (given) =>
+    assertEach(given, (ctx) => void withCallback(ctx), "failed 1", CALLBACK_ERROR),
+
+  "a generator fails the attempt": (given) => assertEach(given, function* () {}, "failed 1", /returned a generator/),
+
+  "an async generator fails the attempt": (given) =>
+    assertEach(given, async function* () {}, "failed 1", /returned a generator/),
+
+  "a returned RetryAfter counts as thrown": (given) =>
+    assertEach(given, () => new RetryAfter({ hours: 1 }), "failed 1", /^RetryAfter/),
+
+  "a returned NotYet counts as thrown": (given) =>
+    assertEach(given, () => new NotYet(later({ hours: 1 })), "pending 0"),
+
+  "a returned NoLongerNeeded counts as thrown": async (given) => {
+    const outbox = given.outbox(Object.values(KINDS).map((declare) => declare(() => new NoLongerNeeded())));
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    assert.deepEqual((await given.rows()).map(({ status }) => status), keys.map(() => "cancelled"));
+  },
+
+  "a returned PermanentFailure counts as thrown, and rolls the writes back": async (given) => {
+    await assertEach(given, async (ctx) => {
+      await given.note((await ctx.transaction()).client, "written");
+      return new PermanentFailure("no such mailbox");
+    }, "dead 1");
+    assert.deepEqual(await given.notes(), []);
+  },
+
+  ...Object.fromEntries(
+    ([
+      ["error", new RangeError("a secret"), "returned RangeError, which counts as a success. To fail, throw"],
+      ["list with an error", [1, new RetryAfter({ hours: 1 })], "returned RetryAfter, which counts as a success"],
+      ["function", () => {}, "returned a function that nothing calls"],
+      ["module", { [Symbol.toStringTag]: "Module", default() {} }, "returned a function that nothing calls"],
+    ] as const).map(([name, value, warning]) => [
+      `a returned ${name} is a success, with one warning for each receiver`,
+      async (given: Given) => {
+        const outbox = given.outbox(Object.values(KINDS).map((declare) => declare(() => value)));
+        for (const id of [1, 2]) {
+          await given.fire(outbox, order(id));
+          await deliverPending(outbox);
+        }
+        assert.deepEqual(await given.outcomes(), [...keys, ...keys].map((key) => `${key} succeeded 1`));
+        const expected = keys.map((key) => `warning: receiver "${key}" ${warning}`).sort();
+        assert.deepEqual(given.logs.problems().sort().map((line, i) => line.slice(0, expected[i]?.length)), expected);
+        assert.doesNotMatch(given.logs.everything, /a secret/);
+      },
+    ]),
+  ),
+
+  "other returned values are successes, without a warning": async (given) => {
+    const unreadable = new Proxy({}, { getPrototypeOf: () => assert.fail("unreadable") });
+    const values = [null, false, "text", [1], new Map().keys(), { error: "data" }, unreadable];
+    const outbox = given.outbox(values.map((value, index) => onOrder(`returns ${index}`, () => value)));
+    await given.fire(outbox, order());
+    assert.deepEqual([await deliverPending(outbox), given.logs.problems()], [{ succeeded: values.length }, []]);
+  },
+
+  "an inline receiver's mistake rolls the fire back": async (given) => {
+    const mistakes: [Work, RegExp][] = [
+      [withCallback, CALLBACK_ERROR],
+      [function* () {}, /returned a generator/],
+      [() => new PermanentFailure("vetoed"), /^PermanentFailure: vetoed/],
+    ];
+    for (const [work, error] of mistakes) {
+      const outbox = given.outbox([onOrder("inline", (_, ctx) => work(ctx), { mode: "inline" })]);
+      await assert.rejects(given.fire(outbox, order()), error);
+    }
+    await given.nothing();
+  },
+
+  "an inline receiver may return NoLongerNeeded": async (given) => {
+    await given.fire(given.outbox([onOrder("inline", () => new NoLongerNeeded(), { mode: "inline" })]), order());
+    assert.deepEqual([(await given.events()).length, given.logs.problems()], [1, []]);
+  },
+
+  "an on-commit receiver's mistake is logged": async (given) => {
+    await given.fire(given.outbox([onOrder("cache", function* () {}, { mode: "on-commit" })]), order());
+    assert.match(given.logs.problems().join("\n"), /^[^\n]*cache[^\n]*TypeError[^\n]*$/);
+  },
+
+  "an ordered receiver whose events have no key causes one warning": async (given) => {
+    const outbox = given.outbox([onOrder("ledger", () => {}, { ordered: true })]);
+    await given.fire(outbox, order(1), order(2));
+    assert.equal(given.logs.problems().length, 1);
+    assert.match(
+      given.logs.problems()[0]!,
+      /receiver ledger is ordered, but none of its events has a key.* option key/,
+    );
+  },
+
+  "an event without a key causes no warning if others have one, or for a publisher of all events": async (given) => {
+    const Keyed = event<null>("orders.keyed", { key: () => "one" });
+    await given.fire(given.outbox([receiver([OrderPlaced, Keyed], "both", () => {}, { ordered: true })]), order());
+    await given.fire(given.outbox([publish(inProcessBroker(), anyEvent)], { events: [OrderPlaced] }), order());
+    assert.deepEqual(given.logs.problems(), []);
+  },
+};
