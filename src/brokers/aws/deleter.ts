@@ -1,34 +1,60 @@
-import { SendBatcher } from "../shared/send_batcher.ts";
-import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { type AwsSqs, type BatchReply, entryError, MAX_MESSAGES, request } from "./client.ts";
 
-/** Deletes messages from one queue. Those that finish during a request share the next one. */
+/** How long a batch that is not full waits for a request in flight. Most requests take less. */
+const MAX_WAIT_MS = 50;
+
+interface Waiting {
+  readonly receiptHandle: string;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * Deletes messages from one queue. Each request is billed, so those that finish during a request share the next one.
+ * Deletes need no order, so requests may overlap, and a slow one holds up only its own messages.
+ */
 export class Deleter {
   readonly #sqs: AwsSqs;
   readonly #url: string;
-  readonly #batcher: SendBatcher<string>;
+  readonly #waiting: Waiting[] = [];
+  #inFlight = 0;
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(sqs: AwsSqs, url: string) {
     this.#sqs = sqs;
     this.#url = url;
-    this.#batcher = new SendBatcher((handles) => this.#deleteBatch(handles), () => 1, MAX_MESSAGES);
   }
 
   /** Resolves once SQS has deleted the message, and rejects if it may still have it. */
-  async delete(receiptHandle: string): Promise<void> {
+  delete(receiptHandle: string): Promise<void> {
     if (!this.#sqs.deleteMessageBatch) {
-      return await request(this.#sqs, "deleteMessage", { QueueUrl: this.#url, ReceiptHandle: receiptHandle });
+      return request(this.#sqs, "deleteMessage", { QueueUrl: this.#url, ReceiptHandle: receiptHandle });
     }
-    const abandoned = new AbortController();
-    // The limit covers the request in flight and then this message's own. Without it, a shutdown during an outage would
-    // wait for every queued batch to time out in turn.
-    await replyWithin(2 * timeouts.silenceMs, "a delete", this.#batcher.add(receiptHandle, abandoned.signal))
-      .finally(() => abandoned.abort());
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ receiptHandle, resolve, reject });
+      if (this.#waiting.length === MAX_MESSAGES) void this.#sendWaiting();
+      else if (this.#inFlight === 0) queueMicrotask(() => void this.#sendWaiting());
+      else this.#timer ??= setTimeout(() => void this.#sendWaiting(), MAX_WAIT_MS);
+    });
   }
 
-  async #deleteBatch(handles: readonly string[]): Promise<(Error | undefined)[]> {
-    const Entries = handles.map((ReceiptHandle, i) => ({ Id: String(i), ReceiptHandle }));
-    const reply: BatchReply = await request(this.#sqs, "deleteMessageBatch", { QueueUrl: this.#url, Entries });
-    return Entries.map(({ Id }) => entryError(reply, Id));
+  async #sendWaiting(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const batch = this.#waiting.splice(0);
+    if (batch.length === 0) return;
+    const Entries = batch.map(({ receiptHandle }, i) => ({ Id: String(i), ReceiptHandle: receiptHandle }));
+    this.#inFlight++;
+    try {
+      const reply: BatchReply = await request(this.#sqs, "deleteMessageBatch", { QueueUrl: this.#url, Entries });
+      for (const [i, { resolve, reject }] of batch.entries()) {
+        const error = entryError(reply, String(i));
+        if (error === undefined) resolve();
+        else reject(error);
+      }
+    } catch (error) {
+      for (const { reject } of batch) reject(error);
+    }
+    if (--this.#inFlight === 0) void this.#sendWaiting();
   }
 }

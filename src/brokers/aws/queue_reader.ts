@@ -30,6 +30,8 @@ export class QueueReader {
   readonly #deleter: Deleter;
   /** One promise for each message group that is being handled. */
   readonly #running = new Set<Promise<void>>();
+  /** One promise for each message that was handled and is being deleted. */
+  readonly #deleting = new Set<Promise<void>>();
 
   /** @param topic the queue's only topic, or null if each message names its own */
   constructor(url: string, topic: string | null, options: ReaderOptions) {
@@ -71,6 +73,7 @@ export class QueueReader {
   /** Resolves once every received message is deleted or released. */
   async settled(): Promise<void> {
     await Promise.all(this.#running);
+    await Promise.all(this.#deleting);
   }
 
   /** On a standard queue, a group names a tenant and implies no order. */
@@ -80,22 +83,31 @@ export class QueueReader {
 
   /** Handles a group's messages in order, and removes each from `held`. SQS withholds the group's later ones meanwhile. */
   async #handle(held: SqsMessage[]): Promise<void> {
-    const { receive, signal } = this.#options;
+    const { receive, concurrency, signal } = this.#options;
     const deletions: Promise<void>[] = [];
     const finished = new AbortController();
     const renewing = this.#keepHidden(held, finished.signal);
     while (held.length > 0 && !signal.aborted) {
       const incoming = decodeMessage(held[0]!, this.#topic, this.#groupOf(held[0]!));
       if (!await receiveWithRetry(() => receive(incoming), signal)) break;
-      const { ReceiptHandle } = held.shift()!;
       // The next message need not wait: this one's outcome has committed.
-      deletions.push(this.#deleter.delete(ReceiptHandle).catch((error) => this.#warn("delete a message", error)));
+      deletions.push(this.#delete(held.shift()!));
     }
-    await Promise.all(deletions);
+    // The slot does not wait for its deletes, because one slow request may carry the messages of every slot. It does
+    // wait once they pile up, and before a release, which must not let the rest of a group overtake them.
+    if (held.length > 0 || this.#deleting.size > concurrency * MAX_MESSAGES) await Promise.all(deletions);
     finished.abort();
     // A renewal that arrived after the release would hide the messages again.
     await renewing;
     await this.#hide(held, 0);
+  }
+
+  #delete({ ReceiptHandle }: SqsMessage): Promise<void> {
+    const deleting: Promise<void> = this.#deleter.delete(ReceiptHandle)
+      .catch((error) => this.#warn("delete a message", error))
+      .finally(() => this.#deleting.delete(deleting));
+    this.#deleting.add(deleting);
+    return deleting;
   }
 
   async #keepHidden(held: readonly SqsMessage[], signal: AbortSignal): Promise<void> {
