@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
+import { copyOf, fieldOf, idOf, isContainer, type Path } from "./payload_paths.ts";
 import type { Decimals } from "../util/exact_json.ts";
 import { isDirectInstance } from "../util/realm.ts";
 
@@ -30,7 +31,13 @@ export interface Alternative {
 /** Bounds the validations that each search for a mix of exact and rounded fields may use. */
 const MAX_TRIES = 16;
 
-type Path = readonly PropertyKey[];
+/** A reading that a schema accepted. */
+export interface Accepted {
+  /** The upgraded payload that the schema got, if it rejected the first one. */
+  readonly reading?: unknown;
+  /** The payload for the handler. */
+  readonly result: unknown;
+}
 
 /**
  * Upgrades and validates a payload. A schema gets the exact data first, and other readings only if it rejects
@@ -46,13 +53,25 @@ export function payloadFor(
   onRounded: () => void,
 ): unknown | Promise<unknown> {
   if (alternative === undefined) return decodeJson(event, payload as Json, version);
+  if (event.schema !== undefined) {
+    return acceptedBySchema(event, { payload, alternative, version }, exactDecimals, onRounded)
+      .then(({ result }) => result);
+  }
+  const rounded = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
+  if (!isDeepStrictEqual(payload, rounded)) onRounded();
+  return decodeJson(event, rounded as Json, version);
+}
+
+/** Like {@linkcode payloadFor}, for an event with a schema and data with another reading. Also returns the reading. */
+export async function acceptedBySchema(
+  event: AnyEventDefinition,
+  { payload, alternative, version }: MessageData & { readonly alternative: Alternative; readonly version: number },
+  exactDecimals: boolean,
+  onRounded: () => void,
+): Promise<Accepted> {
   const decode = (value: unknown): unknown => decodeJson(event, value as Json, version);
   const rounded = exactDecimals || alternative.needsSchema ? payload : alternative.read("rounded");
   const isExact = isDeepStrictEqual(payload, rounded);
-  if (event.schema === undefined) {
-    if (!isExact) onRounded();
-    return decode(rounded);
-  }
   const read = (decimals: Decimals): unknown => {
     try {
       return applyUpgrade(event, alternative.read(decimals) as Json, version);
@@ -61,30 +80,29 @@ export function payloadFor(
       return undefined;
     }
   };
-  const accept = async (value: unknown, decimals: Decimals): Promise<unknown> => {
+  const accept = async (value: unknown, decimals: Decimals): Promise<Accepted> => {
     try {
-      return await decode(value);
+      return { result: await decode(value) };
     } catch (error) {
       const exact = read(decimals);
-      const candidates = readings(exact, exactDecimals ? undefined : read("rounded"));
-      const { reading, result } = await firstAccepted(event, candidates, error);
-      if (decimals === "exact" && !isDeepStrictEqual(reading, exact)) onRounded();
-      return result;
+      const accepted = await firstAccepted(event, readings(exact, exactDecimals ? undefined : read("rounded")), error);
+      if (decimals === "exact" && !isDeepStrictEqual(accepted.reading, exact)) onRounded();
+      return accepted;
     }
   };
-  if (isExact) return accept(payload, "exact");
-  return accept(payload, "exact").then(async (result) => {
-    try {
-      const fromNumbers = await decode(rounded);
-      if (isDeepStrictEqual(result, fromNumbers)) return result;
-      const mixed = corrected(result, fromNumbers, await accept(alternative.read("rounded text"), "rounded text"));
-      if (!isDeepStrictEqual(mixed, result)) onRounded();
-      return mixed;
-    } catch {
-      // The schema needs the exact text.
-      return result;
-    }
-  });
+  const { reading, result } = await accept(payload, "exact");
+  if (isExact) return { reading, result };
+  try {
+    const fromNumbers = await decode(rounded);
+    if (isDeepStrictEqual(result, fromNumbers)) return { reading, result };
+    const fromText = await accept(alternative.read("rounded text"), "rounded text");
+    const mixed = corrected(result, fromNumbers, fromText.result);
+    if (!isDeepStrictEqual(mixed, result)) onRounded();
+    return { reading, result: mixed };
+  } catch {
+    // The schema needs the exact text.
+    return { reading, result };
+  }
 }
 
 /**
@@ -109,10 +127,6 @@ function corrected(result: unknown, fromNumbers: unknown, fromText: unknown): un
   return Object.freeze({ ...result, ...Object.fromEntries(Object.keys(fromNumbers).map((key) => [key, inner(key)])) });
 }
 
-function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
-  return Array.isArray(value) || isDirectInstance(value, Object);
-}
-
 /** Yields upgraded payloads, and receives the paths at which the schema rejected each. */
 type Readings = Generator<unknown, void, readonly Path[]>;
 
@@ -120,20 +134,24 @@ async function firstAccepted(
   event: AnyEventDefinition,
   candidates: Readings,
   firstError: unknown,
-): Promise<{ reading: unknown; result: unknown }> {
+): Promise<Accepted> {
   let closest = firstError;
   for (let next = candidates.next(); !next.done;) {
     try {
-      return { reading: next.value, result: await decodeJson(event, next.value as Json, event.version) };
+      // The schema gets a copy, because it may change its input.
+      return { reading: next.value, result: await decodeJson(event, copyOf(next.value) as Json, event.version) };
     } catch (error) {
       if (distanceFromSchema(error) < distanceFromSchema(closest)) closest = error;
-      const issues = error instanceof PayloadUndecodable ? error.issues : [];
-      next = candidates.next(
-        issues.map(({ path = [] }) => Array.from(path, (part) => typeof part === "object" ? part.key : part)),
-      );
+      next = candidates.next(rejectedPaths(error));
     }
   }
   throw closest;
+}
+
+/** Where a schema rejected a payload. Empty for any other error. */
+export function rejectedPaths(error: unknown): Path[] {
+  const issues = error instanceof PayloadUndecodable ? error.issues : [];
+  return issues.map(({ path = [] }) => Array.from(path, (part) => typeof part === "object" ? part.key : part));
 }
 
 function distanceFromSchema(error: unknown): number {
@@ -149,7 +167,6 @@ function* readings(exact: unknown, rounded: unknown): Readings {
     if (exact !== rounded) yield exact === undefined ? rounded : exact;
     return;
   }
-  const idOf = (path: Path): string => JSON.stringify(path.map(String));
   const unrounded = new Map<string, Path>();
   let rejected = yield merge(exact, rounded, (path) => Boolean(unrounded.set(idOf(path), path)));
   for (let tries = 0; tries < MAX_TRIES; tries++) {
@@ -158,7 +175,6 @@ function* readings(exact: unknown, rounded: unknown): Readings {
   }
   if (unrounded.size === 0) return;
   // A union does not say which field it rejects. Try combinations, treating the elements of an array alike.
-  const fieldOf = (path: Path): string => idOf(path.filter((key) => typeof key !== "number"));
   const fields = [...new Set([...unrounded.values()].map(fieldOf))].slice(0, Math.log2(MAX_TRIES));
   for (let mask = 1; mask < 2 ** fields.length; mask++) {
     const chosen = fields.filter((_, bit) => mask & (1 << bit));

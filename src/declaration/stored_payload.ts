@@ -3,15 +3,18 @@
  *
  * SQL can fire numbers that JavaScript cannot hold. The digits alone do not show that: `1152921504606847000` is 2^60 if
  * JavaScript wrote it, and another integer if SQL did. So the intake marks such a payload, and it is then read like a
- * consumed message. The numbers stay as they were fired, because publishers send the stored text.
+ * consumed message, except for its decimals; see `sql_decimals.ts`. The numbers stay as they were fired, because
+ * publishers send the stored text.
  *
  * @module
  */
+import { isDeepStrictEqual } from "node:util";
 import { type Decimals, quoteInexactNumbers } from "../util/exact_json.ts";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
-import { payloadFor } from "./readings.ts";
+import { acceptedBySchema, payloadFor } from "./readings.ts";
+import { withDecimalsAsNumbers } from "./sql_decimals.ts";
 
 /** Ends a marked payload. Neither `fire` nor the SQL function stores a trailing space, and earlier releases ignore it. */
 const MARK = " ";
@@ -44,13 +47,18 @@ export function decodePayload(
   definition: AnyEventDefinition,
   text: string,
   version: number,
-  onRounded?: () => void,
+  onRounded: () => void = () => {},
 ): unknown | Promise<unknown> {
   const payload = parsePayload(definition.name, text, "exact");
   if (!text.endsWith(MARK)) return decodeJson(definition, payload, version);
   const read = (decimals: Decimals): Json => parsePayload(definition.name, text, decimals);
   const data = { payload, version, alternative: { needsSchema: false, read } };
-  return payloadFor(definition, data, false, () => onRounded?.());
+  if (definition.schema === undefined) return payloadFor(definition, data, false, onRounded);
+  return acceptedBySchema(definition, data, false, onRounded).then(async (accepted) => {
+    const result = await withDecimalsAsNumbers(definition, text, version, accepted);
+    if (!isDeepStrictEqual(result, accepted.result)) onRounded();
+    return result;
+  });
 }
 
 /**

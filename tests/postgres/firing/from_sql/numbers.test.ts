@@ -70,7 +70,42 @@ describe("numbers that are fired from SQL", () => {
     assert.deepEqual(broker.published.map(({ key, body }) => [key, new TextDecoder().decode(body)]), [[ID, payload]]);
   });
 
-  it("are rounded, with one warning, only if they are decimals that the schema needs as numbers", async () => {
+  it("are numbers for every reader if they are decimals and the schema is loose", async () => {
+    const logs = await recordLogs();
+    const seen: Record<string, unknown[]> = {};
+    const Priced = event("priced", {
+      schema: z.object({ exact: z.string(), row: z.record(z.string(), z.any()) }),
+      key: ({ row }) => `key ${row.net + 5}`,
+    });
+    const see = (reader: string) => ({ row }: { row: Record<string, unknown> }) =>
+      void (seen[reader] ??= []).push(row.net);
+    const broker = inProcessBroker();
+    await using shop = await openShop([
+      receiver(Priced, "durable", see("durable"), {
+        targets: (priced) => (see("targets")(priced), ["a"]),
+        due: (priced) => (see("due")(priced), new Date(0)),
+      }),
+      receiver(Priced, "inline", see("inline"), { mode: "inline" }),
+      receiver(Priced, "onCommit", see("onCommit"), { mode: "on-commit" }),
+      receiver(Priced, "batch", (batch) => batch.forEach(see("batch")), { batch: { max: 10 } }),
+      publish(broker, Priced, { key: ({ payload, key }) => (see("publisher")(payload as never), key) }),
+    ]);
+    const eventId = await shop.fireSql(
+      `'priced', jsonb_build_object('exact', 1 / 3.0, 'row', jsonb_build_object('net', 100 / 1.19))`,
+    );
+    await deliverPending(shop.outbox);
+    await replayEvents(shop.outbox, [eventId], { receivers: ["durable"] });
+    await deliverPending(shop.outbox);
+    const net = Number("84.0336134453781513");
+    await assertFired(shop.outbox, Priced, { payload: { exact: THIRD, row: { net } }, times: 1 });
+    for (const reader of ["durable", "targets", "due", "inline", "onCommit", "batch", "publisher"]) {
+      assert.deepEqual(new Set(seen[reader]), new Set([net]), reader);
+    }
+    assert.deepEqual(broker.published.map(({ key }) => key), [`key ${net + 5}`]);
+    assert.equal(logs.lines("warning").filter((line) => line.includes("long number")).length, 1);
+  });
+
+  it("are rounded, with one warning, only if they are decimals that the schema takes as numbers", async () => {
     const logs = await recordLogs();
     const seen: unknown[] = [];
     const schema = z.object({ id: z.coerce.bigint(), exact: z.coerce.string(), near: z.number() });

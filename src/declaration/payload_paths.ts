@@ -1,0 +1,57 @@
+/** Addresses the parts of a payload, so that its readings can be compared and mixed. */
+import { isDeepStrictEqual } from "node:util";
+import { isDirectInstance } from "../util/realm.ts";
+
+/** The keys that lead to a part of a payload. An array's are numbers. */
+export type Path = readonly PropertyKey[];
+
+/** Whether a value is an array or a plain object. Anything else, such as a date, is treated as one value. */
+export function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
+  return Array.isArray(value) || isDirectInstance(value, Object);
+}
+
+/** Identifies a path in a set or a map. */
+export function idOf(path: Path): string {
+  return JSON.stringify(path.map(String));
+}
+
+/** Like `idOf`, but the same for all elements of an array. */
+export function fieldOf(path: Path): string {
+  return idOf(path.filter((key) => typeof key !== "number"));
+}
+
+/** The part at a path, or undefined if there is none. */
+export function valueAt(payload: unknown, path: Path): unknown {
+  return path.reduce((part: unknown, key) => isContainer(part) ? part[key as string] : undefined, payload);
+}
+
+/** The paths of the smallest parts in which two payloads differ. */
+export function differences(one: unknown, other: unknown, path: Path = []): Path[] {
+  if (!isContainer(one) || !isContainer(other)) return isDeepStrictEqual(one, other) ? [] : [path];
+  const keys = keysOf(one);
+  if (!isDeepStrictEqual(keys, keysOf(other))) return [path];
+  return keys.flatMap((key) => differences(one[key], other[key], [...path, key]));
+}
+
+/** Copies the arrays and plain objects of a payload, for an upgrade or a schema that may change or freeze them. */
+export function copyOf(payload: unknown): unknown {
+  if (Array.isArray(payload)) return payload.map(copyOf);
+  if (!isContainer(payload)) return payload;
+  return Object.fromEntries(Object.entries(payload).map(([key, part]) => [key, copyOf(part)]));
+}
+
+/** Copies a payload, with other values at some of its paths. */
+export function replaced(payload: unknown, paths: readonly Path[], valueFor: (path: Path) => unknown): unknown {
+  // The wrapper gives the empty path a parent.
+  const wrapper = [copyOf(payload)];
+  for (const path of paths) {
+    const keys = [0, ...path];
+    const last = keys.pop()!;
+    Reflect.set(valueAt(wrapper, keys) as object, last, copyOf(valueFor(path)));
+  }
+  return wrapper[0];
+}
+
+function keysOf(container: object): (string | number)[] {
+  return Array.isArray(container) ? [...container.keys()] : Object.keys(container);
+}
