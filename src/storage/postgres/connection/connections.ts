@@ -16,12 +16,20 @@ import { adaptClient, configureClient, type Factory, rejectNeonHttp, type Source
 import { closingIdleConnections } from "../drivers/idle_connections.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
-import { causeOf, codeOf, failureOf, isConnectionBroken } from "../drivers/errors.ts";
+import {
+  causeOf,
+  codeOf,
+  failureOf,
+  isConnectionBroken,
+  isPreparedElsewhere,
+  isStartupOptionError,
+} from "../drivers/errors.ts";
 import { translateFailure } from "../../shared/errors.ts";
 import { deferredClient } from "./deferred_client.ts";
 import { Failover } from "./failover.ts";
 import { LimitedClient } from "./limited_client.ts";
 import { DEFAULT_CONNECTIONS, type PoolSizes, poolSizes } from "./pool_sizes.ts";
+import { PrepareSetting } from "./prepare_setting.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
 import { UrlSource } from "./url_source.ts";
@@ -56,7 +64,7 @@ export class Connections<Tx> {
   readonly #source: Source<Tx> | UrlSource<Tx>;
   /** Null if the work pool is the application's shared client. */
   readonly #factory: Factory<Tx> | UrlSource<Tx> | null;
-  readonly #prepare: boolean | null;
+  readonly #prepare: PrepareSetting;
   readonly #address: string | null;
   readonly #sizes: PoolSizes;
   /** Whether the user set `maxConnections`, which the factory must then respect. */
@@ -65,6 +73,7 @@ export class Connections<Tx> {
   readonly #relayPools: RelayPools<Tx> | null;
   /** The driver's client behind the work pool, if a factory made it. */
   #workDriver: unknown;
+  #reusesStatementNames = false;
   #replacedAt = -MIN_POOL_AGE_MS;
   #warnedAt = -Infinity;
   #isClosed = false;
@@ -91,7 +100,14 @@ export class Connections<Tx> {
     this.isSingle = isPglite(source);
     this.#source = source;
     this.deadlineMs = deadlineMs;
-    this.#prepare = prepare;
+    this.#prepare = new PrepareSetting(prepare, {
+      deadlineMs,
+      address: () => this.address,
+      reusesStatementNames: () => this.#reusesStatementNames,
+      open: () => this.#createPool({ max: 1 }, false),
+      stopPreparing: () =>
+        configureClient(this.#workDriver, { startup: undefined, prepare: false, runsUserStatements: true }),
+    });
     this.#address = address;
     this.#sizes = poolSizes(maxConnections ?? DEFAULT_CONNECTIONS);
     this.#isCapped = maxConnections !== undefined;
@@ -109,11 +125,12 @@ export class Connections<Tx> {
     }
     this.#factory = source as Factory<Tx> | UrlSource<Tx>;
     this.#relayPools = new RelayPools({
-      make: (options) => this.#createPool(options, false),
+      make: (options) => this.#createPool(options, false, options.options !== undefined),
       sizes: this.#sizes,
       mayPrepare: prepare !== false,
       deadlineMs,
-      onUnpinned: (behaviour) => this.#onPoolerDetected(behaviour),
+      onUnpinned: (rejection) => this.#onPoolerDetected(rejection),
+      afterUnpinned: () => this.#prepare.settle(),
     });
     this.#work = this.#createPool({ max: this.#sizes.work }, true);
   }
@@ -146,7 +163,7 @@ export class Connections<Tx> {
 
   /** Whether statements in users' transactions are prepared: null leaves it to the client. */
   get prepare(): boolean | null {
-    return this.#relayPools?.isPinned === false ? false : this.#prepare;
+    return this.#prepare.value;
   }
 
   /** The pool on which users' statements run. */
@@ -332,9 +349,10 @@ export class Connections<Tx> {
     return use;
   }
 
-  #createPool(options: { max: number; options?: string }, runsUserStatements: boolean): Client<Tx> {
+  #createPool(options: { max: number; options?: string }, runsUserStatements: boolean, mayPrepare = true): Client<Tx> {
     const factory = this.#factory!;
-    const open = (loaded: Factory<Tx>): Client<Tx> => this.#callFactory(loaded, options, runsUserStatements);
+    const open = (loaded: Factory<Tx>): Client<Tx> =>
+      this.#callFactory(loaded, options, runsUserStatements, mayPrepare);
     const client = factory instanceof UrlSource
       ? deferredClient(options.max, factory.address, () => factory.load().then(open))
       : open(factory);
@@ -345,13 +363,14 @@ export class Connections<Tx> {
     factory: Factory<Tx>,
     options: { max: number; options?: string },
     runsUserStatements: boolean,
+    mayPrepare: boolean,
   ): Client<Tx> {
     const made = factory({ ...options, onnotice: logNotice });
     rejectNeonHttp(made);
     if (isPglite(made)) {
       throw new TypeError("Cannot use a factory with PGlite, which has one connection: pass the database itself");
     }
-    configureClient(made, { startup: options.options, prepare: this.prepare, runsUserStatements });
+    configureClient(made, { startup: options.options, prepare: mayPrepare && this.prepare, runsUserStatements });
     const adapted = adaptClient<Tx>(made);
     if (adapted === null) {
       throw new TypeError(
@@ -367,9 +386,10 @@ export class Connections<Tx> {
     }
     if (!runsUserStatements) return client;
     this.#workDriver = made;
+    this.#reusesStatementNames = client.reusesStatementNames === true;
     if (!client.reusesStatementNames) return client;
-    // Behind a pooler, this driver could run the wrong prepared statement. Detecting a pooler turns preparing off, but
-    // only for connections that have yet to open, so the pool's first use waits for the check.
+    // Behind a pooler, this driver could run the wrong prepared statement. Preparing can be turned off only for
+    // connections that have yet to open, so the pool's first use waits for the check.
     const afterPoolerCheck = async (): Promise<Client<Tx>> => {
       if (await makesNewClients(factory, made)) await this.#relayPools!.detectPooler();
       return client;
@@ -398,12 +418,12 @@ export class Connections<Tx> {
     );
   }
 
-  #onPoolerDetected(behaviour: string): void {
+  #onPoolerDetected(rejection: unknown): void {
     log.warn("{address} {behaviour} start-up options (probably a pooler); claims run unprepared, without fixed plans", {
       address: this.address,
-      behaviour,
+      behaviour: isStartupOptionError(rejection) ? "rejects" : "ignores",
     });
-    configureClient(this.#workDriver, { startup: undefined, prepare: false, runsUserStatements: true });
+    this.#prepare.onPoolerDetected(isPreparedElsewhere(rejection));
   }
 
   /**

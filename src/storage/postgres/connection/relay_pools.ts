@@ -3,7 +3,7 @@
  *
  * Their sessions start with planner settings that "pin" the statements to index scans. A pooler such as PgBouncer
  * rejects or drops such start-up options. The pools are then reopened "unpinned": without the options, and without
- * prepared statements.
+ * prepared statements, whose cached plans would not be pinned.
  */
 import { realSleep } from "../../../util/clock.ts";
 import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
@@ -57,8 +57,10 @@ export interface RelayPoolsOptions<Tx> {
   readonly mayPrepare: boolean;
   /** The response timeout. */
   readonly deadlineMs: number;
-  /** Called once, when the server turns out to be a pooler. */
-  readonly onUnpinned: (behaviour: "rejects" | "ignores") => void;
+  /** Called once, when the server turns out to be a pooler, with the error that revealed it if there was one. */
+  readonly onUnpinned: (rejection: unknown) => void;
+  /** Awaited after that, before further statements. If it rejects, the next statement calls it again. */
+  readonly afterUnpinned: () => Promise<void>;
 }
 
 interface RelayPool<Tx> {
@@ -83,11 +85,6 @@ export class RelayPools<Tx> {
 
   constructor(options: RelayPoolsOptions<Tx>) {
     this.#options = options;
-  }
-
-  /** Whether start-up options are accepted. If not, this is a pooler, which cannot keep prepared statements either. */
-  get isPinned(): boolean {
-    return this.#isPinned;
   }
 
   /** The pools that have been opened. */
@@ -118,9 +115,14 @@ export class RelayPools<Tx> {
     return await this.#run(statement, parameters, "synchronous");
   }
 
-  /** Calls `onUnpinned` if the server is a pooler. Uses a temporary connection, since the caller may never claim. */
+  /** Calls `onUnpinned` and awaits `afterUnpinned` if the server is a pooler. */
   async detectPooler(): Promise<void> {
-    if (this.#isChecked || !this.#isPinned) return;
+    if (!this.#isChecked && this.#isPinned) await this.#checkOnTemporaryConnection();
+    if (!this.#isPinned) await this.#options.afterUnpinned();
+  }
+
+  /** Opens no pool, since the caller may never claim. */
+  async #checkOnTemporaryConnection(): Promise<void> {
     const client = this.#options.make({ max: 1, options: PINNED });
     try {
       const [row] = await withDeadline(query(runOn(client, false), CHECK_PINNED, {}), this.#options.deadlineMs);
@@ -140,6 +142,7 @@ export class RelayPools<Tx> {
   async #checkPinned(): Promise<void> {
     const [row] = await query((check, values) => this.#run(check, values, "synchronous"), CHECK_PINNED, {});
     if (row?.enableSort !== "off") this.#unpin(undefined);
+    if (!this.#isPinned) await this.#options.afterUnpinned();
     this.#isChecked = true;
   }
 
@@ -200,7 +203,9 @@ export class RelayPools<Tx> {
     // Several statements fail together; the later ones must not drop the new pools.
     if (!this.#isPinned) return;
     this.#isPinned = false;
-    this.#options.onUnpinned(isStartupOptionError(rejection) ? "rejects" : "ignores");
+    // A pooler can also appear later, as when a host's name moves to one.
+    this.#isChecked = false;
+    this.#options.onUnpinned(rejection);
     for (const pool of this.#pools.values()) {
       // Queued statements never reached the server. Rejecting them retries them on the new pool.
       if (isStartupOptionError(rejection)) { for (const reject of pool.waiting) reject(rejection); }
