@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -13,6 +13,13 @@ export const pgbouncer = { name: "PgBouncer", aptPackage: "pgbouncer", program: 
 
 export interface Pgbouncer extends AsyncDisposable {
   readonly url: string;
+}
+
+/** Versions from 1.21 can track prepared statements, which would hide the faults that the tests look for. */
+function canTrackStatements(): boolean {
+  const [, minor] = /PgBouncer 1\.(\d+)/.exec(execFileSync(pgbouncer.program, ["--version"], { encoding: "utf8" })) ??
+    [];
+  return minor === undefined || Number(minor) >= 21;
 }
 
 /** Starts a PgBouncer in transaction mode in front of a server; `ignored` are start-up parameters that it swallows. */
@@ -40,6 +47,7 @@ pool_mode = transaction
 default_pool_size = 20
 max_client_conn = 200
 ignore_startup_parameters = ${ignored}
+${canTrackStatements() ? "max_prepared_statements = 0" : ""}
 ${Object.entries(settings).map(([name, value]) => `${name} = ${value}`).join("\n")}
 `,
   );
