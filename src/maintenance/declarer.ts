@@ -1,5 +1,6 @@
 import { type Declarant, declarationsOf } from "../operations/shared/declarations.ts";
 import type { Core, Role } from "../core.ts";
+import { DEFAULT_RETENTION_MS } from "../declaration/settings.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -47,14 +48,22 @@ export class Declarer {
       if (declarations.length > 0) await storage.applications.declare(identity.app, declarations, clock.now());
       this.#dueAt[role] = startedAt + REPEAT_MS;
     } catch (error) {
-      // An outage is reported elsewhere. A rejection lasts, and the database logs each one.
-      const isRejected = rejectionScope(error) !== undefined;
-      if (isRejected) this.#dueAt[role] = startedAt + REPEAT_MS;
-      log[isRejected && isFirstTime(this, "rejected") ? "warn" : "debug"](
-        "could not record this application's retention ({error}), so another on the same tables may prune its events; " +
-          "run `{migrate}`, and grant select, insert and update on the table declarations",
-        { error: errorType(error), migrate: owedCommand("migrate") },
-      );
+      if (rejectionScope(error) === undefined) {
+        return log.debug("could not record the declarations ({error})", { error: errorType(error) });
+      }
+      // A rejection lasts, and the database may log each one.
+      this.#dueAt[role] = startedAt + REPEAT_MS;
+      this.#reportRejection();
     }
+  }
+
+  /** Warns only if the application has chosen a retention, because most have their tables to themselves. */
+  #reportRejection(): void {
+    if (!isFirstTime(this, "rejected")) return;
+    log[this.#source.settings.retentionMs === DEFAULT_RETENTION_MS ? "info" : "warn"](
+      "could not record this application's retention, so another on the same tables may prune its events; " +
+        "run `{migrate}`, and grant select, insert and update on the table declarations",
+      { migrate: owedCommand("migrate") },
+    );
   }
 }

@@ -87,7 +87,7 @@ describe("migrating, MySQL", () => {
     const complete = await schemaOf(database);
     const tables = [...objectsCreatedBy(migrator.script()).keys()];
     for (let created = tables.length; created >= 0; created--) {
-      await database.query("delete from owed_migrations");
+      for (const table of ["owed_migrations", "owed_migrations_additive"]) await database.query(`delete from ${table}`);
       if (created < tables.length) await database.query(`drop table ${tables.slice(created)}`);
       assert.deepEqual(await migrator.pending(), migrator.migrations, `after ${created} tables`);
       assert.deepEqual(await migrator.apply(), migrator.migrations);
@@ -139,8 +139,8 @@ describe("migrating, MySQL", () => {
       /another session has held a lock for 0\.3 s; let it finish, or end it, and run "owed migrate \S+" again/,
     );
     assert.match(logs.lines("warning", "storage").join(), /another session is migrating/);
-    assert.equal((await migratorOn(database.pool, { prefix: "other_" }).apply()).length, 1);
-    assert.equal((await migratorOn(other.pool).apply()).length, 1);
+    assert.equal((await migratorOn(database.pool, { prefix: "other_" }).apply()).length, mysqlMigrations("").length);
+    assert.equal((await migratorOn(other.pool).apply()).length, mysqlMigrations("").length);
   });
 
   it("times out on a locked table, and leaves its session as it was", async () => {
@@ -159,7 +159,7 @@ describe("migrating, MySQL", () => {
     await assert.rejects(migrator.apply(), /another session has held a lock for 0\.3 s/);
     assert.deepEqual(await state(), [{ wait: 123, free: 1 }]);
     await holder.query("unlock tables");
-    assert.equal((await migrator.apply()).length, 1);
+    assert.equal((await migrator.apply()).length, mysqlMigrations("").length);
     assert.deepEqual(await state(), [{ wait: 123, free: 1 }]);
   });
 

@@ -4,6 +4,7 @@ import type { Sql } from "postgres";
 import { createOutbox, event, fire, fireAll, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
+import { completeStorage } from "../../../src/storage/backend.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { openAsRole } from "../../suite/outbox/open_as_role.ts";
@@ -25,6 +26,7 @@ async function produce(storage: Storage): Promise<void> {
   });
   await storage.findEvents({ ids: [one.id] });
   await storage.announce({ app: "shop", release: "", receivers: ["note"] });
+  await completeStorage(storage).applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
   // Needed for the readiness probe.
   await storage.pendingMigrations();
 }
@@ -133,6 +135,15 @@ for (const { version, url } of postgresUrls()) {
       await assert.rejects(database.second!.claim(claim), { code: "42501" });
       const [count] = await database.query(`select count(*)::int as n from ${database.table("deliveries")}`);
       assert.equal(count!.n, 4);
+    });
+
+    it("a role that was made for release 0.5.0 may declare after the migration", async () => {
+      await using database = await openAsRole(url, "producer");
+      await database.query(`drop table ${database.table("declarations")}`);
+      await database.query(database.storage.migrations[11]!.sql);
+      const { applications } = completeStorage(database.storage);
+      await applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
+      assert.deepEqual((await applications.declarations()).map(({ app }) => app), ["shop"]);
     });
 
     it("the script is idempotent and accepts any schema name", async () => {

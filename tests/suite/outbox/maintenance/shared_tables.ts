@@ -276,7 +276,12 @@ export const sharedTableCases: Cases = {
     await using database = await given.fresh();
     await database.storage.migrate();
     await database.query(`drop table ${database.table("declarations")}`);
-    const outbox = await ran(given, [on(Paid, "ledger")], { storage: database.storage }, Paid(null));
+    const outbox = await ran(
+      given,
+      [on(Paid, "ledger")],
+      { ...app("billing", 30), storage: database.storage },
+      Paid(null),
+    );
     assert.deepEqual(await pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), { events: 1, deliveries: 1 });
     assert.equal(given.logs.problems("firing").length, 1);
     assert.match(given.logs.problems("firing")[0]!, /could not record this application's retention .* migrate.* grant/);
