@@ -10,6 +10,7 @@ import type { StorageApplications } from "./applications.ts";
 import type { StorageBacklog } from "./backlog.ts";
 import type { BackendDeliveryLog } from "./delivery_log.ts";
 import type { StorageErasure } from "./erasure.ts";
+import type { ForeignData, OwnNames } from "./foreign_data.ts";
 import { type HandedOver, type HandOverRequest, settleThenClaim, shortcutOf } from "./hand_over.ts";
 import type { StorageHeartbeats } from "./heartbeats.ts";
 import type { StorageInbox } from "./inbox.ts";
@@ -32,6 +33,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
      * Undefined if unknown, as on a replica, to which a proxy may send any read.
      */
     databaseId(within?: StorageTransaction): Promise<string | undefined>;
+    /** Finds a table, or a name in the outbox's rows, that is not among these. Works before migrating. May be slow. */
+    foreignData(own: OwnNames): Promise<ForeignData | null>;
   };
   readonly inbox: Required<StorageInbox>;
   readonly samples: Required<StorageSamples>;

@@ -12,12 +12,13 @@ import type {
 import type { NewDelivery } from "../records.ts";
 import { ownClaims } from "../shared/claimed.ts";
 import { flag, instant, json, nullable, text } from "../sql/columns.ts";
+import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { Runner } from "../sql/runner.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
-import { missingObjects } from "./inspect.ts";
+import { missingObjects, storedColumns } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
 import { missingRights } from "./privileges.ts";
 import { deleteChosen } from "./statements/prune.ts";
@@ -125,6 +126,10 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   /** MySQL has no notification channel to test. */
   hears(_withinMs: number): Promise<boolean | null> {
     return Promise.resolve(null);
+  }
+
+  protected async storedColumns(): Promise<StoredColumn[]> {
+    return await storedColumns(this.#session("inspect the database"), this.#tables);
   }
 
   protected async addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number> {

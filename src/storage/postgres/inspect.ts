@@ -1,6 +1,11 @@
 import type { Instant } from "../../util/instant.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
-import { expectedSchemaObjects } from "../shared/migrations.ts";
+import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../shared/migrations.ts";
+import { text } from "../sql/columns.ts";
+import type { StoredColumn } from "../sql/foreign_data.ts";
+import { Reader } from "../sql/reader.ts";
+import type { Runner } from "../sql/runner.ts";
+import { sql } from "../sql/template.ts";
 import type { Inspection } from "../operations.ts";
 import type { Migration } from "../storage.ts";
 import type { Run } from "./drivers/client.ts";
@@ -45,13 +50,42 @@ export async function inspect(
 
 /** The objects that the migrations create, including the implicit indexes of primary and unique keys. */
 export function expectedOf(migrations: readonly Migration[]): string[] {
-  const sql = migrations.map((migration) => migration.sql).join("\n");
-  const namedKeys = [...sql.matchAll(/constraint (\w+) (?:primary key|unique)/g)].map(([, name]) => `index ${name}`);
+  const script = migrations.map((migration) => migration.sql).join("\n");
+  const namedKeys = [...script.matchAll(/constraint (\w+) (?:primary key|unique)/g)].map(([, name]) => `index ${name}`);
   // Postgres names the index of an unnamed primary key after its table.
-  const unnamedKeys = [...sql.matchAll(/create table (?:"(?:[^"]|"")*"\.)(\w+) \(\n([\s\S]*?)\n\)/g)]
+  const unnamedKeys = [...script.matchAll(/create table (?:"(?:[^"]|"")*"\.)(\w+) \(\n([\s\S]*?)\n\)/g)]
     .filter(([, , columns]) => /(?<!constraint \w+ )primary key/.test(columns!))
     .map(([, table]) => `index ${table}_pkey`);
   return [...expectedSchemaObjects(migrations), ...namedKeys, ...unnamedKeys];
+}
+
+/** Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema. */
+export async function storedColumns(
+  runner: Runner,
+  ownSchema: string,
+  migrations: readonly Migration[],
+): Promise<StoredColumn[]> {
+  const rows = await new Reader(runner, "inspect the database").rows({
+    sql: (columns) =>
+      sql`
+        select ${columns}
+        from pg_class
+        join pg_namespace on pg_namespace.oid = pg_class.relnamespace
+        join pg_attribute
+          on pg_attribute.attrelid = pg_class.oid and pg_attribute.attnum > 0 and not pg_attribute.attisdropped
+        where pg_class.relkind in ('r', 'p')
+          and not starts_with(pg_namespace.nspname, 'pg_') and pg_namespace.nspname <> 'information_schema'`,
+    columns: {
+      table: text("pg_class.oid::regclass::text"),
+      schema: text("pg_namespace.nspname"),
+      name: text("pg_class.relname"),
+      column: text("pg_attribute.attname"),
+    },
+  });
+  const created = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES];
+  return rows.map(({ table, schema, name, column }) => (
+    { table, column, outboxTable: schema === ownSchema && created.includes(name) ? name : null }
+  ));
 }
 
 /** Tests whether notifications arrive. A pooler in transaction mode accepts LISTEN but delivers nothing. */

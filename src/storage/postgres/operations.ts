@@ -12,13 +12,14 @@ import type {
 } from "../operations.ts";
 import type { NewDelivery } from "../records.ts";
 import { validIds } from "../shared/keys.ts";
+import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import { channelOf } from "./identifiers.ts";
-import { inspect, receivesNotifications } from "./inspect.ts";
+import { inspect, receivesNotifications, storedColumns } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
 import { missingRights } from "./privileges.ts";
 import { addMissing } from "./reopen.ts";
@@ -34,6 +35,7 @@ import type { FailureRecord } from "../failures.ts";
 
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations extends SqlOperations implements StorageOperations {
+  readonly #runner: PostgresRunner;
   readonly #connections: Connections<unknown>;
   readonly #statements: Statements;
   readonly #schema: string;
@@ -41,6 +43,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   constructor(runner: PostgresRunner, schema: string) {
     super(runner);
     const { connections, statements } = runner;
+    this.#runner = runner;
     this.#connections = connections;
     this.#statements = statements;
     this.#schema = schema;
@@ -136,6 +139,10 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
 
   async hears(withinMs: number): Promise<boolean | null> {
     return await receivesNotifications(this.#connections, this.#statements, channelOf(this.#schema), withinMs);
+  }
+
+  protected async storedColumns(): Promise<StoredColumn[]> {
+    return await storedColumns(this.#runner, this.#schema, migrationsOf(this.#schema));
   }
 
   protected async addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number> {

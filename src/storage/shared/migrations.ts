@@ -104,6 +104,11 @@ export function expectedSchemaObjects(migrations: readonly { readonly sql: strin
   ];
 }
 
+/** The names of the tables that migration SQL creates. */
+export function tablesCreatedBy(migrations: readonly { readonly sql: string }[]): string[] {
+  return expectedSchemaObjects(migrations).flatMap((label) => /^table (.+)/.exec(label)?.[1] ?? []);
+}
+
 // With or without a schema, quoted or not.
 const NAME = '(?:"(?:[^"]|"")*"\\.)?"?(\\w+)"?';
 const COLUMN = /^ {2}(?!(?:constraint|primary|unique|check|foreign)\b)([a-z_]+) /gm;

@@ -103,7 +103,8 @@ interface Expressions {
 /** Each fan-out target is ordered on its own, so its `order_key` ends with a separator and its 64-digit digest. */
 export const TARGET_SUFFIX_LENGTH = 65;
 
-type Table =
+/** The tables that the shared reads name. */
+export type Table =
   | "events"
   | "deliveries"
   | "receivers"

@@ -3,6 +3,7 @@ import type { BackendDeliveryLog } from "../delivery_log.ts";
 import type { StorageErasure } from "../erasure.ts";
 import type { StorageEventLog } from "../event_log.ts";
 import type { MessageHistoryRecord } from "../failures.ts";
+import type { ForeignData, OwnNames } from "../foreign_data.ts";
 import type {
   CancelFilter,
   EndedFilter,
@@ -28,6 +29,7 @@ import { deliveryLogOn } from "./delivery_log.ts";
 import type { Dialect, Page, QueuePosition } from "./dialect.ts";
 import { erasureOn } from "./erasure.ts";
 import { eventLogOn } from "./event_log.ts";
+import { findForeignData, type StoredColumn } from "./foreign_data.ts";
 import {
   eventColumnOf,
   hasNoLiveLease,
@@ -73,6 +75,9 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
 
   /** Keeps the rows that `within` is delivering from looking free to its own statements; see `ownClaims`. */
   protected abstract renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void>;
+
+  /** Lists the columns of all tables in the database, except the system's. */
+  protected abstract storedColumns(): Promise<StoredColumn[]>;
 
   /** How many errors a search reads at once. */
   protected maxErrors(): Promise<number> {
@@ -269,6 +274,10 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     const ids = deliveryIds.filter(isDeliveryId);
     const unknown = ids.length === 0 ? [] : await this.#runner.on("look up ids").run("unknownDeliveries", { ids });
     return [...unknown.map(({ id }) => id), ...deliveryIds.filter((id) => !isDeliveryId(id))];
+  }
+
+  async foreignData(own: OwnNames): Promise<ForeignData | null> {
+    return await findForeignData(this.#runner, await this.storedColumns(), own);
   }
 
   /** The receivers' part of `inspect`. Fails if a table, column or index that it reads is missing. */

@@ -10,7 +10,8 @@ import type {
 } from "../operations.ts";
 import type { NewDelivery } from "../records.ts";
 import { idCursor } from "../shared/keys.ts";
-import { expectedSchemaObjects } from "../shared/migrations.ts";
+import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../shared/migrations.ts";
+import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { StorageTransaction } from "../storage.ts";
@@ -129,6 +130,16 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
   // SQLite has no notification channel to test.
   hears(_withinMs: number): Promise<boolean | null> {
     return Promise.resolve(null);
+  }
+
+  protected async storedColumns(): Promise<StoredColumn[]> {
+    const { sql, migrations, prefix } = this.#database;
+    const created = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES.map((name) => prefix + name)];
+    return (await this.#read(sql.schemaObjects, {})).flatMap(({ label }) => {
+      const [, table, column] = /^column (?!sqlite_|libsql_)(.+)\.(.*)$/s.exec(label) ?? [];
+      if (table === undefined) return [];
+      return { table, column: column!, outboxTable: created.includes(table) ? table.slice(prefix.length) : null };
+    });
   }
 
   protected async addMissing(deliveries: readonly NewDelivery[], now?: Instant): Promise<number> {

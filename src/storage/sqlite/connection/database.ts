@@ -69,6 +69,7 @@ const log = logger(["storage", "sqlite"]);
  * lock"). Lease renewals would wait like any write, so each commit also carries those that are due; see `LeaseTracker`.
  */
 export class Database<Tx> {
+  readonly prefix: string;
   readonly names: Names;
   readonly sql: Statements;
   readonly migrations: readonly Migration[];
@@ -81,6 +82,7 @@ export class Database<Tx> {
 
   /** @param makeClient gets a statement that takes the write lock and changes nothing */
   constructor(makeClient: (lock: string) => SqliteClient<Tx>, options: DatabaseOptions) {
+    this.prefix = options.prefix;
     this.names = namesOf(options.prefix);
     this.sql = statementsFor(this.names);
     this.migrations = migrationsFor(this.names);

@@ -1,0 +1,64 @@
+/** Searches a database for data that does not belong to one application. */
+import type { ForeignData, OwnNames } from "../foreign_data.ts";
+import { text } from "./columns.ts";
+import type { Dialect, Table } from "./dialect.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { raw, type Sql, sql } from "./template.ts";
+
+/** A column of a table in the database. */
+export interface StoredColumn {
+  readonly table: string;
+  readonly column: string;
+  /** The table's name without schema or prefix if this outbox's migrations create it, or else null. */
+  readonly outboxTable: string | null;
+}
+
+/** Returns the first foreign name. Reads only the columns that exist, so it works before and between migrations. */
+export async function findForeignData(
+  runner: Runner,
+  columns: readonly StoredColumn[],
+  own: OwnNames,
+): Promise<ForeignData | null> {
+  const tables = columns.filter(({ outboxTable }) => outboxTable === null).map(({ table }) => table).sort();
+  // A name such as `orders` is common, so it counts as the application's only together with all its other tables.
+  const hasOwnTables = own.tables.every((table) => tables.includes(table));
+  const table = tables.find((name) => !hasOwnTables || !own.tables.includes(name));
+  if (table !== undefined) return { kind: "table", name: table };
+
+  const reader = new Reader(runner, "inspect the database");
+  for (const { outboxTable, column } of columns) {
+    const names = outboxTable === null ? undefined : namesIn(outboxTable, column, own);
+    if (names === undefined) continue;
+    const [row] = await reader.rows({
+      sql: (selected) =>
+        sql`
+          select ${selected}
+          from ${runner.dialect.table(outboxTable as Table)} stored_row
+          where ${isNoneOf(runner.dialect, `stored_row.${column}`, names.own)}
+          limit 1`,
+      columns: { name: text(`stored_row.${column}`) },
+    });
+    if (row !== undefined) return { kind: names.kind, name: row.name };
+  }
+  return null;
+}
+
+/** What a column of the outbox names, and the application's values for it. Undefined if it tells of no owner. */
+function namesIn(
+  table: string,
+  column: string,
+  own: OwnNames,
+): { kind: ForeignData["kind"]; own: readonly string[] } | undefined {
+  if (column === "app") return { kind: "application", own: [own.app] };
+  // The other tables with this column also keep bookkeeping rows under keys of their own.
+  if (column === "receiver_key" && ["deliveries", "history", "receivers"].includes(table)) {
+    return { kind: "receiver", own: own.receivers };
+  }
+  if (column === "consumer") return { kind: "consumer", own: [] };
+  return table === "events" && column === "name" ? { kind: "event", own: own.events } : undefined;
+}
+
+function isNoneOf(db: Dialect, expression: string, names: readonly string[]): Sql {
+  return names.length === 0 ? raw("true") : sql`not (${db.isOneOf(expression, names)})`;
+}
