@@ -1,5 +1,6 @@
-import { object, or } from "@optique/core/constructs";
+import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
+import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { argument } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
@@ -8,24 +9,33 @@ import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts"
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { confirm, reportShortfall } from "../confirm.ts";
-import { exitCodes } from "../exit_codes.ts";
+import { exitCodes, UsageError } from "../exit_codes.ts";
 import type { AppRequest } from "../open_app.ts";
 import { requireOrdered } from "../unknown.ts";
 
 const word = (metavar: "RECEIVER" | "KEY") => string({ metavar, pattern: /\S/ });
-const arguments_ = {
-  receiver: argument(word("RECEIVER"), { description: message`Key of the ordered receiver.` }),
-  key: argument(word("KEY"), { description: message`The event's key, or the id of an event that has none.` }),
+
+// Arguments fill these from the left, so without APP each arrives one place early; see `argumentsOf`.
+const parser = object({
+  app: appArgument(),
+  receiver: optional(argument(word("RECEIVER"), { description: message`Key of the ordered receiver.` })),
+  key: optional(
+    argument(word("KEY"), { description: message`The event's key, or the id of an event that has none.` }),
+  ),
   dryRun: dryRunOption(),
   yes: yesOption(),
   json: jsonOption(),
-};
-
-const parser = or(object({ app: appArgument(), ...arguments_ }), object(arguments_));
+});
 
 /** `owed unblock [APP] RECEIVER KEY`. */
 export const unblock: Command = defineCommand("unblock", parser, {
   brief: message`Skip the dead deliveries that block an ordering key.`,
+  usageLine: [
+    { type: "optional", terms: [{ type: "argument", metavar: "OPTIONS" }] },
+    { type: "optional", terms: [{ type: "argument", metavar: "APP" }] },
+    { type: "argument", metavar: "RECEIVER" },
+    { type: "argument", metavar: "KEY" },
+  ],
   description: message`Resumes a blocked key. Skipped deliveries stay dead; if requeued later, they run before those \
 still owed. To deliver them in order, use requeue instead. Asks for confirmation.`,
   footer: exampleFooter(
@@ -34,10 +44,16 @@ still owed. To deliver them in order, use requeue instead. Asks for confirmation
   ),
 }, execute);
 
+function argumentsOf({ app, receiver, key }: InferValue<typeof parser>): [string | undefined, string, string] {
+  if (receiver === undefined) throw new UsageError("unblock requires a receiver and a key; see owed unblock --help");
+  return key === undefined ? [undefined, app!, receiver] : [app, receiver, key];
+}
+
 async function execute(args: InferValue<typeof parser>): Promise<number> {
-  const { receiver, key, dryRun, json } = args;
+  const { dryRun, json } = args;
+  const [module, receiver, key] = argumentsOf(args);
   // Only the declarations say which receivers are ordered.
-  const request: AppRequest = { app: "app" in args ? args.app : undefined, fallback: "example on its own database" };
+  const request: AppRequest = { app: module, fallback: "example" };
   return await withApp(request, async (app) => {
     const { outbox, label } = app;
     await requireOrdered(app, receiver, "unblock a key of");

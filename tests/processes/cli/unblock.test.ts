@@ -43,6 +43,9 @@ for (const [name, open] of Object.entries(places)) {
       assert.deepEqual([again.code, JSON.parse(again.stdout).passed], [0, 0]);
       assert.match(again.stderr, /key a key of walk is not blocked/);
 
+      const builtIn = await relay(["unblock", "walk", "--yes", "--", "-1"], { env, entry: app("ordered_entry") });
+      assert.match(builtIn.stderr, /key -1 of walk is not blocked/);
+
       const plain = await command("unblock", "plain", "a key", "--yes");
       assert.equal(plain.code, 2);
       assert.match(plain.stderr, /receiver "plain": it is not ordered/);

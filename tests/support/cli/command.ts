@@ -12,11 +12,16 @@ export interface CommandOptions {
   cwd?: string;
   /** Text to write before closing stdin. Without it, stdin stays open. */
   input?: string;
+  /** An entry point to run in place of the package's. */
+  entry?: string;
 }
 
 /** Runs the command to its end. The environment holds no `DATABASE_URL` but the given one. */
-export async function relay(args: readonly string[], { env = {}, cwd, input }: CommandOptions = {}): Promise<Ended> {
-  await using command = startProcess(new URL("../../../relay.ts", import.meta.url), {
+export async function relay(
+  args: readonly string[],
+  { env = {}, cwd, input, entry }: CommandOptions = {},
+): Promise<Ended> {
+  await using command = startProcess(entry ?? new URL("../../../relay.ts", import.meta.url), {
     args: [...args],
     env: { DATABASE_URL: ":memory:", OWED_LOG: "off", ...env },
     ...(cwd === undefined ? {} : { cwd }),
