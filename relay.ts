@@ -19,11 +19,17 @@ import { main } from "./src/cli/main.ts";
 import type { Outbox } from "./src/core.ts";
 import type { Storage } from "./src/storage/storage.ts";
 
-/** Options of {@linkcode relay}. */
+/** Options of {@linkcode relay}. Give one of them, to name the application to use when the command line names none. */
 export interface RelayCommandOptions {
   /**
-   * The application to use when the command line names none: an outbox, or a function that creates one from the storage
-   * selected by `DATABASE_URL`. Give several outboxes as an object by name.
+   * Imports the application's module: `() => import("./outbox.ts")`. The command calls it after it has read its flags,
+   * so the module sees the variables of `--env-file`, and `--help` needs no database.
+   */
+  readonly load?: () => Promise<object>;
+  /**
+   * An application that is imported already: an outbox, or a function that creates one from the storage selected by
+   * `DATABASE_URL`. Give several outboxes as an object by name. `--env-file` comes too late for whatever the
+   * application has read by then, so prefer `load`.
    */
   readonly app?: Outbox | ((storage: Storage) => Outbox | Promise<Outbox>) | Readonly<Record<string, Outbox>>;
 }
@@ -38,15 +44,13 @@ export interface RelayCommandOptions {
  * @example Compile the relay and the application into one executable
  * ```ts no-run
  * import process from "node:process";
- * import { createOutbox, type Storage } from "@owed/outbox";
  * import { relay } from "@owed/outbox/relay";
  *
- * const outbox = (storage: Storage) => createOutbox({ storage, receivers: [] });
- * process.exit(await relay(process.argv.slice(2), { app: outbox }));
+ * process.exit(await relay(process.argv.slice(2), { load: () => import("./shop/outbox.ts") }));
  * ```
  */
 export function relay(args: readonly string[], options: RelayCommandOptions = {}): Promise<number> {
-  return main(args, options.app);
+  return main(args, options);
 }
 
 // No top-level await: require() cannot load a module that has one.

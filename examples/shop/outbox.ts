@@ -9,6 +9,9 @@ import { creditOrder } from "./payments.ts";
 import { emailReceipt } from "./receipts.ts";
 import { reserveStock } from "./stock.ts";
 
+// With this export, the `owed` command refuses a database that holds anything but the shop's data. Delete it in a copy.
+export { tables as exampleShopTables } from "./schema.ts";
+
 export interface ShopOptions {
   /** Sends the mail. Default: prints it. */
   mailer?: Mailer;

@@ -1,6 +1,9 @@
 import type { Outbox } from "@owed/outbox";
 import { sqlIn } from "./sql.ts";
 
+/** The tables that `createTables` makes. */
+export const tables = ["orders", "stock", "reservations", "audit_trail", "partners", "offers"];
+
 /** Creates the shop's tables in the same database as the outbox, unless they exist. */
 export function createTables(outbox: Outbox): Promise<void> {
   return outbox.transaction(async (tx) => {

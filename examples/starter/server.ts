@@ -3,6 +3,8 @@ import { serve } from "@hono/node-server";
 import { createApp } from "./app.ts";
 import { outbox } from "./outbox.ts";
 
+if (process.argv.length > 2) throw new Error("server.ts takes no arguments; put --env-file before its name");
+
 // Hono's node:http adapter runs under both Deno and Bun.
 const server = serve(
   { fetch: createApp(outbox).fetch, hostname: process.env.HOST ?? "127.0.0.1", port: Number(process.env.PORT ?? 3000) },

@@ -18,10 +18,14 @@ const SELECTS_DATABASE = /^(DATABASE_URL|OWED_SCHEMA|OWED_PREFIX|TURSO_AUTH_TOKE
 /** Drivers connect by these when an application passes them no URL. */
 const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 
+/** The variables that `--env-file` changed, each with the value that it had before. */
+export type LoadedVariables = ReadonlyMap<string, string | undefined>;
+
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
-export function loadEnvFiles(paths: readonly string[]): void {
-  if (paths.length > 0) loadNamedFiles(paths);
-  else if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
+export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
+  if (paths.length > 0) return loadNamedFiles(paths);
+  if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
+  return new Map();
 }
 
 /** Warns if an environment file in the working directory names a database other than the default. */
@@ -47,7 +51,7 @@ function fileNamingDatabase(): string | undefined {
   return conventionalFiles().find(({ variables }) => !isDefault(variables.get("DATABASE_URL")))?.path;
 }
 
-function loadNamedFiles(paths: readonly string[]): void {
+function loadNamedFiles(paths: readonly string[]): LoadedVariables {
   // Bun has already put its own files into the environment. They must not override a file that the user named.
   const preloaded = process.versions.bun && !isBunAsNode() ? conventionalFiles() : [];
   const inherited = (name: string): string | undefined => {
@@ -58,16 +62,37 @@ function loadNamedFiles(paths: readonly string[]): void {
   for (const path of paths) {
     variables = new Map([...variables, ...expandVariables(readNamedFile(path), inherited, variables)]);
   }
+  const changed = new Map<string, string | undefined>();
   for (const [name, value] of variables) {
-    // Skip variables that Deno's permissions deny. The application could not read them either.
-    if (!maySet(name)) continue;
-    const current = inherited(name);
-    if (!current) {
+    const previous = readVariable(name);
+    if (previous === value) continue;
+    if (maySet(name) && !inherited(name)) {
+      changed.set(name, previous);
       process.env[name] = value;
-    } else if (current !== value && SELECTS_DATABASE.test(name)) {
-      printNotice(`owed: warning: ${name} is already set, so its value in --env-file is ignored`);
+    } else if (selectsDatabase(name, value)) {
+      const reason = maySet(name) ? "is already set" : "is not covered by Deno's --allow-env";
+      printNotice(`owed: warning: ${name} ${reason}, so its value in --env-file is ignored`);
     }
   }
+  for (const file of preloaded) warnOfRemainingSettings(file, variables);
+  return changed;
+}
+
+/** Warns if a file that Bun loaded still has a say in the database, because the named files do not override it. */
+function warnOfRemainingSettings({ path, variables }: ConventionalFile, named: ReadonlyMap<string, string>): void {
+  const remaining = [...variables]
+    .filter(([name, value]) => !named.has(name) && readVariable(name) === value && selectsDatabase(name, value))
+    .map(([name]) => name);
+  if (remaining.length === 0) return;
+  printNotice(
+    `owed: warning: this command takes ${remaining.join(", ")} from ${path}, which Bun loads too; set that in your ` +
+      `--env-file, or start Bun with --no-env-file`,
+  );
+}
+
+/** Applications also keep database URLs under names of their own. */
+function selectsDatabase(name: string, value: string): boolean {
+  return SELECTS_DATABASE.test(name) || /^(postgres|mysql|libsql|file)\w*:/i.test(value);
 }
 
 function readNamedFile(path: string): EnvFile {
@@ -119,8 +144,13 @@ function environmentOfBun(): Record<string, string> {
   return {};
 }
 
+interface ConventionalFile {
+  readonly path: string;
+  readonly variables: ReadonlyMap<string, string>;
+}
+
 /** The readable files that Bun and most frameworks load, highest priority first. */
-function conventionalFiles(): { path: string; variables: Map<string, string> }[] {
+function conventionalFiles(): ConventionalFile[] {
   const mode = readVariable("NODE_ENV") || "development";
   return [`.env.${mode}.local`, ".env.local", `.env.${mode}`, ".env"].filter(mayRead).flatMap((path) => {
     try {

@@ -3,30 +3,39 @@ import { commands } from "./commands.ts";
 import { extractCommonOptions, parseArguments } from "./arguments.ts";
 import { surviveDriverCrashes } from "./crashes.ts";
 import { loadEnvFiles } from "./env_files.ts";
-import { exitCodes } from "./exit_codes.ts";
+import { exitCodes, UsageError } from "./exit_codes.ts";
 import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
-import { setCommonOptions } from "./open_app.ts";
+import { type BuiltIn, setCommonOptions } from "./open_app.ts";
 import { printVerbatim } from "./output.ts";
 
-/**
- * Parses the arguments and runs the command. Returns the exit code and never throws.
- *
- * @param app the application to use when the command line names none
- */
-export async function main(args: readonly string[], app?: unknown): Promise<number> {
+/** Parses the arguments and runs the command. Returns the exit code and never throws. */
+export async function main(args: readonly string[], builtIn: BuiltIn): Promise<number> {
   // Remove each listener before adding it, since a program may call `main` many times.
   process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
     const { envFiles, outboxes, line } = extractCommonOptions(args);
-    setCommonOptions(app, outboxes, envFiles);
-    if (line[0] !== "completion") loadEnvFiles(envFiles);
+    checkBuiltIn(builtIn);
+    const loaded = line[0] === "completion" ? new Map() : loadEnvFiles(envFiles);
+    setCommonOptions({ builtIn, wanted: outboxes, envFiles, loaded });
     logLevel(); // validates OWED_LOG before any work starts
     return await execute(line);
   } catch (error) {
     return reportFailure(error);
   }
+}
+
+/** Bun and `deno run` do not check types, and a misspelled option would leave the command without its application. */
+function checkBuiltIn(builtIn: BuiltIn): void {
+  const { app, load } = builtIn;
+  const isEmpty = typeof builtIn === "object" && !("then" in builtIn) &&
+    Object.keys(builtIn).every((key) => key === "app" || key === "load");
+  if (load === undefined && (app !== undefined || isEmpty)) return;
+  if (typeof load === "function" && app === undefined) return;
+  throw new UsageError(
+    'Cannot use the options of relay(): expected either { load: () => import("./outbox.ts") } or { app: outbox }',
+  );
 }
 
 async function execute(line: readonly string[]): Promise<number> {

@@ -4,23 +4,23 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
+import { coreOf, listOutboxes, type Outbox } from "../core.ts";
 import { anyEvent } from "../declaration/event.ts";
 import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { createOutbox } from "../outbox.ts";
-import type { Storage } from "../storage/storage.ts";
-import { warnOfUnloadedUrl } from "./env_files.ts";
+import { type AppModule, buildOutbox, isAnyOutbox, isRecord, loadModule, nameOf, requireOutbox } from "./app_module.ts";
+import type { LoadedVariables } from "./env_files.ts";
+import { type ExampleShop, exampleShopUrl, requireOnlyShopData } from "./example_shop.ts";
 import { UsageError } from "./exit_codes.ts";
-import { importAdvice, importApp } from "./import_app.ts";
+import { importApp } from "./import_app.ts";
 import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
+import { checkOwnDatabases, namespaceOf, warnOfLateVariables, warnOfUnusedNamespace } from "./unused_settings.ts";
 import process from "node:process";
 import { MODULE_PLACEHOLDER, setInvocation } from "../util/command_line.ts";
-
-const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
 /** An application's outbox, ready for a command. */
 export interface App {
@@ -35,8 +35,10 @@ export interface App {
   readonly label: string;
   /** Whether the database is migrated automatically. */
   readonly migratesItself: boolean;
-  /** The user's application, the example shop, or direct table access without declarations. */
-  readonly kind: "own" | "example" | "tables";
+  /** An application with its declarations, or direct table access without any. */
+  readonly kind: "declared" | "tables";
+  /** Present if the application is the example shop. */
+  readonly exampleShop?: ExampleShop;
 }
 
 /** The outboxes that a command covers. */
@@ -52,28 +54,39 @@ export interface AppRequest {
   readonly app: string | undefined;
   /**
    * The fallback when no application is named or built in. `tables` needs no declarations; `new tables` may also create
-   * the default file. `example` loads the example shop. `example on its own database` rejects a configured database, so
-   * the shop's declarations never change real rows.
+   * the default file. `example` loads the example shop.
    */
-  readonly fallback: "tables" | "new tables" | "example" | "example on its own database";
+  readonly fallback: "tables" | "new tables" | "example";
   /** Receiver keys to register as placeholders when there is no application. */
   readonly receivers?: readonly string[];
   /** Whether the command works without connecting. */
   readonly isOffline?: boolean;
 }
 
-/** The application compiled into a custom executable, if any. */
-let builtIn: unknown;
-/** The names given with `--outbox`. */
-let wanted: readonly string[] = [];
-/** The paths given with `--env-file`. */
-let envFiles: readonly string[] = [];
+/** The application that a custom entry point uses when the command line names none. */
+export interface BuiltIn {
+  /** An application that the entry point has imported already. */
+  readonly app?: unknown;
+  /** Imports the application's module. */
+  readonly load?: (() => Promise<unknown>) | undefined;
+}
 
-/** Sets the application to use when the command line names none, and the options that every command takes. */
-export function setCommonOptions(app: unknown, outboxes: readonly string[], files: readonly string[]): void {
-  builtIn = app;
-  wanted = [...new Set(outboxes)];
-  envFiles = files;
+/** What applies to every command. */
+interface CommonOptions {
+  readonly builtIn: BuiltIn;
+  /** The names given with `--outbox`. */
+  readonly wanted: readonly string[];
+  /** The paths given with `--env-file`. */
+  readonly envFiles: readonly string[];
+  /** What those files set. */
+  readonly loaded: LoadedVariables;
+}
+
+let common: CommonOptions = { builtIn: {}, wanted: [], envFiles: [], loaded: new Map() };
+
+/** Sets the options for the commands that follow. */
+export function setCommonOptions(options: CommonOptions): void {
+  common = { ...options, wanted: [...new Set(options.wanted)] };
 }
 
 /**
@@ -91,43 +104,97 @@ export async function openApp(request: AppRequest): Promise<App> {
  *
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
-export async function openApps(
-  { app: named, fallback, receivers = [], isOffline }: AppRequest,
-  needsOne = false,
-): Promise<Apps> {
-  const app = withoutPlaceholder(named);
-  const open = (): Promise<OpenedStorage> => openStorage(process.env.DATABASE_URL, !isOffline);
-  const isBuiltIn = app === undefined && builtIn !== undefined;
-  const usesTables = app === undefined && !isBuiltIn && (fallback === "tables" || fallback === "new tables");
+export async function openApps(request: AppRequest, needsOne = false): Promise<Apps> {
+  const { fallback, receivers = [], isOffline = false } = request;
+  const { wanted, envFiles } = common;
+  const app = withoutPlaceholder(request.app);
+  const isUnnamed = app === undefined && !hasBuiltIn();
+  const usesTables = isUnnamed && fallback !== "example";
   setInvocation({ module: app === undefined ? null : printableModule(app), hasDeclarations: !usesTables, envFiles });
-  if (app === undefined && !isBuiltIn) {
-    if (wanted.length > 0) {
-      throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
-    }
-    if (usesTables) return alone(await openTables(await open(), receivers, fallback === "new tables"));
-    return alone(await openExample(await open(), fallback !== "example"));
+  if (isUnnamed && wanted.length > 0) {
+    throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
   }
-  const name = app ?? "this relay's application";
-  const exported = isBuiltIn ? builtIn : await load(urlOf(app!), name);
+  if (usesTables) return alone(await openTables(await openConfigured(isOffline), receivers, fallback === "new tables"));
+
+  const name = app ?? (isUnnamed ? "the example shop" : "this relay's application");
+  const module = await moduleOf(isUnnamed ? exampleShopUrl() : app, name);
+  const { exported } = module;
   // After the module, which may configure LogTape itself.
   await configureLogging(logLevel());
-  if (isRecord(exported)) {
-    const keys = choose(Object.keys(exported), name, needsOne);
-    for (const member of Object.values(exported).filter(isAnyOutbox)) requireOutbox(member, name);
-    listOutboxes(exported, `use the application "${name}"`);
-    const apps = keys.map((key) => ownApp(exported[key]!, `${name} (${key})`));
-    return { apps, isRecord: wanted.length !== 1 };
+  if (typeof exported === "function") return alone(await openFunction(module, name, isUnnamed, isOffline));
+  if (!isRecord(exported)) {
+    const opened = alone(ownApp(requireOutbox(exported, name), name));
+    await checkSettings([opened.apps[0]!.outbox], isOffline);
+    return opened;
   }
-  if (typeof exported !== "function") {
-    warnOfUnloadedUrl();
-    return alone(ownApp(requireOutbox(exported, name), name));
+  const keys = choose(Object.keys(exported), name, needsOne);
+  for (const member of Object.values(exported).filter(isAnyOutbox)) requireOutbox(member, name);
+  listOutboxes(exported, `use the application "${name}"`);
+  // `DATABASE_URL` may be meant for an outbox that `--outbox` leaves out.
+  await checkSettings(Object.values(exported), isOffline);
+  return { apps: keys.map((key) => ownApp(exported[key]!, `${name} (${key})`)), isRecord: wanted.length !== 1 };
+}
+
+function hasBuiltIn(): boolean {
+  return common.builtIn.app !== undefined || common.builtIn.load !== undefined;
+}
+
+/** Loads the module at this path or URL, or else the built-in one. */
+async function moduleOf(app: string | undefined, name: string): Promise<AppModule> {
+  const { app: exported, load } = common.builtIn;
+  if (app === undefined) return load === undefined ? { exported } : await loadModule(load, name);
+  const url = urlOf(app);
+  return await loadModule(() => importApp(url), name);
+}
+
+function openConfigured(isOffline: boolean): Promise<OpenedStorage> {
+  return openStorage(process.env.DATABASE_URL, !isOffline);
+}
+
+/** What `--env-file` set after the entry point had imported its application. A named module may be that same one. */
+function lateVariables(): LoadedVariables {
+  return common.builtIn.app === undefined ? new Map() : common.loaded;
+}
+
+/** Reports the settings that do not reach outboxes that opened their own database. */
+async function checkSettings(outboxes: readonly Outbox[], isOffline: boolean): Promise<void> {
+  await checkOwnDatabases(outboxes, lateVariables(), isOffline);
+  warnOfUnusedNamespace(outboxes);
+}
+
+/** Gives the storage that `DATABASE_URL` selects to a module's function. */
+async function openFunction(
+  { exported, exampleShopTables: tables }: AppModule,
+  name: string,
+  isUnnamed: boolean,
+  isOffline: boolean,
+): Promise<App> {
+  const opened = await openConfigured(isOffline);
+  const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
+  // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
+  if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {
+    await checkSettings([outbox], isOffline);
+    return ownApp(outbox, name, opened.migratesItself);
   }
-  const opened = await open();
-  // Without this notice, a variable missing in production would run a healthy relay on an empty database.
-  if (opened.isDefault) {
+  if (isUnnamed) {
+    printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
+  } else if (opened.isDefault) {
+    // Without this notice, a variable missing in production would run a healthy relay on an empty database.
     printNotice(`owed: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
   }
-  return alone(appOf(requireOutbox(await build(exported, opened.storage, name), name), name, opened, "own"));
+  // The storage is right, but the receivers' own clients may have been built from values that are now replaced.
+  warnOfLateVariables([...lateVariables()].flatMap(([name, previous]) => previous ? name : []), opened.address);
+  warnOfUnusedNamespace([outbox]);
+  const app = appOf(outbox, name, opened, "declared");
+  if (tables === undefined) return app;
+  const exampleShop: ExampleShop = { outbox, tables, database: opened.address };
+  try {
+    if (!isOffline && !opened.isNew) await requireOnlyShopData(exampleShop);
+  } catch (error) {
+    await outbox.close();
+    throw error;
+  }
+  return { ...app, exampleShop };
 }
 
 /**
@@ -136,7 +203,7 @@ export async function openApps(
  */
 function withoutPlaceholder(app: string | undefined): string | undefined {
   if (app !== MODULE_PLACEHOLDER) return app;
-  if (builtIn !== undefined) return undefined;
+  if (hasBuiltIn()) return undefined;
   throw new UsageError(`Replace ${app} with the path of the module that exports your outbox, such as ./outbox.ts`);
 }
 
@@ -151,13 +218,9 @@ function alone(app: App): Apps {
   return { apps: [app], isRecord: false };
 }
 
-/** Whether an export is meant as an object of outboxes, even those of another copy of the library. */
-function isRecord(value: unknown): value is Readonly<Record<string, Outbox>> {
-  return !Array.isArray(value) && !isAnyOutbox(value) && Object.values(Object(value)).some(isAnyOutbox);
-}
-
 /** Applies `--outbox` to the names that an application exports. */
 function choose(names: readonly string[], app: string, needsOne: boolean): readonly string[] {
+  const { wanted } = common;
   const exported = names.length === 0 ? "an outbox without a name" : names.join(", ");
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown !== undefined) {
@@ -169,7 +232,7 @@ function choose(names: readonly string[], app: string, needsOne: boolean): reado
 }
 
 /** Uses getters because a libSQL storage knows its address only after connecting. */
-function ownApp(outbox: Outbox, name: string): App {
+function ownApp(outbox: Outbox, name: string, migratesItself = false): App {
   const outboxName = nameOf(outbox);
   return {
     outbox,
@@ -179,26 +242,11 @@ function ownApp(outbox: Outbox, name: string): App {
       return outbox.storage.address;
     },
     get label() {
-      return labelOf(this.database, outboxName);
+      return labelOf(this.database, outbox);
     },
-    migratesItself: false,
-    kind: "own",
+    migratesItself,
+    kind: "declared",
   };
-}
-
-async function openExample(opened: OpenedStorage, defaultDatabaseOnly: boolean): Promise<App> {
-  const name = "the example shop";
-  if (defaultDatabaseOnly && !opened.migratesItself) {
-    throw new UsageError(
-      `Cannot do that in ${opened.address} without an application: it would use the declarations of ${name}; name the ` +
-        `module that exports your outbox, as ./outbox.ts`,
-    );
-  }
-  const exported = await load(exampleShop(), name);
-  await configureLogging(logLevel());
-  printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
-  // deno-lint-ignore ban-types -- the shop exports one
-  return appOf(requireOutbox(await build(exported as Function, opened.storage, name), name), name, opened, "example");
 }
 
 /** Creates an outbox without declarations, for commands that only need the rows. */
@@ -213,6 +261,7 @@ async function openTables(opened: OpenedStorage, receivers: readonly string[], m
   await configureLogging(logLevel());
   printNotice(`owed: no application named; on the tables of ${describeDatabase(opened)}`);
   const outbox = createOutbox({ storage: opened.storage, receivers: [...new Set(receivers)].map(placeholderReceiver) });
+  warnOfUnusedNamespace([outbox]);
   return appOf(outbox, opened.address, opened, "tables");
 }
 
@@ -227,16 +276,14 @@ function placeholderReceiver(key: string): Receiver {
 function appOf(outbox: Outbox, name: string, opened: OpenedStorage, kind: App["kind"]): App {
   const { address: database, migratesItself } = opened;
   const outboxName = nameOf(outbox);
-  return { outbox, outboxName, name, database, label: labelOf(database, outboxName), migratesItself, kind };
+  return { outbox, outboxName, name, database, label: labelOf(database, outbox), migratesItself, kind };
 }
 
-function nameOf(outbox: Outbox): string | undefined {
-  return coreOf(outbox, "open the application").name;
-}
-
-/** Outboxes may share a database, so a prompt also names the outbox. */
-function labelOf(database: string, outboxName: string | undefined): string {
-  return databaseLabel(database) + (outboxName === undefined ? "" : ` (outbox ${outboxName})`);
+/** Outboxes may share a database, so a prompt also names the schema or prefix, and the outbox. */
+function labelOf(database: string, outbox: Outbox): string {
+  const name = nameOf(outbox);
+  const details = [namespaceOf(outbox.storage) ?? [], name === undefined ? [] : `outbox ${name}`].flat();
+  return databaseLabel(database) + details.map((detail) => ` (${detail})`).join("");
 }
 
 function describeDatabase({ address, isDefault }: OpenedStorage): string {
@@ -259,13 +306,6 @@ export async function requireMigrated({ outbox, migratesItself }: App): Promise<
   }
 }
 
-function exampleShop(): string {
-  const url = new URL("../../examples/shop/outbox.ts", import.meta.url);
-  // From the bundle in dist/, that path would lead out of the package.
-  if (url.protocol === "file:" && import.meta.url.endsWith(".ts") && existsSync(url)) return url.href;
-  throw new UsageError("Cannot start without an application: name the module that exports its outbox, as ./outbox.ts");
-}
-
 // A scheme needs at least two letters, so that C:\shop\outbox.ts is a path.
 function isUrl(app: string): boolean {
   return /^[a-z][a-z+.-]+:/i.test(app);
@@ -281,64 +321,4 @@ function urlOf(app: string): string {
     }: there is no file ${path}; name the module that exports its outbox, ` +
       `or see owed --help for the commands`,
   );
-}
-
-async function load(url: string, name: string): Promise<unknown> {
-  let module: { outbox?: unknown; default?: unknown; outboxes?: unknown };
-  try {
-    module = await importApp(url);
-  } catch (error) {
-    warnOfUnloadedUrl();
-    throw new Error(`Cannot load the application "${name}": its module does not load${importAdvice(error)}`, {
-      cause: error,
-    });
-  }
-  // A CommonJS module's exports arrive as its default export, and Node detects only some of their names.
-  if (module.outbox === undefined && isCommonJsExports(module.default)) module = module.default;
-  // The default export may be something else, such as a web application.
-  const isApp = typeof module.default === "function" || isAnyOutbox(module.default);
-  const exported = module.outbox ?? (isApp ? module.default : module.outboxes ?? module.default);
-  if (exported === undefined) {
-    const names = Object.keys(module).join(", ") || "nothing";
-    throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; it exports ${names}`);
-  }
-  return exported;
-}
-
-function isCommonJsExports(value: unknown): value is object {
-  if (typeof value !== "object" || value === null) return false;
-  // A record may have an outbox that is named "default".
-  const isMember = (key: string, member: unknown) => inside in Object(member) && nameOf(member as Outbox) === key;
-  return ["__esModule", "outbox", "outboxes", "default"]
-    .some((key) => key in value && !isMember(key, Reflect.get(value, key)));
-}
-
-// deno-lint-ignore ban-types -- whatever function the module exports; what it returns is checked
-async function build(make: Function, storage: Storage, name: string): Promise<unknown> {
-  try {
-    return await make(storage);
-  } catch (error) {
-    throw new Error(`Cannot use the application "${name}": its function threw`, { cause: error });
-  }
-}
-
-/** Whether a value is an outbox of any copy of the library. */
-function isAnyOutbox(value: unknown): boolean {
-  return "joining" in Object(value) && "storage" in Object(value);
-}
-
-function requireOutbox(value: unknown, name: string): Outbox {
-  if (typeof value === "object" && value !== null) {
-    if (inside in value) return value as unknown as Outbox;
-    if (Array.isArray(value)) listOutboxes(value as never, `use the application "${name}"`);
-    if (isAnyOutbox(value)) {
-      throw new Error(
-        `Cannot use the application "${name}": its outbox was made by another copy of @owed/outbox than this relay; ` +
-          `run the relay of the copy that it imports, and without a loader such as tsx that compiles packages again`,
-      );
-    }
-  }
-  const got = value === null ? "null" : typeof value;
-  const several = got === "object" ? ". For several, export an object whose values are outboxes" : "";
-  throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; got ${got}${several}`);
 }

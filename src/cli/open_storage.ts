@@ -10,6 +10,7 @@ import { UrlSource } from "../storage/postgres/connection/url_source.ts";
 import { postgresStorage } from "../storage/postgres/mod.ts";
 import type { Storage } from "../storage/storage.ts";
 import { unavailable } from "../storage/shared/errors.ts";
+import { pathOf } from "./database_place.ts";
 import { DEFAULT_FILE, warnOfUnusedDatabase } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
@@ -161,17 +162,6 @@ async function openLibsql(url: string): Promise<Storage> {
   return storage;
 }
 
-/** The path of a `file:` URL; undefined for any other database. */
-function pathOf(url: string): string | undefined {
-  const [, path] = /^file:(?:\/\/(?:localhost)?(?=\/))?([^?#]*)/i.exec(url) ?? [];
-  if (path === undefined || path.startsWith(":memory:")) return undefined;
-  try {
-    return resolve(decodeURIComponent(path));
-  } catch {
-    return undefined; // libSQL reports the invalid URL
-  }
-}
-
 /** Attributes an invalid storage option to the environment variable that supplied it. */
 function named(variable: string, make: () => Storage): Storage {
   try {
@@ -196,10 +186,6 @@ function requireParsable(url: string): void {
 
 /** A short database label for prompts and notices: host and name, or file path. */
 export function databaseLabel(address: string): string {
-  if (address === ":memory:") return address;
-  const { OWED_SCHEMA, OWED_PREFIX } = process.env;
-  const [kind, name] = /^postgres/i.test(address) ? ["schema", OWED_SCHEMA] : ["prefix", OWED_PREFIX];
-  const part = name ? ` (${kind} ${name})` : "";
-  if (/^file:/i.test(address)) return resolve(address.replace(/^file:(\/\/)?/i, "")) + part;
-  return address.replace(/^[a-z]+:\/\/([^/]*@)?/i, "") + part;
+  if (/^file:/i.test(address)) return resolve(address.replace(/^file:(\/\/)?/i, ""));
+  return address.replace(/^[a-z]+:\/\/([^/]*@)?/i, "");
 }

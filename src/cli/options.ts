@@ -30,7 +30,7 @@ export function appArgument(
   };
   return optional(argument(value, {
     description:
-      message`Path or URL of the module that exports the outbox. If omitted, the command uses the tables directly, or the example shop if it needs declarations.`,
+      message`Path or URL of the module that exports the outbox. If omitted, the command uses the tables directly. One that needs declarations uses the example shop, but only on a database that holds nothing else.`,
   }));
 }
 

@@ -181,6 +181,24 @@ async function runsTwoRelays(project: Terminal): Promise<void> {
   await Promise.all([second.stop(), server.stop()]);
 }
 
+async function followsEnvFile(project: Terminal): Promise<void> {
+  await using dev = await freshDatabase();
+  await using prod = await freshDatabase();
+  const terminal = new Terminal(project.cwd, [...project.profile, "unset DATABASE_URL"]);
+  assert.match(await terminal.run("owed --help"), /Usage: owed/);
+
+  using cleanup = new DisposableStack();
+  for (const [name, { url }] of Object.entries({ ".env": dev, "prod.env": prod })) {
+    writeFileSync(join(project.cwd, name), `DATABASE_URL=${url}\n`);
+    cleanup.defer(() => rmSync(join(project.cwd, name)));
+  }
+  const output = await terminal.run("owed migrate --env-file prod.env 2>&1");
+  assert.match(output, new RegExp(`Applied migration 1 .*${new URL(prod.url).pathname}\\.`));
+  assert.doesNotMatch(output, /warning/);
+  await assert.rejects(terminal.run("run --env-file=.env migrate.ts --env-file prod.env"), /takes no arguments/);
+  assert.match(await terminal.run("owed migrate --env-file .env"), /^Applied migration 1 /);
+}
+
 async function runsDockerfile(project: Terminal, runtime: Runtime, repository: string): Promise<void> {
   const commands = commandsOf("Deploy", runtime).map((command) => command.replace("/path/to/owed", repository));
   const build = commands.findIndex((command) => command.startsWith("docker build"));
@@ -236,6 +254,8 @@ describe("the starter", { concurrency: 2 }, () => {
 
         it("delivers an order, and repairs a failure with the commands in the log", () =>
           deliversAndRepairs(project, runtime));
+
+        it("shows help without a database, and migrates the one in --env-file", () => followsEnvFile(project));
 
         it("runs two relays, keeps its metrics private, and leaves nothing open", () => runsTwoRelays(project));
 

@@ -59,7 +59,7 @@ async function execute(args: Arguments): Promise<number> {
   requireChronological(period);
   if (args.noWait && args.maxBacklog !== undefined) throw new UsageError("give --no-wait or --max-backlog, not both");
   const maxBacklog = args.noWait ? Infinity : args.maxBacklog;
-  return await withApp({ app: args.app, fallback: "example on its own database" }, async (app) => {
+  return await withApp({ app: args.app, fallback: "example" }, async (app) => {
     const { outbox, label } = app;
     await requireKnown(app, [receiver], "backfill");
     const options = {

@@ -60,7 +60,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   if (json && (args.format ?? "json") !== "json") {
     throw new UsageError(`--json is --format json, and --format ${args.format} was given; give one of them`);
   }
-  const { outbox, outboxName } = await openApp({ app, fallback: "example", isOffline: true });
+  const { outbox, outboxName } = await openApp({ app, fallback: "example", isOffline: !includeConsumers });
   const shellCommand = (file: string, ...flags: CommandArgument[]): string =>
     `${withOutboxName(outboxName, () => owedCommand("catalogue", ...flags))} > ${shellWord(file)}`;
   try {

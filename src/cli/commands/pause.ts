@@ -79,7 +79,7 @@ async function executePause(args: InferValue<typeof pauseParser>): Promise<void>
   const target = targetOf("pause", receiver, lane, only);
   const receivers = receiver === undefined ? [] : [receiver];
   // Only the declarations say which lanes exist.
-  const fallback = lane === undefined ? "tables" : "example on its own database";
+  const fallback = lane === undefined ? "tables" : "example";
   await withApp({ app, fallback, receivers }, async (opened) => {
     await requireKnown(opened, receivers, "pause");
     const options = { reason, actor, for: args.for, until, dryRun };

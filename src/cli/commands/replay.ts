@@ -92,7 +92,7 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
   }
   const { dryRun, json, respectDue, target } = args;
   const eventIds = [...new Set(await eventIdsOf(named))];
-  const request: AppRequest = { app: isId ? undefined : first, fallback: "example on its own database" };
+  const request: AppRequest = { app: isId ? undefined : first, fallback: "example" };
   return await withApp(request, async (app) => {
     const { outbox, label } = app;
     await requireKnown(app, args.receivers, "replay to");

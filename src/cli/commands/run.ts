@@ -23,6 +23,7 @@ import {
   wordOption,
 } from "../options.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
+import { whileOnlyShopData } from "../example_shop.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { type App, type Apps, openApps, requireMigrated } from "../open_app.ts";
 import { type HttpSettings, httpSettings, serveHealth } from "../http.ts";
@@ -92,7 +93,7 @@ POST /deliver when OWED_DELIVER_TOKEN is set.`,
     ["owed ./shop/outbox.ts --once", "from a scheduler"],
     ["owed ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
     ["owed ./outboxes.ts --outbox eu,us", "serve only some of several outboxes"],
-    ["DATABASE_URL=file:shop.db owed", "the example shop, in a file"],
+    ["owed", "in a clone of owed: the example shop, on a database that holds nothing else"],
   ),
 }, execute);
 
@@ -114,7 +115,10 @@ async function runUntilStopped(args: RunArguments, stop: AbortSignal, onFailure:
   const opened = await untilAborted(start(args), stop);
   if (opened === undefined) return await printCounts({}, args);
   try {
-    const counts = isOneShot(args) ? deliverOnce(opened, args, stop, onFailure) : deliver(opened, args, http, stop);
+    const work = (signal: AbortSignal): Promise<DeliveryCounts> =>
+      isOneShot(args) ? deliverOnce(opened, args, signal, onFailure) : deliver(opened, args, http, signal);
+    const { exampleShop } = opened.apps[0]!;
+    const counts = exampleShop === undefined ? work(stop) : whileOnlyShopData(exampleShop, stop, work);
     await printCounts(await counts, args, stop);
   } finally {
     await Promise.all(opened.apps.map(({ outbox }) => outbox.close()));
@@ -163,7 +167,6 @@ async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): 
   requireKnownLane(app, served);
   // With several outboxes, each checks its migrations when it starts to deliver, so none waits for another's database.
   if (!isOneOfSeveral) await requireMigrated(app);
-  await rejectForeignDeliveries(app);
   log.info("worker {worker} is delivering for {app} in {database}", {
     worker: workerIdOf(args.workerId),
     app: app.name,
@@ -171,24 +174,6 @@ async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): 
   });
   const others = lanesOf(coreOf(app.outbox, "run a relay")).filter((lane) => !servesLane(served, lane));
   if (others.length > 0) log.info("what is owed in lane {lanes} is left to other relays", { lanes: others.join(", ") });
-}
-
-/**
- * Guards against omitting APP by mistake: the example shop would appear healthy while marking the real application's
- * deliveries as orphaned.
- *
- * @throws {UsageError} if deliveries are owed to other receivers
- */
-async function rejectForeignDeliveries({ outbox, kind, database, migratesItself }: App): Promise<void> {
-  if (kind !== "example" || migratesItself) return;
-  const { registry, storage } = coreOf(outbox, "run a relay");
-  const owed = await storage.strangers([...registry.receivers.keys()], 0);
-  if (owed.length === 0) return;
-  const some = owed.slice(0, 3).map((key) => `"${key}"`).join(", ") + (owed.length > 3 ? " and others" : "");
-  throw new UsageError(
-    `Cannot run the example shop on ${database}: it holds deliveries for another application's receivers ` +
-      `(${some}); name the module that exports their outbox, as ./outbox.ts`,
-  );
 }
 
 /** The lanes that the arguments ask for. Commas separate names, unless a declared name contains them. */

@@ -57,31 +57,6 @@ for (const [name, open] of Object.entries(places)) {
         assert.deepEqual([code, stdout], [2, ""]);
       }
     });
-
-    it("does not replay user events with the example's declarations", async () => {
-      await using given = await shop(await open());
-      const [id] = await given.fire(1);
-      await given.command("run", "--once");
-      const { code, stdout, stderr } = await given.bare("replay", id!, "--yes");
-      assert.match(stderr, /^owed: Cannot do that in \S+ without an application: .*the example shop.*name the module/);
-      assert.deepEqual([code, stdout], [2, ""]);
-      assert.deepEqual(await given.statuses(), { succeeded: 1, dead: 1 });
-    });
-
-    it("does not run the example on a database with other receivers' deliveries", async () => {
-      await using given = await shop(await open());
-      const before = await given.bare("--once");
-      assert.match(before.stderr, /^owed: no application named; this is the example shop, on \S+$/);
-      assert.equal(before.code, 0);
-      await given.fire(1);
-      const { code, stdout, stderr } = await given.bare("--once");
-      assert.match(
-        stderr,
-        /Cannot run the example shop on \S+: it holds deliveries for another application's receivers \("fail", "note"\)/,
-      );
-      assert.deepEqual([code, stdout], [2, ""]);
-      assert.deepEqual(await given.statuses(), { pending: 2 });
-    });
   });
 }
 

@@ -1,6 +1,5 @@
 /** Entry point for `bun build --compile` and `deno compile`: the relay plus the test application. */
 import process from "node:process";
 import { relay } from "../../../relay.ts";
-import { outbox } from "./app.ts";
 
-process.exit(await relay(process.argv.slice(2), { app: outbox }));
+process.exit(await relay(process.argv.slice(2), { load: () => import("./app.ts") }));

@@ -1,0 +1,74 @@
+/**
+ * Finds the example shop, and keeps it off other applications' databases. There it would look healthy while it delivers
+ * nothing, orphans their deliveries and prunes their events.
+ * @module
+ */
+import { existsSync } from "node:fs";
+import { coreOf, type Outbox } from "../core.ts";
+import { realSleep } from "../util/clock.ts";
+import { UsageError } from "./exit_codes.ts";
+
+/** The example shop, opened on a database. */
+export interface ExampleShop {
+  readonly outbox: Outbox;
+  /** The tables that the shop creates for itself. */
+  readonly tables: readonly string[];
+  /** The database, for messages. */
+  readonly database: string;
+}
+
+const RECHECK_MS = 5000;
+
+/** @throws {UsageError} if this copy of the library has no examples */
+export function exampleShopUrl(): string {
+  const url = new URL("../../examples/shop/outbox.ts", import.meta.url);
+  // From the bundle in dist/, that path would lead out of the package.
+  if (url.protocol === "file:" && import.meta.url.endsWith(".ts") && existsSync(url)) return url.href;
+  throw new UsageError("Cannot start without an application: name the module that exports its outbox, as ./outbox.ts");
+}
+
+/** @throws {UsageError} if the database holds anything but the shop's data */
+export async function requireOnlyShopData({ outbox, tables, database }: ExampleShop): Promise<void> {
+  const { storage, registry, identity } = coreOf(outbox, "run the example shop");
+  const foreign = await storage.operations.foreignData({
+    tables,
+    app: identity.app,
+    receivers: [...registry.receivers.keys()],
+    events: [...registry.events.keys()],
+  });
+  if (foreign === null) return;
+  throw new UsageError(
+    `Cannot run the example shop on ${database}: it holds data that is not the shop's (${foreign.kind} ` +
+      `"${foreign.name}"); name the module that exports your outbox, as ./outbox.ts, or give the shop an empty database`,
+  );
+}
+
+/**
+ * Runs work that lasts, and stops it if another application begins to use the database. That happens when a relay is
+ * started without its module on a new database, before the application.
+ *
+ * @throws {UsageError} after the work has stopped for that reason
+ */
+export async function whileOnlyShopData<R>(
+  shop: ExampleShop,
+  stop: AbortSignal,
+  work: (signal: AbortSignal) => Promise<R>,
+): Promise<R> {
+  const ended = new AbortController();
+  const watch = async (): Promise<void> => {
+    while (true) {
+      await realSleep(RECHECK_MS, ended.signal);
+      if (ended.signal.aborted) return;
+      // Any other error is an outage, which the work reports itself.
+      await requireOnlyShopData(shop).catch((error) => error instanceof UsageError && ended.abort(error));
+    }
+  };
+  void watch();
+  try {
+    const result = await work(AbortSignal.any([stop, ended.signal]));
+    ended.signal.throwIfAborted();
+    return result;
+  } finally {
+    ended.abort();
+  }
+}

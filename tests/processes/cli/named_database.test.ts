@@ -1,0 +1,173 @@
+/** A command works on the database that the user named, or says that it does not. */
+import assert from "node:assert/strict";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import { describe, it } from "node:test";
+import { app, relay } from "../../support/cli/command.ts";
+import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+
+interface Given {
+  /** How the entry point passes its application; see apps/entry.ts. */
+  readonly form?: string;
+  readonly files?: Record<string, string>;
+  readonly env?: Record<string, string>;
+}
+
+/** Runs a command in a new folder. `migrated` lists the databases that it wrote to. */
+async function run(args: readonly string[], { form = "load", files = {}, env = {} }: Given) {
+  await using file = temporaryFile();
+  const cwd = dirname(file.path);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
+  const { code, stderr } = await relay(args, {
+    entry: app("entry"),
+    cwd,
+    env: { DATABASE_URL: "", NODE_ENV: "", OWED_TEST_FORM: form, ...env },
+  });
+  const migrated = readdirSync(cwd).filter((name) => name.endsWith(".db") && statSync(join(cwd, name)).size > 0);
+  return { code, migrated, stderr };
+}
+
+const MIGRATE = ["migrate", "--env-file", "prod.env"];
+const PROD = { "prod.env": "DATABASE_URL=file:prod.db" };
+
+describe("an entry point that loads its application", () => {
+  for (const form of ["load", "load of an export", "function of a storage"]) {
+    it(`follows --env-file silently, given a ${form}`, async () => {
+      assert.deepEqual(await run(MIGRATE, { form, files: PROD }), { code: 0, migrated: ["prod.db"], stderr: "" });
+    });
+  }
+
+  it("shows help and its version without loading it", async () => {
+    for (const args of [["--help"], ["migrate", "--help"], ["--version"]]) {
+      assert.deepEqual(await run(args, { form: "load that throws" }), { code: 0, migrated: [], stderr: "" });
+    }
+  });
+
+  it("reports a module that throws on one line", async () => {
+    const { code, stderr } = await run(["status"], { form: "load that throws" });
+    assert.match(stderr, /^owed: Cannot load the application .*\(the mail server is not configured\)$/);
+    assert.equal(code, 1);
+  });
+
+  for (const form of ["no braces", "misspelled", "both", "function of a module"]) {
+    it(`shows the right form for the mistake "${form}"`, async () => {
+      const { code, migrated, stderr } = await run(["migrate"], { form, env: { DATABASE_URL: "file:prod.db" } });
+      assert.match(stderr, /^owed: Cannot use .*relay\(\).* load/);
+      assert.deepEqual([code === 0, migrated], [false, []]);
+    });
+  }
+});
+
+describe("an entry point that has built its outbox before --env-file is read", () => {
+  const cases: Record<string, [args: string[], form: string]> = {
+    "the outbox": [MIGRATE, "outbox"],
+    "a function that returns it": [MIGRATE, "function of an outbox"],
+    "its module on the command line": [[...MIGRATE, app("own_database")], "outbox"],
+  };
+  for (const [name, [args, form]] of Object.entries(cases)) {
+    it(`refuses another database, given ${name}`, async () => {
+      const { code, migrated, stderr } = await run(args, { form, files: PROD });
+      assert.match(stderr, /^owed: Cannot use DATABASE_URL from --env-file: it comes too late.*fallback\.db.*load: /);
+      assert.deepEqual([code, migrated], [2, []]);
+    });
+  }
+
+  it("works if the file names the database that it is on", async () => {
+    const files = { "prod.env": "DATABASE_URL=file:./fallback.db" };
+    const { code, migrated } = await run(MIGRATE, { form: "outbox", files });
+    assert.deepEqual([code, migrated], [0, ["fallback.db"]]);
+  });
+
+  it("is silent if the file changes nothing for the application", async () => {
+    const files = { "prod.env": "DATABASE_URL=file:prod.db\nOWED_DASHBOARD_TOKEN=unused" };
+    const ended = await run(MIGRATE, { form: "outbox", files, env: { DATABASE_URL: "file:prod.db" } });
+    assert.deepEqual(ended, { code: 0, migrated: ["prod.db"], stderr: "" });
+  });
+
+  it("names the other variables that come too late, but not their values", async () => {
+    const files = { "prod.env": "SHOP_URL=file:prod.db\nMAIL_KEY=secret" };
+    const { code, stderr } = await run(MIGRATE, { form: "outbox", files });
+    assert.match(stderr, /^owed: warning: --env-file comes too late for SHOP_URL, MAIL_KEY .*fallback\.db.*load: .*$/);
+    assert.doesNotMatch(stderr, /secret/);
+    assert.equal(code, 0);
+  });
+});
+
+describe("an application that opens its own database", () => {
+  for (const form of ["load", "function of an outbox"]) {
+    it(`warns if DATABASE_URL names another, given a ${form}`, async () => {
+      const env = { DATABASE_URL: "libsql://127.0.0.1:1?authToken=secret", SHOP_URL: "file:shop.db" };
+      const { code, migrated, stderr } = await run(["migrate"], { form, env });
+      assert.match(stderr, /^owed: warning: DATABASE_URL names libsql:\S+, but the application opens \S+shop\.db.*$/);
+      assert.doesNotMatch(stderr, /secret/);
+      assert.deepEqual([code, migrated], [0, ["shop.db"]]);
+    });
+  }
+
+  it("does not take a storage's label for another database", async () => {
+    const ended = await run(["migrate"], { env: { DATABASE_URL: "file:prod.db", SHOP_LABEL: "the shop's" } });
+    assert.deepEqual(ended, { code: 0, migrated: ["prod.db"], stderr: "" });
+  });
+
+  it("is not said to be on the default file if its function ignores the storage", async () => {
+    const { stderr } = await run(["--once"], { form: "function of an outbox", env: { OWED_LOG: "info" } });
+    assert.match(stderr, /is delivering for .*fallback\.db/);
+    assert.doesNotMatch(stderr, /owed\.db/);
+  });
+
+  it("warns if the environment overrides the URL in --env-file", async () => {
+    const given = { files: { "prod.env": "SHOP_URL=file:prod.db" }, env: { SHOP_URL: "file:dev.db" } };
+    assert.match((await run(MIGRATE, given)).stderr, /^owed: warning: SHOP_URL is already set/);
+  });
+});
+
+describe("OWED_SCHEMA and OWED_PREFIX", () => {
+  it("cause a warning where they do not apply", async () => {
+    await using database = await freshDatabase();
+    const cases: [args: string[], env: Record<string, string>, warning: RegExp | null][] = [
+      [[], { OWED_SCHEMA: "eu" }, /warning: ignored OWED_SCHEMA/],
+      [[app("function")], { OWED_SCHEMA: "eu" }, /warning: ignored OWED_SCHEMA/],
+      [[app("bound")], { OWED_PREFIX: "eu_" }, /warning: ignored OWED_PREFIX/],
+      [[], { OWED_PREFIX: "eu_", DATABASE_URL: database.url }, /warning: ignored OWED_PREFIX/],
+      [[], { OWED_SCHEMA: "eu", DATABASE_URL: database.url }, null],
+      [[], { OWED_SCHEMA: "eu", OWED_PREFIX: "eu_" }, null],
+    ];
+    for (const [args, env, warning] of cases) {
+      const { code, stderr } = await relay(["migrate", ...args], { env });
+      if (warning === null) assert.doesNotMatch(stderr, /warning/);
+      else assert.match(stderr, warning);
+      assert.equal(code, 0);
+    }
+  });
+});
+
+if (process.versions.bun) {
+  describe("beside a .env that Bun has loaded", () => {
+    const files = { ...PROD, ".env": "DATABASE_URL=file:dev.db" };
+    // Bun does not replace a variable that is set, even to nothing.
+    const env = { DATABASE_URL: undefined as never };
+
+    it("a loaded application follows --env-file", async () => {
+      assert.deepEqual(await run(MIGRATE, { files, env }), { code: 0, migrated: ["prod.db"], stderr: "" });
+    });
+
+    it("a built outbox is refused, even if its address says nothing", async () => {
+      for (const SHOP_LABEL of ["", "the shop's"]) {
+        const { code, migrated } = await run(MIGRATE, { form: "outbox", files, env: { ...env, SHOP_LABEL } });
+        assert.deepEqual([code, migrated], [2, []]);
+      }
+    });
+
+    it("an imported function is told that its module may have read the old URL", async () => {
+      const { migrated, stderr } = await run(MIGRATE, { form: "function of a storage", files, env });
+      assert.match(stderr, /too late for DATABASE_URL/);
+      assert.deepEqual(migrated, ["prod.db"]);
+    });
+
+    it("the command warns if --env-file leaves the database to .env", async () => {
+      const { stderr } = await run(MIGRATE, { files: { ...files, "prod.env": "DATABSE_URL=file:prod.db" }, env });
+      assert.match(stderr, /^owed: warning: this command takes DATABASE_URL from \.env, .*--no-env-file$/);
+    });
+  });
+}
