@@ -10,7 +10,7 @@ import { type BuiltIn, setCommonOptions } from "./open_app.ts";
 import { printVerbatim } from "./output.ts";
 
 /** Parses the arguments and runs the command. Returns the exit code and never throws. */
-export async function main(args: readonly string[], builtIn: BuiltIn): Promise<number> {
+export async function main(args: readonly string[], builtIn: BuiltIn = {}): Promise<number> {
   // Remove each listener before adding it, since a program may call `main` many times.
   process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
