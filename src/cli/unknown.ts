@@ -2,6 +2,7 @@
 
 import { coreOf } from "../core.ts";
 import { type KnownNames, knownNames, unknownIds } from "../operations/inspect/lookups.ts";
+import { takeUncheckedReceivers } from "../operations/shared/unknown_names.ts";
 import type { DeliveryMatch } from "../storage/event_log.ts";
 import { exitCodes, UsageError } from "./exit_codes.ts";
 import { didYouMean, printNotice } from "./output.ts";
@@ -59,15 +60,17 @@ export async function requireOrdered(app: App, receiver: string, what: string): 
   throw new UsageError(`Cannot ${what} receiver "${receiver}": it is not ordered, so its keys are never blocked`);
 }
 
-/** Warns about unknown names, since a typo would otherwise just produce an empty result. */
-export async function warnUnknownNames(
-  app: App,
-  { receivers = [], event }: { readonly receivers?: readonly string[]; readonly event?: string | undefined },
-): Promise<void> {
-  if (receivers.length === 0 && event === undefined) return;
+/** Warns about unknown receivers, with the closest match. Call it before the operation, which would log its own warning. */
+export async function warnUnknownReceivers(app: App, receivers: readonly string[] | undefined): Promise<void> {
+  const unlisted = takeUncheckedReceivers(coreOf(app.outbox, "look up receivers"), receivers);
+  if (unlisted.length === 0) return;
   const known = await namesIn(app);
-  for (const key of receivers) hint("receiver", key, known.receivers);
-  if (event !== undefined) hint("event", event, known.events);
+  for (const key of unlisted) hint("receiver", key, known.receivers);
+}
+
+/** Warns about an unknown event, since a typo would otherwise just produce an empty result. */
+export async function warnUnknownEvent(app: App, event: string | undefined): Promise<void> {
+  if (event !== undefined) hint("event", event, (await namesIn(app)).events);
 }
 
 function hint(what: string, name: string, known: readonly string[]): void {

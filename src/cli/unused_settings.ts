@@ -23,7 +23,7 @@ const READ_BY_COMMAND = /^(OWED_(LOG|HOST|PORT|\w+_TOKEN)|NO_COLOR)$/;
  * Checks outboxes that opened their own database against `DATABASE_URL`.
  *
  * @param late what `--env-file` set after the program had imported its application
- * @throws {UsageError} if `--env-file` named another database, too late
+ * @throws {UsageError} if `--env-file` replaced the URL that they were built from
  */
 export async function checkOwnDatabases(
   outboxes: readonly Outbox[],
@@ -39,8 +39,11 @@ export async function checkOwnDatabases(
   const isConfirmed = named !== undefined && places.some((place) => place !== undefined && !differ(place, named));
   const addresses = [...new Set(outboxes.map(({ storage }) => storage.address))].join(", ");
 
-  // If the addresses cannot be compared, assume that the application took the URL that the file has replaced.
-  if (late.has("DATABASE_URL") && (isElsewhere || !isConfirmed && late.get("DATABASE_URL") && !isOffline)) {
+  // An outbox that is not on the URL that the file has replaced may have a database of its own, which is no mistake.
+  const replacedUrl = unquoted(late.get("DATABASE_URL") ?? "");
+  const replaced = placeOf(replacedUrl);
+  const mayUseReplaced = replacedUrl !== "" && !places.every((place) => place && replaced && differ(place, replaced));
+  if (mayUseReplaced && (isElsewhere || !isConfirmed && !isOffline)) {
     throw new UsageError(
       `Cannot use DATABASE_URL from --env-file: it comes too late, because this program has already built its outbox ` +
         `on ${addresses}; ${LOAD_LATER}`,

@@ -20,7 +20,7 @@ import { pluralize } from "../output.ts";
 import { UsageError } from "../exit_codes.ts";
 import { deliveryIdOption, deliveryIdsOf, eventIdOption, eventIdsOf, receiverOption } from "../ids.ts";
 import { printChange } from "../skipped.ts";
-import { warnUnknownNames } from "../unknown.ts";
+import { warnUnknownEvent, warnUnknownReceivers } from "../unknown.ts";
 
 const parser = object({
   app: appArgument(),
@@ -69,6 +69,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const eventIds = nonEmpty(args.eventIds) && await eventIdsOf(args.eventIds);
     const deliveryIds = nonEmpty(args.deliveryIds) && await deliveryIdsOf(outbox, args.deliveryIds);
     const options = { reason, ...definedOptions({ receivers, target, event, eventIds, deliveryIds, limit }) };
+    await warnUnknownReceivers(app, receivers);
     const { count: cancelled, skipped, code } = await changeDeliveries(app, args, {
       action: "cancel",
       match: { receiverKeys: receivers, target, eventIds, deliveryIds, eventName: event },
@@ -76,7 +77,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
       run: async (more) => (await cancelDeliveries(outbox, { ...options, ...more })).cancelled,
       question: (count) => `Cancel ${pluralize(count, "delivery", "deliveries")} in ${label}?`,
     });
-    if (cancelled === 0) await warnUnknownNames(app, args);
+    if (cancelled === 0) await warnUnknownEvent(app, event);
     const what = pluralize(cancelled, "delivery", "deliveries");
     await printChange(json, { cancelled, dryRun }, skipped, () => `${what} ${dryRun ? "would be " : ""}cancelled.`);
     return code;

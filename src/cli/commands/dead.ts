@@ -14,7 +14,7 @@ import { receiverOption } from "../ids.ts";
 import { ageOf, errorLineOf, printLines } from "../output.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
-import { warnUnknownNames } from "../unknown.ts";
+import { warnUnknownReceivers } from "../unknown.ts";
 
 const parser = object({
   app: appArgument(),
@@ -54,11 +54,11 @@ async function execute({ app, receivers: keys, json, ...args }: InferValue<typeo
   await withApp({ app, fallback: "tables" }, async (app) => {
     const { outbox } = app;
     const selection = { status, ...definedOptions({ receivers: nonEmpty(keys), target, fingerprint }) };
+    await warnUnknownReceivers(app, keys);
     if (args.ids) return await printIds(outbox, selection);
     using progress = new ProgressLine("deliveries scanned");
     const groups = await deadDeliveries(outbox, { ...selection, onProgress: ({ done }) => progress.at(done) });
     progress[Symbol.dispose]();
-    if (groups.length === 0) await warnUnknownNames(app, { receivers: keys });
     const count = groups.reduce((sum, group) => sum + group.count, 0);
     await printResult(json, { status, count, groups }, (width) => textOf(groups, status, Date.now(), width));
   });

@@ -19,7 +19,7 @@ import { ageOf, errorLineOf, printLines, printNotice } from "../output.ts";
 import { requireChronological } from "../period.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
-import { warnUnknownIds, warnUnknownNames } from "../unknown.ts";
+import { warnUnknownIds, warnUnknownReceivers } from "../unknown.ts";
 
 const DEFAULT_LIMIT = 20;
 const PAGE_ROWS = 1000;
@@ -75,8 +75,8 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const lists = { statuses: nonEmpty(args.statuses), receivers: nonEmpty(args.receivers), deliveryIds };
     const filters = { ...lists, target, key, eventId, error, fingerprint, since, until, after };
     const limit = args.limit ?? (onlyIds ? Infinity : DEFAULT_LIMIT);
+    await warnUnknownReceivers(app, args.receivers);
     const { deliveries, next } = await readPages(app.outbox, filters, limit);
-    if (deliveries.length === 0) await warnUnknownNames(app, { receivers: args.receivers });
     // A deleted event can still have deliveries.
     const eventIds = eventId !== undefined && deliveries.length === 0 ? [eventId] : [];
     const { code } = await warnUnknownIds(app, { eventIds, deliveryIds: deliveryIds ?? [] });

@@ -7,7 +7,7 @@ import { type Command, defineCommand, exampleFooter, printResult, withApp } from
 import { ageOf } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
 import { formatTable } from "../table.ts";
-import { warnUnknownNames } from "../unknown.ts";
+import { warnUnknownEvent } from "../unknown.ts";
 
 const parser = object({
   app: appArgument(),
@@ -37,7 +37,7 @@ async function execute(args: InferValue<typeof parser>): Promise<void> {
   requireChronological(period);
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { events, next } = await listEvents(app.outbox, { name, key, correlationId, ...period, limit });
-    if (events.length === 0) await warnUnknownNames(app, { event: name });
+    if (events.length === 0) await warnUnknownEvent(app, name);
     const more = next === null ? [] : [`For older events, add --after ${next}`];
     await printResult(
       args.json,

@@ -8,7 +8,7 @@ import { receiverOption } from "../ids.ts";
 import { errorLineOf, formatAge } from "../output.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
-import { warnUnknownNames } from "../unknown.ts";
+import { warnUnknownReceivers } from "../unknown.ts";
 
 const parser = object({
   app: appArgument(),
@@ -31,10 +31,10 @@ table on a terminal, JSON otherwise.`,
 async function execute({ app, receivers: keys, target, json }: InferValue<typeof parser>): Promise<void> {
   await withApp({ app, fallback: "tables" }, async (app) => {
     const selection = definedOptions({ receivers: nonEmpty(keys), target });
+    await warnUnknownReceivers(app, keys);
     using progress = new ProgressLine("deliveries scanned");
     const groups = await failedDeliveries(app.outbox, { ...selection, onProgress: ({ done }) => progress.at(done) });
     progress[Symbol.dispose]();
-    if (groups.length === 0) await warnUnknownNames(app, { receivers: keys });
     const count = groups.reduce((sum, group) => sum + group.count, 0);
     await printResult(json, { count, groups }, (width) => textOf(groups, Date.now(), width));
   });

@@ -16,7 +16,7 @@ import { receiverOption } from "../ids.ts";
 import { appArgument, integerOption, jsonOption, nonEmpty, wordOption } from "../options.ts";
 import { ageOf, errorLineOf } from "../output.ts";
 import { formatTable, wrapLine } from "../table.ts";
-import { warnUnknownNames } from "../unknown.ts";
+import { warnUnknownReceivers } from "../unknown.ts";
 
 const DEFAULT_LIMIT = 20;
 
@@ -49,8 +49,8 @@ async function execute(args: InferValue<typeof parser>): Promise<void> {
   const { receivers, target, conditions, limit = DEFAULT_LIMIT } = args;
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const filters = { receivers: nonEmpty(receivers), target, conditions: nonEmpty(conditions) };
+    await warnUnknownReceivers(app, receivers);
     const list = await listTargets(app.outbox, { ...filters, limit });
-    if (list.total === 0) await warnUnknownNames(app, { receivers });
     await printResult(args.json, list, (width) => textOf(list, Date.now(), width));
   });
 }

@@ -66,10 +66,11 @@ describe("an entry point that has built its outbox before --env-file is read", (
     "its module on the command line": [[...MIGRATE, app("own_database")], "outbox"],
   };
   for (const [name, [args, form]] of Object.entries(cases)) {
-    it(`refuses another database, given ${name}`, async () => {
+    // The outbox may have a database of its own on purpose, so the command goes on.
+    it(`says that another database comes too late, given ${name}`, async () => {
       const { code, migrated, stderr } = await run(args, { form, files: PROD });
-      assert.match(stderr, /^owed: Cannot use DATABASE_URL from --env-file: it comes too late.*fallback\.db.*load: /);
-      assert.deepEqual([code, migrated], [2, []]);
+      assert.match(stderr, /^owed: warning: --env-file comes too late for DATABASE_URL.*fallback\.db.*load: /);
+      assert.deepEqual([code, migrated], [0, ["fallback.db"]]);
     });
   }
 
