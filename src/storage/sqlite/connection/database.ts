@@ -136,13 +136,16 @@ export class Database<Tx> {
     return await this.#read(await this.ready(), statement);
   }
 
-  async #read({ client, location, shared }: OpenedDatabase<Tx>, statement: Statement): Promise<Row[]> {
+  async #read(opened: OpenedDatabase<Tx>, statement: Statement): Promise<Row[]> {
+    const { client, location, shared } = opened;
     const read = () => retryWhileBusy(() => client.read(statement), this.#errors.timeoutError("read"));
     try {
       if (location.kind === "memory") return await shared.queue.run(read);
       // File reads resolve in microtasks, so a loop of reads would starve waiting writers.
       const turn = location.kind === "file" ? yieldIfDue() : undefined;
       if (turn) await turn;
+      // Concurrent reads make the client open more connections, and a new one would create an empty file.
+      this.#opener.assertFileExists(opened);
       return await client.read(statement).catch((error) => {
         // The client's only connection is in use by the transaction that holds the queue.
         if (hasNoConnection(error)) return shared.queue.run(read);

@@ -121,6 +121,11 @@ export class DatabaseOpener<Tx> {
     if (status === "replaced") throw fileReplaced(this.#errors.address);
   }
 
+  /** Throws if the file was moved or deleted. */
+  assertFileExists({ file }: OpenedDatabase<Tx>): void {
+    if (file?.check() === "gone") throw fileGone(this.#errors.address);
+  }
+
   /** Releases the shared state and, if requested, closes the client. */
   async close(closesClient: boolean): Promise<void> {
     const opened = await this.#opened?.catch(() => undefined);

@@ -80,6 +80,17 @@ describe("libSQL: losing the database", () => {
     await outbox.close();
   });
 
+  it("concurrent reads do not create an empty file in place of a moved one", async () => {
+    await using given = await GivenFile.migrated();
+    await using outbox = outboxOn(given, []);
+    await outbox.storage.health();
+    move(given.file.path, `${given.file.path}.away`);
+    await Promise.all(
+      upTo(5).map(() => assert.rejects(outbox.storage.findEvents({}), /the file was moved or deleted/)),
+    );
+    assert.equal(existsSync(given.file.path), false);
+  });
+
   it("a moved file is an outage, and its replacement is then used", async () => {
     await using given = await GivenFile.migrated();
     await using other = await GivenFile.migrated();
