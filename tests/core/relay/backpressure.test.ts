@@ -152,7 +152,8 @@ describe("a relay whose hand-over of an ordering key hangs", () => {
     await fireKeys([0]);
     await waitFor(() => counts.writes === 1, { what: "the hand-over" });
     await fireKeys(everyEvent.slice(1, 1101));
-    await waitFor(() => counts.recorded >= 100, { what: "the successes that bypass it" });
+    // After a claim that finds only busy keys, the relay sleeps until its next poll, which this clock never brings.
+    await waitFor(() => storage.wake().then(() => counts.recorded >= 100), { what: "the successes that bypass it" });
     assert.equal(counts.recorded, 100);
     firstWrite.resolve();
     await waitFor(() => counts.recorded === 1101, { what: "all outcomes" });
