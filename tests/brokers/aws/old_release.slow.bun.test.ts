@@ -6,6 +6,7 @@ import { createClient } from "@libsql/client";
 import type * as core from "../../../mod.ts";
 import type * as aws from "../../../src/brokers/aws/mod.ts";
 import type * as sqlite from "../../../src/storage/sqlite/mod.ts";
+import { commits, isSince, type Release, releases } from "../../suite/compatibility/releases.ts";
 import { startMoto } from "../../support/moto.ts";
 import { releasedSource, skipWithout } from "../../support/released_source.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
@@ -13,7 +14,6 @@ import { AwsFixture } from "./fixture.ts";
 
 type Library = typeof core & typeof aws & typeof sqlite;
 
-const RELEASE = "75b8624";
 const CHECKOUT = fileURLToPath(new URL("../../../", import.meta.url));
 const FORMATS = ["envelope", "cloudevents", "cloudevents-binary"] as const;
 const KEY = 'Zoë\'s "a\\b" 100%';
@@ -55,14 +55,19 @@ async function consumeAll(library: Library, { sqs }: AwsFixture, queueUrl: strin
   return seen;
 }
 
-describe("SNS and SQS beside release 0.4.0", { skip: moto.skip || skipWithout(RELEASE) }, () => {
+for (const release of releases.filter((release) => isSince(release, "0.4.0"))) {
+  const skip = moto.skip || skipWithout(commits[release]);
+  describe(`SNS and SQS beside release ${release}`, { skip }, () => exchangeMessages(release));
+}
+
+function exchangeMessages(release: Release): void {
   let source: ReturnType<typeof releasedSource> | undefined;
   after(() => source?.[Symbol.dispose]());
 
   for (const [publisher, consumer] of [["old", "new"], ["new", "old"], ["new", "new"]] as const) {
     for (const isRaw of [true, false]) {
       it(`the ${consumer} consumer reads the ${publisher} publisher's ${isRaw ? "raw" : "wrapped"} messages`, async () => {
-        source ??= releasedSource(RELEASE);
+        source ??= releasedSource(commits[release]);
         const libraries = { old: await load(source.folder), new: await load(CHECKOUT) };
         await using place = new AwsFixture(moto.url);
         const [TopicArn, queueUrl] = [await place.topic("all"), await place.queue("search")];
@@ -71,7 +76,7 @@ describe("SNS and SQS beside release 0.4.0", { skip: moto.skip || skipWithout(RE
         await place.sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint, Attributes });
         const ids = await publishAll(libraries[publisher], place, {
           topicArn: TopicArn,
-          ...publisher === "new" && { filterable: true },
+          ...(publisher === "new" || isSince(release, "0.5.0")) && { filterable: true },
         });
         assert.deepEqual(
           await consumeAll(libraries[consumer], place, queueUrl),
@@ -87,4 +92,4 @@ describe("SNS and SQS beside release 0.4.0", { skip: moto.skip || skipWithout(RE
       });
     }
   }
-});
+}

@@ -4,15 +4,18 @@ import { it } from "node:test";
 import postgres from "postgres";
 import { deliverPending, event, receiver } from "@owed/outbox";
 import { openShop } from "../firing/from_sql/shop.ts";
+import { commits, isSince, releases } from "../../suite/compatibility/releases.ts";
 import { releasedSource, skipWithout } from "../../support/released_source.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-const RELEASE = "926c299";
+for (const release of releases.filter((release) => isSince(release, "0.3.0"))) {
+  it(`a relay of ${release} starts after the migration, and leaves events fired from SQL to one with the intake`, {
+    skip: skipWithout(commits[release]),
+  }, () => runOldRelay(commits[release]));
+}
 
-it("a relay of 0.3.0 starts after the migration, and leaves events fired from SQL for a newer one", {
-  skip: skipWithout(RELEASE),
-}, async () => {
-  using source = releasedSource(RELEASE);
+async function runOldRelay(commit: string): Promise<void> {
+  using source = releasedSource(commit);
   const { folder } = source;
   const old = await import(join(folder, "mod.ts"));
   const { postgresStorage } = await import(join(folder, "src/storage/postgres/mod.ts"));
@@ -43,4 +46,4 @@ it("a relay of 0.3.0 starts after the migration, and leaves events fired from SQ
   assert.deepEqual(seen, [1]);
   await oldOutbox.close();
   await relay;
-});
+}

@@ -103,6 +103,15 @@ export function warehouse(
   return createOutbox({ storage, receivers, app: "warehouse", settings: { prune: false } });
 }
 
+export const LARGE_ID = "1234567890123456789";
+export const AccountOpened = event<{ id: number | string }>("account.opened", { key: ({ id }) => `account-${id}` });
+
+/** A sixth application, which gets the large integers that 0.5.0 keeps in events from SQL. */
+export function accounts(storage: Storage, work: (id: unknown, ctx: DeliveryContext) => void = () => {}): Outbox {
+  const receivers = [sqlIntake(), receiver(AccountOpened, "controlled.account", ({ id }, ctx) => work(id, ctx))];
+  return createOutbox({ storage, receivers, app: "accounts", settings: { prune: false } });
+}
+
 /** A consumer that ranks messages by order id. */
 export function billing(outbox: Outbox, work: (order: Order, ctx: ConsumerContext) => void = () => {}): Consumer {
   return consumer("billing", {

@@ -136,6 +136,14 @@ async function populateOffers(storage: Storage): Promise<void> {
   await pruneEvents(offers, { olderThan: { days: 20_000 } });
 }
 
+/** Leaves two undelivered events with large integers: one that the intake accepted, and one from TypeScript. */
+async function fireLargeIntegers(url: string): Promise<void> {
+  await using accounts = app.accounts(openStorage("postgres", url));
+  await execute("postgres", url, `select owed.fire('account.opened', '{"id": ${app.LARGE_ID}}')`);
+  assert.deepEqual(await deliverPending(accounts, { workerId: "old-relay", limit: 1 }), { succeeded: 1 });
+  await accounts.transaction((tx) => fire(tx, app.AccountOpened({ id: 2 ** 60 })));
+}
+
 /** Leaves one event that the intake refused, and two of one key that await it. */
 async function fireFromSql(url: string): Promise<void> {
   const payload = (id: number) => `$json$${JSON.stringify({ id, note: app.NOTE })}$json$`;
@@ -195,6 +203,7 @@ write("libsql.sql", execFileSync("sqlite3", [file.path, ".dump"], { encoding: "u
 
 await using database = await freshDatabase();
 await populate(openStorage("postgres", database.url));
+await fireLargeIntegers(database.url);
 await fireFromSql(database.url);
 const dump = execFileSync("pg_dump", ["--inserts", "--no-owner", "--no-acl", database.url], { encoding: "utf8" });
 write("postgres.sql", dump.replaceAll(/^(--.*|\\(un)?restrict .*)?\n/gm, ""));

@@ -1,7 +1,15 @@
 import { readFileSync } from "node:fs";
 
-export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
+export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
 export type Release = typeof releases[number];
+
+export const commits: Readonly<Record<Release, string>> = {
+  "0.1.0": "09c4e88",
+  "0.2.0": "4fb92ca",
+  "0.3.0": "926c299",
+  "0.4.0": "75b8624",
+  "0.5.0": "307f9c5",
+};
 
 /** Whether `release` is `first` or a later one. */
 export function isSince(release: Release, first: Release): boolean {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  deliverOne,
   deliverPending,
   drainOutbox,
   DuplicateEvent,
@@ -21,6 +22,7 @@ import {
   showEvent,
   showMessage,
 } from "@owed/outbox";
+import { createHealthApp } from "@owed/outbox/http";
 import * as app from "./app.ts";
 import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
 import { isSince, type Release } from "./releases.ts";
@@ -246,6 +248,14 @@ export function describeStoredData(release: Release, backend: Backend): void {
       assert.equal((await showEvent(outbox, eventId))!.isErased, true);
     });
 
+    it("counts its relay among those that serve a receiver", async () => {
+      await using database = await releasedDatabase(release, backend);
+      await using outbox = app.tenants(openStorage(backend, database.url));
+      await outbox.storage.migrate();
+      const response = await createHealthApp(outbox, { timeout: { minutes: 1 } }).request("/metrics");
+      assert.match(await response.text(), /^owed_serving_relays\{receiver="controlled.hooks",lane="default"\} 1$/m);
+    });
+
     if (backend !== "postgres") return;
 
     it("delivers the events that SQL fired, in order, and keeps their dedupe keys", async () => {
@@ -283,6 +293,22 @@ export function describeStoredData(release: Release, backend: Backend): void {
       await requeueDead(outbox, { receivers: ["owed.fire"] });
       await deliverPending(outbox);
       assert.deepEqual(delivered, [{ id: 0, note: app.NOTE }]);
+    });
+
+    if (!isSince(release, "0.5.0")) return;
+
+    it("delivers a large integer from SQL as text, and one from TypeScript as a number", async () => {
+      await using database = await releasedDatabase(release, backend);
+      const delivered: unknown[] = [];
+      await using outbox = app.accounts(
+        openStorage(backend, database.url),
+        (id, ctx) => void delivered.push([id, ctx.key]),
+      );
+      await outbox.storage.migrate();
+      for (const { id } of await outbox.storage.findDeliveries({ receiverKey: "controlled.account" })) {
+        await deliverOne(outbox, id);
+      }
+      assert.deepEqual(delivered, [app.LARGE_ID, 2 ** 60].map((id) => [id, `account-${id}`]));
     });
   });
 }
