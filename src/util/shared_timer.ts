@@ -38,7 +38,7 @@ export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
   const entry: SharedTimer = { endsAt: performance.now() + ms, onTimeout, index: -1 };
   if (!canShare) return { ...entry, native: nativeTimers.setTimeout(onTimeout, ms) };
   entry.index = pending.add(entry);
-  if (entry.endsAt < firesAt) fireAt(entry.endsAt);
+  if (entry.endsAt < firesAt || isTimerLost()) fireAt(Math.min(entry.endsAt, firesAt));
   return entry;
 }
 
@@ -57,6 +57,14 @@ export const sharedTimers: Timers = {
 /** Sets the native timer again, after a test has moved the clock or replaced `nativeTimers`. */
 export function rearmSharedTimer(): void {
   if (timer !== undefined) fireAt(firesAt);
+}
+
+/**
+ * Bun's fake timers take over every timer that is set while they are on, and drop it when they are turned off. One test
+ * could then stop all timeouts for the rest of the process. No public member tells whether a timer is still set.
+ */
+function isTimerLost(): boolean {
+  return (timer as { readonly _destroyed?: boolean } | undefined)?._destroyed === true;
 }
 
 function fireAt(time: number): void {
