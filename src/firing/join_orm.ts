@@ -81,7 +81,8 @@ export function joinDrizzle(value: unknown): OrmAccess | undefined {
 
 /** Throws for Drizzle on a synchronous SQLite driver, whose transaction would end before a fire has run. */
 export function rejectSyncDrizzle(value: unknown): void {
-  if (/sqlite/i.test(drizzleSession(value)?.kind ?? "")) {
+  // A query builder has a session too, but only a database or transaction has the member.
+  if (/sqlite/i.test(drizzleSession(value)?.kind ?? "") && hasMethods(value, "transaction")) {
     checkMembers("Drizzle", "a synchronous transaction, which commits before its events, is not refused", {
       "SQLiteDatabase.resultKind": "resultKind" in (value as object),
     });

@@ -18,11 +18,15 @@ export interface LostGuard {
   readonly level: "warning" | "info";
 }
 
-/** Kept for the whole process, because the fault is in an installed package and not in one outbox. */
+/**
+ * Kept for the whole process, because the fault is in an installed package and not in one outbox. An outbox could not
+ * list its clients anyway: a broker may be wrapped, or be used by a consumer or by a receiver's own code.
+ */
 const levels = new Map<string, LostGuard["level"]>();
 
 /**
- * Logs once if a member is missing, and keeps the finding for `check`.
+ * Logs once if a member is missing, and keeps the finding for `check`. Every outbox in the process then reports it, so
+ * first make sure that the value is the driver's client, and not a wrapper or another of the driver's objects.
  *
  * @param consequence what can happen without the guard; it follows the word "so"
  * @param members whether each member that the guard needs is present, by name

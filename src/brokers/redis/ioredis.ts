@@ -59,10 +59,11 @@ export async function untilWritable(client: Client): Promise<void> {
   }
 }
 
-/** Checks the member that {@linkcode reconnect} needs. Clusters, wrappers and other clients are skipped. */
+/** Checks the member that {@linkcode reconnect} needs. Clusters, pipelines, wrappers and other clients are skipped. */
 export function checkPrivateMembers(client: Client): void {
   const { isCluster, commandQueue } = client as Ioredis;
-  if (isCluster !== false || !("sendCommand" in client)) return;
+  // A pipeline has the first two members as well, but no connection of its own.
+  if (isCluster !== false || !("sendCommand" in client) || !("disconnect" in client)) return;
   checkMembers("ioredis", "a silent or read-only connection is not replaced", {
     "Redis.commandQueue": typeof commandQueue?.toArray === "function",
   });

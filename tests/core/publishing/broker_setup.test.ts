@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { Redis } from "ioredis";
-import { type Broker, consumer, createOutbox, event, handle, receiveMessage } from "../../../mod.ts";
+import { type Broker, checkOutbox, consumer, createOutbox, event, handle, receiveMessage } from "../../../mod.ts";
 import { natsBroker } from "../../../src/brokers/nats/mod.ts";
 import { rabbitmqBroker } from "../../../src/brokers/rabbitmq/mod.ts";
 import { redisBroker } from "../../../src/brokers/redis/mod.ts";
@@ -24,11 +24,18 @@ function send(broker: Broker, topic = "order.placed"): Promise<unknown> {
 }
 
 it("redisBroker never confirms through a function, pipeline or transaction", async () => {
-  const redis = new Redis({ lazyConnect: true });
+  const redis = new Redis({ host: "127.0.0.1", lazyConnect: true });
   assert.throws(() => redisBroker((() => redis) as never), /not a URL or a function/);
   for (const client of [redis.pipeline(), redis.multi(), { call: () => Promise.resolve("QUEUED") }]) {
     await assert.rejects(send(redisBroker(client as never)), /BrokerUnavailable.*only queued/);
   }
+});
+
+it("an ioredis pipeline or transaction is not taken for a client that has lost a guard", async () => {
+  const redis = new Redis({ host: "127.0.0.1", lazyConnect: true });
+  for (const client of [redis, redis.pipeline(), redis.multi()]) redisBroker(client as never);
+  await using outbox = createOutbox({ storage: libsqlStorage(createClient({ url: ":memory:" })), receivers: [] });
+  assert.deepEqual(await checkOutbox(outbox), []);
 });
 
 it("natsBroker explains a function that returns no JetStream client", async () => {

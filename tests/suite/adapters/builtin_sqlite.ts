@@ -36,6 +36,15 @@ export function drizzleOnBuiltinSqlite(): void {
       await assert.rejects(outbox.joining((join) => db.transaction(join)), advice);
     });
 
+    it("does not take a query for a database that has lost a guard", async () => {
+      const { drizzle } = await import(`${ormsFolder}node_modules/drizzle-orm/bun-sqlite/index.js`);
+      const db = drizzle(":memory:");
+      using _ = db.$client;
+      const logs = await recordLogs();
+      assert.throws(() => drizzleAdapter(db.select()), /Cannot make a Drizzle adapter/);
+      assert.deepEqual(logs.lines("warning", "drivers"), []);
+    });
+
     const openRenamed = async (member: string) => {
       await using copy = await copyOf([`${ormsFolder}node_modules/drizzle-orm/bun-sqlite/index.js`], member);
       return createRequire(import.meta.url)(copy.path).drizzle(":memory:");
