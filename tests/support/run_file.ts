@@ -1,11 +1,12 @@
 /**
- * Runs one test file in a process of its own. With `deno test --parallel`, files would share environment variables, so
- * one file's `PGSSLMODE` would reach the commands that another starts.
+ * Runs one test file, or plain `bun test`, in a process of its own. With `deno test --parallel`, files would share
+ * environment variables, so one file's `PGSSLMODE` would reach the commands that another starts.
  * @module
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { getPriority, setPriority } from "node:os";
 import process from "node:process";
 import { bunPath } from "../../tools/install.ts";
 import { temporaryFile } from "./databases.ts";
@@ -15,13 +16,16 @@ import { NODE_FLAGS, type Runtime } from "./processes.ts";
 
 export interface TestJob {
   readonly runtime: Runtime;
-  readonly file: string;
+  /** Without one, the runtime finds the files by its own configuration, and runs them in one process. */
+  readonly file?: string;
   readonly env: Record<string, string>;
   readonly timeoutMinutes: number;
   /** A regular expression for the titles of the tests to run. The file may have none that match. */
   readonly titles?: string;
   /** Tells apart the runs of one file on several servers. */
   readonly server?: string;
+  /** Lowers the process's priority, so that a longer job gets a whole core. */
+  readonly givesWay?: boolean;
 }
 
 export interface FileResult {
@@ -35,7 +39,7 @@ export interface FileResult {
 
 /** Aborting the signal kills the process. */
 export async function runFile(
-  { runtime, file, env, timeoutMinutes, titles }: TestJob,
+  { runtime, file, env, timeoutMinutes, titles, givesWay }: TestJob,
   signal: AbortSignal,
 ): Promise<FileResult> {
   await using report = temporaryFile("junit.xml");
@@ -44,7 +48,7 @@ export async function runFile(
   const log = openSync(logPath, "a");
   const [command, ...args] = testCommand(runtime, report.path, titles);
   const startedAt = performance.now();
-  const child = spawn(command, [...args, `./${file}`], {
+  const child = spawn(command, file === undefined ? args : [...args, `./${file}`], {
     env: {
       ...process.env,
       ...env,
@@ -55,6 +59,7 @@ export async function runFile(
     },
     stdio: ["ignore", log, log],
   });
+  if (givesWay && child.pid !== undefined) setPriority(child.pid, Math.min(getPriority() + 5, 19));
   const failures: string[] = [];
   const kill = () => void child.kill("SIGKILL");
   signal.addEventListener("abort", kill);
@@ -74,8 +79,10 @@ export async function runFile(
   // Under a filter, Deno reports groups without tests as passed, and Node the file itself.
   const isSelected = (name: string): boolean =>
     titles === undefined ||
-    (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(file));
-  failures.push(...inState("failed").map(({ name, error }) => `${name}: ${error}`));
+    (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(file!));
+  for (const test of inState("failed")) {
+    failures.push(`${file === undefined ? `${test.file}: ` : ""}${test.name}: ${test.error}`);
+  }
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
   if (failures.length === 0 && cases.length === 0 && titles === undefined) failures.push("ran no test");
   return {

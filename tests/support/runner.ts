@@ -76,9 +76,11 @@ async function prepareJobs(): Promise<TestJob[]> {
     for (const runtime of ["deno", "bun", "node"] as const) {
       const selected = inSuite.filter((file) => runtimesOf(file, suite, options.runtimes).includes(runtime));
       if (selected.length === 0) continue;
+      const isPlain = options.usesPlainBun && suite === "core" && runtime === "bun";
       const all = await servers.for(suite, runtime);
       for (const { names, env } of all) {
-        console.log(`${suite} under ${runtime} on ${names}: ${selected.length} test files`);
+        const extent = isPlain ? "every file in one process" : `${selected.length} test files`;
+        console.log(`${suite} under ${runtime} on ${names}: ${extent}`);
         const common = {
           runtime,
           timeoutMinutes,
@@ -86,7 +88,8 @@ async function prepareJobs(): Promise<TestJob[]> {
           ...(pattern !== undefined && { titles: pattern }),
           ...(all.length > 1 && { server: names }),
         };
-        jobs.push(...selected.map((file) => ({ ...common, file })));
+        if (isPlain) jobs.push({ ...common, timeoutMinutes: 2 * timeoutMinutes });
+        else jobs.push(...selected.map((file) => ({ ...common, file })));
       }
     }
   }
@@ -97,10 +100,18 @@ function escapeRegExp(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }
 
-/** Starts with the files that run many shared cases, and the slow ones, so that the workers finish together. */
+/**
+ * Starts with the files that run many shared cases, and the slow ones, so that the workers finish together. A whole
+ * suite in one process outlasts them all, so it comes first, and they give way to it.
+ */
 function longestFirst(jobs: readonly TestJob[]): TestJob[] {
-  const weights = new Map(jobs.map(({ file }) => [file, sharedImportsOf(file).size + (isSlow(file) ? 20 : 0)]));
-  return jobs.toSorted((a, b) => weights.get(b.file)! - weights.get(a.file)!);
+  const weights = new Map(jobs.map((job) => [job, weightOf(job)]));
+  const sorted = jobs.toSorted((a, b) => weights.get(b)! - weights.get(a)!);
+  return sorted.map((job) => ({ ...job, givesWay: job.file !== undefined && sorted[0]!.file === undefined }));
+}
+
+function weightOf({ file }: TestJob): number {
+  return file === undefined ? Infinity : sharedImportsOf(file).size + (isSlow(file) ? 20 : 0);
 }
 
 async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
@@ -110,7 +121,7 @@ async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
     for (const job of queue) {
       const { passed, skipped, failures, output, seconds } = await runFile(job, interrupted.signal);
       if (interrupted.signal.aborted) return;
-      const title = `${job.runtime} ${job.file}${job.server ? ` on ${job.server}` : ""}`;
+      const title = `${job.runtime} ${job.file ?? "test"}${job.server ? ` on ${job.server}` : ""}`;
       const counts = Object.entries({ passed, skipped, FAILED: failures.length }).filter(([, count]) => count > 0)
         .map(([state, count]) => `${count} ${state}`).join(", ");
       done++;

@@ -9,6 +9,9 @@ const USAGE = `Usage: deno task test[:SUITE] [options] [part of a path ...]
 Without a path, runs the task's folder, except for its slow files. The suites are
 ${SUITES.join(", ")}.
 
+With CI set, and without a path, --filter or --all, Bun runs all of core as plain
+"bun test" does: in one process, and with the slow files.
+
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
   --slow                   also the files with ".slow." in their name
@@ -24,6 +27,8 @@ export interface RunnerOptions {
   readonly runtimes: Runtime | "usual" | "all";
   readonly withSlow: boolean;
   readonly withRepeats: boolean;
+  /** Whether plain `bun test` runs the core suite. It finds state that leaks between files, but uses only one core. */
+  readonly usesPlainBun: boolean;
   readonly postgresVersions: readonly number[] | undefined;
   readonly mysqlVersions: readonly string[] | undefined;
   readonly verbose: boolean;
@@ -73,6 +78,7 @@ function parse(args: string[]): RunnerOptions {
     runtimes: runtimes[0] ?? (values.all ? "all" : "usual"),
     withSlow: values.slow || values.all || paths.length > 0 || values.filter !== undefined,
     withRepeats: values.all,
+    usesPlainBun: Boolean(process.env.CI) && paths.length === 0 && values.filter === undefined && !values.all,
     postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
     mysqlVersions: versionsOf("--mysql", values.mysql),
     verbose: values.verbose,
