@@ -160,8 +160,8 @@ export class Model {
     return rows.map(({ id }) => id);
   }
 
-  /** What may be deleted now. */
-  prunable(retentionMs: number, now: Instant): string[] {
+  /** What may be deleted now. `storedEnds` has the completion times that only the database knows, by row id. */
+  prunable(retentionMs: number, now: Instant, storedEnds: ReadonlyMap<string, Instant | null>): string[] {
     const ends = (event: ModelEvent): boolean => {
       const rows = [...this.rows.values()].filter(({ eventId }) => eventId === event.id);
       if (event.deleteWhen === "succeeded" && rows.every(({ status }) => status === "succeeded")) return true;
@@ -169,8 +169,9 @@ export class Model {
       if (event.deleteWhen === "settled") return true;
       const keptMs = event.retentionSeconds === null ? retentionMs : event.retentionSeconds * 1000;
       const repairMicros = BigInt(Math.min(keptMs, 7 * 86_400_000)) * 1000n;
-      const awaitsRepair = ({ status, completedAt }: (typeof rows)[number]): boolean =>
-        (status === "dead" || status === "orphaned") && now - completedAt! < repairMicros;
+      const awaitsRepair = ({ id, status, completedAt }: ModelRow): boolean =>
+        (status === "dead" || status === "orphaned") &&
+        now - (completedAt === "then" ? storedEnds.get(`${id}`) : completedAt)! < repairMicros;
       return event.recordedAt + BigInt(keptMs) * 1000n < now && !rows.some(awaitsRepair);
     };
     return [...this.events.values()].filter(ends).map(({ id }) => id);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Core } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
-import { buildRegistry } from "../../src/declaration/registry.ts";
 import { prune } from "../../src/operations/remove/prune.ts";
+import type { PrunePolicy } from "../../src/operations/remove/prune_policy.ts";
 import type { ClaimedDelivery } from "../../src/storage/records.ts";
 import type { Fence, Settlement } from "../../src/storage/settlement.ts";
 import type { Storage, StorageTransaction } from "../../src/storage/storage.ts";
@@ -335,9 +335,17 @@ export class Play {
   }
 
   async #prune({ maxRows }: Of<"prune">): Promise<void> {
-    const request = { retentionMs: RETENTION_MS, batchRows: maxRows, limit: Infinity, now: this.#now };
-    const pruned = await prune({ storage: this.#storage, registry: buildRegistry([], []) } as unknown as Core, request);
-    const events = this.#model.prunable(RETENTION_MS, this.#now);
+    const stored = await this.#storage.findDeliveries({});
+    const storedEnds = new Map(stored.map(({ id, completedAt }) => [id, completedAt]));
+    const policy: PrunePolicy = {
+      retentionMs: RETENTION_MS,
+      longerMs: [],
+      retentionOf: () => ({ app: "proof", retentionMs: RETENTION_MS }),
+      blockingReceivers: null,
+    };
+    const request = { policy, batchRows: maxRows, limit: Infinity, now: this.#now };
+    const pruned = await prune({ storage: this.#storage } as unknown as Core, request);
+    const events = this.#model.prunable(RETENTION_MS, this.#now, storedEnds);
     const before = this.#model.rows.size;
     for (const id of events) this.#model.delete(id);
     assert.deepEqual(pruned, { events: events.length, deliveries: before - this.#model.rows.size }, "pruned");

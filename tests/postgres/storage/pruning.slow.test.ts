@@ -3,11 +3,10 @@ import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import { choose } from "../../../src/storage/sql/prune.ts";
 import type { PruneArm } from "../../../src/storage/operations.ts";
-import { prune } from "../../../src/operations/remove/prune.ts";
+import { createOutbox, pruneEvents } from "../../../mod.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
-import { coreOf } from "../../core/delivery/given.ts";
 import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/samples.ts";
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";
@@ -149,10 +148,8 @@ for (const { version, url } of postgresUrls()) {
       const batches: number[] = [];
       const works: Promise<void>[] = [];
       let rowsGone = 0;
-      const pruned = await prune(coreOf(storage), {
-        retentionMs: 90 * 86_400_000,
+      const pruned = await pruneEvents(createOutbox({ storage, receivers: [] }), {
         batchRows: 5_000,
-        limit: Infinity,
         onProgress: ({ done, deliveries }) => {
           batches.push(done + deliveries - rowsGone);
           rowsGone = done + deliveries;
