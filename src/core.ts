@@ -26,6 +26,8 @@ export interface Core<Client = unknown> {
   readonly storage: Backend<Client>;
   readonly registry: Registry;
   readonly settings: ResolvedSettings;
+  /** Whether the application has set `retention`, if only to its default. */
+  readonly isRetentionSet: boolean;
   /** Lanes whose receivers are served round-robin. */
   readonly fairLanes: ReadonlySet<string>;
   readonly clock: Clock;

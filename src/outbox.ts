@@ -117,7 +117,13 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   requireCallable(traceContext, "build the outbox", "traceContext");
   requireTasks(registry, tasks);
   const announcement = { app, release, receivers: registry.durableKeys };
-  const declarer = new Declarer({ storage, registry, settings: resolved, identity: { app, release }, clock });
+  const declarant = {
+    registry,
+    settings: resolved,
+    isRetentionSet: settings.retention !== undefined,
+    identity: { app, release },
+  };
+  const declarer = new Declarer({ ...declarant, storage, clock });
   const announcer = new Announcer(storage, announcement, resolved.orphanAfterMs, clock, declarer);
   const background = new Set<Promise<void>>();
   const waker = new Waker(storage, resolved.notifyCoalesceMs);
@@ -126,11 +132,9 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   const core: Core<Client> = {
     name,
     storage,
-    registry,
-    settings: resolved,
+    ...declarant,
     fairLanes: fairLanesOf(options.lanes, registry.receivers.values()),
     clock,
-    identity: { app, release },
     observers,
     databaseCheck: new DatabaseCheck(storage, needsOf({ settings: resolved, registry })),
     liveness: new Liveness(clock),

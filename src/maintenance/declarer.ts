@@ -1,6 +1,5 @@
 import { type Declarant, declarationsOf } from "../operations/shared/declarations.ts";
 import type { Core, Role } from "../core.ts";
-import { DEFAULT_RETENTION_MS } from "../declaration/settings.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -60,9 +59,9 @@ export class Declarer {
   /** Warns only if the application has chosen a retention, because most have their tables to themselves. */
   #reportRejection(): void {
     if (!isFirstTime(this, "rejected")) return;
-    log[this.#source.settings.retentionMs === DEFAULT_RETENTION_MS ? "info" : "warn"](
+    log[this.#source.isRetentionSet ? "warn" : "info"](
       "could not record this application's retention, so another on the same tables may prune its events; " +
-        "run `{migrate}`, and grant select, insert and update on the table declarations",
+        "run `{migrate}`, or if that is done, grant select, insert and update on the table declarations",
       { migrate: owedCommand("migrate") },
     );
   }

@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/applications.ts";
 import type { Inspection } from "../../storage/operations.ts";
-import { type Profile, profilesIn } from "../shared/declarations.ts";
+import { isPartOf, profilesIn, type StoredProfile } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
 
 /** How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten. */
@@ -21,14 +21,13 @@ export function sharedReceiverFindings(
   return registry.durableKeys.flatMap((key): Finding[] => {
     const profiles = delivering.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));
     const apps = new Set(profiles.map(({ app }) => `"${app}"`));
-    if (apps.size < 2) return [];
+    if (apps.size < 2 && !haveUnrelatedEvents(profiles)) return [];
+    const who = apps.size < 2 ? `several applications named ${[...apps][0]}` : `the apps ${[...apps].join(" and ")}`;
     const mayBeOneApplication = profiles.some((whole) => profiles.every((part) => isPartOf(part, whole)));
     return [{
       id: "R003",
       level: mayBeOneApplication ? "info" : "warning",
-      what: `receiver "${key}" is delivered by the apps ${
-        [...apps].join(" and ")
-      }, so each runs the other's deliveries`,
+      what: `receiver "${key}" is delivered by ${who}, so each runs or kills the other's deliveries`,
       hint: mayBeOneApplication
         ? "No action needed if they run the same code. Otherwise give each application its own schema or prefix"
         : "Give each application its own schema or prefix, or rename the receiver in one of them",
@@ -36,8 +35,9 @@ export function sharedReceiverFindings(
   });
 }
 
-/** Whether each receiver of `part` is in `whole`, for the same events. */
-function isPartOf(part: Profile, whole: Profile): boolean {
-  const receivers = new Set(whole.receivers.map((receiver) => JSON.stringify(receiver)));
-  return part.receivers.every((receiver) => receivers.has(JSON.stringify(receiver)));
+/** Whether two of the profiles have no event in common, which tells applications of one name from releases of one. */
+function haveUnrelatedEvents(profiles: readonly StoredProfile[]): boolean {
+  return profiles.some((first) =>
+    profiles.some((second) => !first.events.some((name) => second.events.includes(name)))
+  );
 }

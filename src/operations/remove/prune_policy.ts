@@ -3,10 +3,17 @@
  * only its own events and receivers. When in doubt about any other, it keeps the row.
  */
 import { type Core, DEFAULT_APP } from "../../core.ts";
-import { DEFAULT_RETENTION_MS } from "../../declaration/settings.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import type { DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
-import { orderedReceiversIn, type Profile, profileOf, profilesIn, type StoredProfile } from "../shared/declarations.ts";
+import {
+  isPartOf,
+  orderedReceiversIn,
+  overlaps,
+  type Profile,
+  profileOf,
+  profilesIn,
+  type StoredProfile,
+} from "../shared/declarations.ts";
 
 /** How long an application keeps the events that declare no retention. `Infinity` if that is unknown. */
 export interface AppRetention {
@@ -37,8 +44,11 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
   const declarations = await core.storage.applications.declarations();
   const announcements = await core.storage.applications.lastAnnouncements();
   const profiles = profilesIn(declarations, announcements);
-  const others = isMaintenanceScript(core, olderThanMs) ? [] : [
-    ...profiles.flatMap((profile) => declaredRetention(core, profile) ?? []),
+  // As `owed prune --older-than` without a module: no application is asking, and the operator has chosen the age.
+  const isForAllTables = olderThanMs !== undefined && core.identity.app === DEFAULT_APP &&
+    core.registry.events.size === 0;
+  const others = isForAllTables ? [] : [
+    ...declaredRetentions(core, profiles),
     ...unknownRetentions(core, profiles, announcements),
   ];
   const longestFirst = others.filter((other) => other.retentionMs > retentionMs)
@@ -52,44 +62,49 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
   };
 }
 
-/**
- * Whether the outbox stands for no application, and was given a period for the tables as a whole, as by
- * `owed prune --older-than` without a module.
- */
-function isMaintenanceScript({ identity, registry, settings }: Core, olderThanMs: number | undefined): boolean {
-  const isPeriodChosen = olderThanMs !== undefined || settings.retentionMs !== DEFAULT_RETENTION_MS;
-  return identity.app === DEFAULT_APP && registry.events.size === 0 && isPeriodChosen;
-}
+/** How a stored profile is related to this process. */
+type Relation =
+  /** This application's. Its retention is ignored, so that lowering it takes effect. */
+  | "own"
+  /** The same code under another name, such as a web process. It keeps only the events that are not declared here. */
+  | "alias"
+  | "other";
 
-/** The retention that a profile asks of this process. Undefined for its own, so that lowering that takes effect. */
-function declaredRetention(core: Core, other: StoredProfile): OtherRetention | undefined {
-  const { app, retentionMs } = other;
-  const own = profileOf(core);
-  const hasOurName = app === core.identity.app;
-  // The default name proves nothing, so a profile with other receivers and a retention of its own is not taken for ours.
-  const looksUnrelated = app === DEFAULT_APP && !overlap(own, other) && retentionMs !== DEFAULT_RETENTION_MS;
-  if (hasOurName && !looksUnrelated) return undefined;
-  // A web process or an earlier name of this application, which has chosen no other retention than ours.
-  const isAlias = overlap(own, other) && [DEFAULT_RETENTION_MS, own.retentionMs].includes(retentionMs);
-  const theirEvents = new Set(other.events);
-  return {
-    app,
-    retentionMs,
-    appliesTo(eventName) {
-      if (core.registry.events.has(eventName)) return theirEvents.has(eventName) && !hasOurName && !isAlias;
+/** The retentions that stored profiles ask of this process. */
+function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): OtherRetention[] {
+  const own = { ...profileOf(core), app: core.identity.app };
+  return profiles.flatMap((stored) => {
+    const relation = relationOf(stored, own, profiles);
+    if (relation === "own") return [];
+    const theirEvents = new Set(stored.events);
+    const appliesTo = (eventName: string): boolean => {
+      if (core.registry.events.has(eventName)) {
+        // Under our own name, that profile could be an earlier release's.
+        return relation === "other" && stored.app !== own.app && theirEvents.has(eventName);
+      }
       // An event that neither declares may be one that they have retired.
-      return theirEvents.has(eventName) || !isAlias;
-    },
-  };
+      return relation === "other" || theirEvents.has(eventName);
+    };
+    return [{ app: stored.app, retentionMs: stored.retentionMs, appliesTo }];
+  });
 }
 
-/** Whether two profiles look like the same code: they share a receiver, or an event if either has no receivers. */
-function overlap(first: Profile, second: Profile): boolean {
-  const hasReceivers = first.receivers.length > 0 && second.receivers.length > 0;
-  const namesIn = (profile: Profile): readonly string[] =>
-    hasReceivers ? profile.receivers.map(({ key }) => key) : profile.events;
-  const names = new Set(namesIn(first));
-  return namesIn(second).some((name) => names.has(name));
+function relationOf(
+  stored: StoredProfile,
+  own: Profile & { readonly app: string },
+  all: readonly StoredProfile[],
+): Relation {
+  if (stored.app === own.app) {
+    // Unrelated applications may both have the default name. That counts only if the other has set a retention.
+    return own.app === DEFAULT_APP && stored.isRetentionSet && !overlaps(stored, own) ? "other" : "own";
+  }
+  // This application, before it was given a name.
+  if (stored.app === DEFAULT_APP && overlaps(stored, own)) return "alias";
+  const isSameCode = isPartOf(stored, own) || isPartOf(own, stored);
+  const hasOurRetentionSince = all.some(({ app, lastSeen, retentionMs }) =>
+    app === stored.app && lastSeen >= stored.lastSeen && retentionMs === own.retentionMs
+  );
+  return isSameCode && (!stored.isRetentionSet || hasOurRetentionSince) ? "alias" : "other";
 }
 
 /** Applications that have receivers of their own but no profile, as on an earlier release, may keep events for ever. */

@@ -2,8 +2,9 @@
  * The format of the table `declarations`, in which each process records what others must know before they delete its
  * events. Later releases read these rows, so a kind may gain fields but must keep those that it has.
  */
+import { createHash } from "node:crypto";
 import { type Core, DEFAULT_APP, type Role } from "../../core.ts";
-import { eventsNamedBy } from "../../declaration/receiver.ts";
+import { listensTo } from "../../declaration/receiver.ts";
 import type { OnDead } from "../../declaration/receiver_options.ts";
 import type { Declaration, DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -12,8 +13,10 @@ import type { Instant } from "../../util/instant.ts";
 export interface Profile {
   /** The `retention` setting. */
   readonly retentionMs: number;
+  /** False if that is the default. */
+  readonly isRetentionSet: boolean;
   readonly events: readonly string[];
-  /** The durable receivers, with the events that each names. */
+  /** The durable receivers, with the events that each gets. */
   readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
 }
 
@@ -25,32 +28,53 @@ export interface StoredProfile extends Profile {
 }
 
 /** The parts of an outbox that its declarations are made from. */
-export type Declarant = Pick<Core, "registry" | "settings" | "identity">;
+export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | "identity">;
 
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
 
 /** This process's own profile. Its lists are sorted, so that equal profiles are equal values. */
-export function profileOf({ registry, settings }: Declarant): Profile {
+export function profileOf({ registry, settings, isRetentionSet }: Declarant): Profile {
+  const events = [...registry.events.keys()].sort();
   return {
     retentionMs: settings.retentionMs,
-    events: [...registry.events.keys()].sort(),
+    isRetentionSet,
+    events,
     receivers: registry.durableKeys.toSorted().map((key) => ({
       key,
-      events: eventsNamedBy(registry.receivers.get(key)!).map(({ name }) => name).sort(),
+      events: events.filter((name) => listensTo(registry.receivers.get(key)!, registry.events.get(name)!)),
     })),
   };
+}
+
+/** Whether all that `part` does is in `whole`, as for a worker with some of an application's receivers. */
+export function isPartOf(part: Profile, whole: Profile): boolean {
+  const subscriptions = new Set(subscriptionsOf(whole));
+  return subscriptionsOf(part).every((subscription) => subscriptions.has(subscription));
+}
+
+/** Whether two profiles have a receiver for an event in common, as two releases of an application do. */
+export function overlaps(first: Profile, second: Profile): boolean {
+  const subscriptions = new Set(subscriptionsOf(first));
+  return subscriptionsOf(second).some((subscription) => subscriptions.has(subscription));
+}
+
+/** Each pair of a receiver and its event, as text. For a profile without such pairs, each event alone. */
+function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
+  const pairs = receivers.flatMap(({ key, events }) => events.map((event) => JSON.stringify([key, event])));
+  return pairs.length > 0 ? pairs : events;
 }
 
 /** The rows that a process writes when it acts in a role. */
 export function declarationsOf(declarant: Declarant, role: Role): Declaration[] {
   const { registry, identity } = declarant;
   const profile = profileOf(declarant);
-  const firstName = profile.receivers[0]?.key ?? profile.events[0];
-  if (firstName === undefined) return [];
+  const [firstSubscription] = subscriptionsOf(profile);
+  if (firstSubscription === undefined) return [];
+  // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
+  const name = identity.app === DEFAULT_APP ? createHash("sha256").update(firstSubscription).digest("hex") : "";
   return [
-    // Applications without a name of their own must not overwrite each other's profile.
-    { kind: role, name: identity.app === DEFAULT_APP ? firstName : "", definition: JSON.stringify(profile) },
+    { kind: role, name, definition: JSON.stringify(profile) },
     ...registry.orderedKeys.map((key) => ({
       kind: ORDERED,
       name: key,

@@ -43,6 +43,7 @@ export function coreOf(storage: Partial<Storage>, settings: Settings = {}, optio
     traceContext: () => null,
     aroundDelivery: undefined,
     tasks: undefined,
+    isRetentionSet: false,
     logged: { missingPrivileges: "" },
     background: new Set(),
     closing: new AbortController().signal,

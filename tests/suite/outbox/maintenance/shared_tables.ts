@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  anyEvent,
   checkOutbox,
   type CreateOutboxOptions,
   deliverPending,
@@ -105,6 +106,34 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 200), ["invoice.paid"]);
   },
 
+  "unnamed applications with a receiver of the same name are told apart by its events": async (given) => {
+    await ran(given, [on(Paid, "email")], app(undefined, 90), Paid(null));
+    const shop = await ran(given, [on(Placed, "email")], app(undefined, 1), Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
+    assert.match(
+      (await clashes(shop)).join(),
+      /^warning: receiver "email" is delivered by several applications named "app"/,
+    );
+  },
+
+  "one receiver in common does not make two applications one": async (given) => {
+    await ran(given, [on(Created, "email"), on(Paid, "ledger")], app("billing"), Created(null));
+    const shop = await ran(given, [on(Created, "email"), on(Placed, "receipt")], app("shop"));
+    assert.deepEqual(await leftAfter(given, shop, 89, { olderThan: { days: 1 } }), ["user.created"]);
+  },
+
+  "an application that takes a name may lower its retention too": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app(undefined, 365), Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Paid, "ledger")], app("billing", 30)), 31), []);
+  },
+
+  "a web process that once delivered does not hold up a lower retention": async (given) => {
+    const receivers = [on(Paid, "ledger")];
+    await ran(given, receivers, app("web", 365), Paid(null));
+    await fired(given, given.outbox(receivers, app("web", 30)), Paid(null));
+    assert.deepEqual(await leftAfter(given, await ran(given, receivers, app("worker", 30)), 31), []);
+  },
+
   "an application without receivers keeps its events": async (given) => {
     await fired(given, given.outbox([], { ...app("audit", 3650), events: [Paid] }), Paid(null));
     assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")]), 200), ["invoice.paid"]);
@@ -181,10 +210,14 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, worker, 2), []);
   },
 
-  "an outbox without events prunes everything only by a period that it was given": async (given) => {
+  "an outbox without events prunes everything only with olderThan": async (given) => {
     await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
     assert.deepEqual(await leftAfter(given, given.outbox([]), 200), ["invoice.paid"]);
-    assert.deepEqual(await leftAfter(given, given.outbox([], app("shop", 1)), 200), ["invoice.paid"]);
+    for (const name of ["shop", undefined]) {
+      for (const receivers of [[], [receiver(anyEvent, "tail", () => {})]]) {
+        assert.deepEqual(await leftAfter(given, given.outbox(receivers, app(name, 1)), 200), ["invoice.paid"]);
+      }
+    }
     assert.deepEqual(await leftAfter(given, given.outbox([]), 200, { olderThan: { days: 90 } }), []);
   },
 
@@ -252,7 +285,7 @@ export const sharedTableCases: Cases = {
     const billing = await ran(given, [on(Paid, "email"), on(Paid, "ledger")], app("billing"));
     const shop = await ran(given, [on(Placed, "email")], app("shop"));
     const clash =
-      `warning: receiver "email" is delivered by the apps "billing" and "shop", so each runs the other's deliveries`;
+      `warning: receiver "email" is delivered by the apps "billing" and "shop", so each runs or kills the other's deliveries`;
     assert.deepEqual([await clashes(billing), await clashes(shop)], [[clash], [clash]]);
     const findings = await checkOutbox(shop, { now: later({ hours: 26 }) });
     assert.deepEqual(findings.filter(({ id }) => id === "R003"), [], "An application that has stopped is forgotten");
@@ -284,6 +317,9 @@ export const sharedTableCases: Cases = {
     );
     assert.deepEqual(await pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), { events: 1, deliveries: 1 });
     assert.equal(given.logs.problems("firing").length, 1);
-    assert.match(given.logs.problems("firing")[0]!, /could not record this application's retention .* migrate.* grant/);
+    assert.match(
+      given.logs.problems("firing")[0]!,
+      /could not record this application's retention, .* migrate.* grant/,
+    );
   },
 };
