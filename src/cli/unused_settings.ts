@@ -10,7 +10,6 @@ import { differ, type Place, placeOf } from "./database_place.ts";
 import { type LoadedVariables, warnOfUnloadedUrl } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
-import { withoutSecrets } from "./secrets.ts";
 
 const LOAD_LATER =
   'in the entry point, replace the import and the option app with load: () => import("./outbox.ts"), ' +
@@ -20,7 +19,7 @@ const LOAD_LATER =
 const READ_BY_COMMAND = /^(OWED_(LOG|HOST|PORT|\w+_TOKEN)|NO_COLOR)$/;
 
 /**
- * Checks outboxes that opened their own database against `DATABASE_URL`.
+ * Checks outboxes that opened their own database against what `--env-file` set too late.
  *
  * @param late what `--env-file` set after the program had imported its application
  * @throws {UsageError} if `--env-file` replaced the URL that they were built from
@@ -30,11 +29,8 @@ export async function checkOwnDatabases(
   late: LoadedVariables,
   isOffline: boolean,
 ): Promise<void> {
-  const url = unquoted(readVariable("DATABASE_URL") ?? "");
-  const named = placeOf(url);
-  const places = url === "" && late.size === 0
-    ? []
-    : await Promise.all(outboxes.map((outbox) => locate(outbox, isOffline)));
+  const named = placeOf(unquoted(readVariable("DATABASE_URL") ?? ""));
+  const places = late.size === 0 ? [] : await Promise.all(outboxes.map((outbox) => locate(outbox, isOffline)));
   const isElsewhere = named !== undefined && places.every((place) => place !== undefined && differ(place, named));
   const isConfirmed = named !== undefined && places.some((place) => place !== undefined && !differ(place, named));
   const addresses = [...new Set(outboxes.map(({ storage }) => storage.address))].join(", ");
@@ -50,12 +46,6 @@ export async function checkOwnDatabases(
     );
   }
   warnOfLateVariables([...late.keys()], addresses);
-  if (isElsewhere) {
-    printNotice(
-      `owed: warning: DATABASE_URL names ${withoutSecrets(url)}, but the application opens ${addresses}, which this ` +
-        `command uses; build its storage from DATABASE_URL, or unset that`,
-    );
-  }
   warnOfUnloadedUrl();
 }
 

@@ -97,12 +97,10 @@ describe("an entry point that has built its outbox before --env-file is read", (
 
 describe("an application that opens its own database", () => {
   for (const form of ["load", "function of an outbox"]) {
-    it(`warns if DATABASE_URL names another, given a ${form}`, async () => {
+    it(`may differ from DATABASE_URL, as beside a pooler, given a ${form}`, async () => {
       const env = { DATABASE_URL: "libsql://127.0.0.1:1?authToken=secret", SHOP_URL: "file:shop.db" };
       const { code, migrated, stderr } = await run(["migrate"], { form, env });
-      assert.match(stderr, /^owed: warning: DATABASE_URL names libsql:\S+, but the application opens \S+shop\.db.*$/);
-      assert.doesNotMatch(stderr, /secret/);
-      assert.deepEqual([code, migrated], [0, ["shop.db"]]);
+      assert.deepEqual([code, migrated, stderr], [0, ["shop.db"], ""]);
     });
   }
 
