@@ -60,7 +60,7 @@ interface Forms {
   readonly rounded: unknown;
   /** The text of those numbers. */
   readonly roundedText: unknown;
-  /** Slightly larger numbers, which show whether a result depends on them. */
+  /** Other numbers, which show whether a result depends on them. They differ enough to survive any rounding. */
   readonly shifted: unknown;
 }
 
@@ -71,7 +71,7 @@ function readingsOf(event: AnyEventDefinition, text: string, version: number): F
   const [exact, rounded] = [parse("exact"), parse("rounded")];
   const decimals = differences(exact, rounded);
   if (decimals.length === 0) return undefined;
-  const shift = (value: number): number => value + Math.max(Math.abs(value), 1) * 1e-9;
+  const shift = (value: number): number => value + Math.max(Math.abs(value), 1);
   try {
     return {
       exact: upgrade(exact),

@@ -33,6 +33,7 @@ describe("a long decimal from SQL", () => {
     "a union": [z.union([z.string(), z.number()]), ROUNDED],
     "a union of Valibot": [v.union([v.string(), v.number()]), ROUNDED],
     "an asynchronous schema": [z.any().refine(() => Promise.resolve(true)), ROUNDED],
+    "a union that rounds a number to text": [z.union([z.number().transform((n) => n.toFixed(2)), z.string()]), "84.03"],
     "a fallback for text": [z.number().catch(0), ROUNDED],
     "a transform to text": [z.any().transform((net) => `${net + 5} EUR`), `${ROUNDED + 5} EUR`],
     "a transform to a class": [z.any().transform((net) => new Amount(net)), new Amount(ROUNDED)],
