@@ -80,7 +80,8 @@ function awaitsRepair(owed: string, eventId: string, { now, retentionMs }: Reten
     select from ${owed}.deliveries delivery
     where delivery.event_id = ${eventId}
       and delivery.status in ('dead', 'orphaned')
-      and extract(epoch from ${now} - delivery.completed_at) < (
+      -- Without coalesce, this would imply the predicate of deliveries_ended, which the planner could then read whole.
+      and extract(epoch from ${now} - coalesce(delivery.completed_at, ${now})) < (
         select least(${REPAIR_SECONDS}, coalesce(its_event.retention_seconds, ${retentionMs} / 1000))
         from ${owed}.events its_event
         where its_event.id = delivery.event_id and ${isIntact("its_event")}
