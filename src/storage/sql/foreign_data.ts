@@ -27,7 +27,9 @@ export async function findForeignData(
   if (table !== undefined) return { kind: "table", name: table };
 
   const reader = new Reader(runner, "inspect the database");
-  for (const { outboxTable, column } of columns) {
+  // Many applications have the default name, so any other finding says more.
+  const appLast = columns.toSorted((a, b) => Number(a.column === "app") - Number(b.column === "app"));
+  for (const { outboxTable, column } of appLast) {
     const names = outboxTable === null ? undefined : namesIn(outboxTable, column, own);
     if (names === undefined) continue;
     const [row] = await reader.rows({

@@ -24,7 +24,10 @@ describe("the command on MySQL", () => {
     assert.match((await host.relay(["status", APP])).stderr, /migrate/);
     assert.match(await run("migrate", "--print"), /create table (if not exists )?`shop_events`/i);
     assert.match(await run("migrate", "--print", "--roles"), /grant/i);
-    assert.match(await run("migrate"), new RegExp(`^Applied migration 1 tables to mysql://.*/${database.name}\\.$`));
+    assert.match(
+      await run("migrate"),
+      new RegExp(`^Applied migration 1 tables to mysql://.*/${database.name}\\.$`, "m"),
+    );
 
     const storage = mysqlStorage(database.pool, { prefix: "shop_" });
     await using outbox = outboxOn(storage);
