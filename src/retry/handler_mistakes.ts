@@ -3,21 +3,29 @@
  * types, and a handler may return anything. Every kind of receiver and consumer uses these checks.
  */
 import { NoLongerNeeded } from "../errors.ts";
-import { errorType, logger } from "../util/log.ts";
+import { logger } from "../util/log.ts";
 import { isFirstTime } from "../util/once.ts";
-import { isError } from "../util/realm.ts";
+import { isError, isPromise } from "../util/realm.ts";
 import { NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
 const log = logger(["receiver"]);
 
 const CONTROL_ERRORS = [RetryAfter, NotYet, PermanentFailure, NoLongerNeeded] as const;
 
-/** What a returned value suggests. */
-type Mistake = "control error" | "generator" | "error" | "function";
+/** The returned values that only cause a warning, because a handler that has done its work may return one by chance. */
+const REMEDIES = {
+  "an error": "To fail, throw it",
+  "a list with an error": "To fail, throw the error, or in a batch pass it to ctx.fail",
+  "a list of promises": "Nothing waits for them, so pass them to Promise.all",
+  "a function": "Nothing calls it, so if it does the work, call it or use it as the handler",
+  "a module": "To use its default export as the handler, wrap the import in lazy()",
+} as const;
+
+/** What a returned value is, if that suggests a mistake. */
+type Mistake = "a control error" | "a generator" | keyof typeof REMEDIES;
 
 /**
- * Checks what a handler returned, once that has been awaited. An error or a function only causes a warning, because a
- * handler that has done its work may return one by chance.
+ * Checks what a handler returned, once that has been awaited.
  *
  * @param owner the outbox or consumer, for which each warning is logged once
  * @param handler names the handler in messages, such as `receiver "email"`
@@ -26,32 +34,32 @@ type Mistake = "control error" | "generator" | "error" | "function";
  */
 export function checkReturned(value: unknown, owner: object, handler: string): void {
   const mistake = mistakeIn(value);
-  if (mistake === "control error") throw value;
-  if (mistake === "generator") {
+  if (mistake === "a control error") throw value;
+  if (mistake === "a generator") {
     throw new TypeError(
       `Cannot run ${handler}: it returned a generator, whose body never runs. ` +
         "Write async (payload, ctx) => { ... } instead of function*",
     );
   }
   if (mistake === undefined || !isFirstTime(owner, `${handler} returned ${mistake}`)) return;
-  const what = mistake === "error"
-    ? `${handler} returned ${errorType([value].flat().find(isError))}, which counts as a success. To fail, throw the ` +
-      "error, or in a batch pass it to ctx.fail"
-    : `${handler} returned a function that nothing calls, which counts as a success. If that function does the work, ` +
-      "call it, or use it as the handler; load a module with lazy()";
-  log.warn("{what}", { what });
+  log.warn("{what}, which counts as a success. {remedy}", {
+    what: `${handler} returned ${mistake}`,
+    remedy: REMEDIES[mistake],
+  });
 }
 
 function mistakeIn(value: unknown): Mistake | undefined {
-  if (typeof value === "function") return "function";
+  if (typeof value === "function") return "a function";
   if (typeof value !== "object" || value === null) return undefined;
   try {
-    if (CONTROL_ERRORS.some((type) => value instanceof type)) return "control error";
-    if (Array.isArray(value) ? value.some(isError) : isError(value)) return "error";
+    if (CONTROL_ERRORS.some((type) => value instanceof type)) return "a control error";
+    if (isError(value)) return "an error";
+    if (Array.isArray(value) && value.some(isError)) return "a list with an error";
+    if (Array.isArray(value) && value.some(isPromise)) return "a list of promises";
     const { [Symbol.toStringTag]: tag } = value as { [Symbol.toStringTag]?: unknown };
-    if (tag === "Generator" || tag === "AsyncGenerator") return "generator";
+    if (tag === "Generator" || tag === "AsyncGenerator") return "a generator";
     // As from `() => import("./handler.ts")`.
-    return tag === "Module" && typeof (value as { default?: unknown }).default === "function" ? "function" : undefined;
+    return tag === "Module" ? "a module" : undefined;
   } catch {
     // A proxy may throw when it is read, which must not fail a handler that has done its work.
     return undefined;

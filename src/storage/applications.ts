@@ -1,5 +1,6 @@
 import type { Instant } from "../util/instant.ts";
 import type { AnnouncedReceiver } from "./operations.ts";
+import type { StorageTransaction } from "./transaction.ts";
 
 /** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
 export interface Declaration {
@@ -27,7 +28,7 @@ export interface StorageApplications {
   /** Returns every application's declarations; none if the table is missing or this role may not read it. */
   declarations(): Promise<DeclarationRecord[]>;
   /** Returns one entry for each receiver of each application. */
-  lastAnnouncements(): Promise<LastAnnouncement[]>;
+  lastAnnouncements(within?: StorageTransaction): Promise<LastAnnouncement[]>;
   /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
   knownConsumers(names: readonly string[]): Promise<string[]>;
 }

@@ -5,7 +5,6 @@ import { isSupported } from "../../storage/backend.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
-import { trackInBackground } from "../../util/background.ts";
 import type { Progress } from "../../util/progress.ts";
 import { byId } from "../../storage/shared/claimed.ts";
 import type { CancelFilter } from "../../storage/operations.ts";
@@ -188,10 +187,7 @@ async function cancel(
   }
   const { receiverKeys = [] } = filter;
   const found = done > 0 && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
-  const warning = warnOfUnknownReceivers(core, OPERATION, receiverKeys, found);
-  // The lookup takes a connection of its own, and the caller's transaction may hold the only one.
-  if (within) trackInBackground(core.background, warning);
-  else await warning;
+  await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
   return { cancelled: done };
 }
 

@@ -3,6 +3,8 @@
  * so that operators can clean up after a removed one, and a misspelt name would otherwise just select nothing.
  */
 import type { Core } from "../../core.ts";
+import type { StorageTransaction } from "../../storage/transaction.ts";
+import { trackInBackground } from "../../util/background.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { isFirstTime } from "../../util/once.ts";
 
@@ -20,18 +22,26 @@ export function takeUncheckedReceivers(core: Core, keys: readonly string[] = [])
  * Never rejects.
  *
  * @param found rows that the operation has found, whose receivers exist even if nobody announces them
+ * @param within the transaction that the operation runs in
  */
 export async function warnOfUnknownReceivers(
   core: Core,
   operation: string,
   keys: readonly string[] | undefined,
   found: readonly { readonly receiverKey: string }[],
+  within?: StorageTransaction,
 ): Promise<void> {
+  const { applications, capabilities } = core.storage;
   const unchecked = takeUncheckedReceivers(core, keys).filter((key) => !found.some((row) => row.receiverKey === key));
-  await warnUnlessKnown(operation, "receiver", unchecked, async () => {
-    const announcements = await core.storage.applications.lastAnnouncements();
+  // A failed lookup would abort the caller's transaction, so it runs beside that, unless only one can be open.
+  const isBeside = within !== undefined && !capabilities.singleWriter && capabilities.maxTransactions !== 1;
+  const warning = warnUnlessKnown(operation, "receiver", unchecked, async () => {
+    const announcements = await applications.lastAnnouncements(isBeside ? undefined : within);
     return announcements.map(({ receiverKey }) => receiverKey);
   });
+  // The transaction may hold the pool's last connection.
+  if (isBeside) trackInBackground(core.background, warning);
+  else await warning;
 }
 
 /** Never rejects. */

@@ -36,8 +36,8 @@ export function applicationsOn(runner: Runner): StorageApplications {
       }
     },
 
-    lastAnnouncements: () =>
-      new Reader(runner, "read the announcements", "relay").rows({
+    lastAnnouncements: (within) =>
+      new Reader(runner, "read the announcements", within ? "work" : "relay", within).rows({
         sql: (columns) =>
           sql`
             select ${columns}

@@ -47,7 +47,7 @@ export const failureCases: Cases = {
     const returning = billing(given, () => new RangeError("a secret"));
     for (const id of ["m1", "m2"]) assert.equal(await receiveMessage(returning, message({ id })), "processed");
     assert.equal(given.logs.problems().length, 1);
-    assert.match(given.logs.problems()[0]!, /consumer "billing" returned RangeError, which counts as a success/);
+    assert.match(given.logs.problems()[0]!, /consumer "billing" returned an error, which counts as a success/);
   },
 
   "parks a failed message and processes it on retry": async (given) => {

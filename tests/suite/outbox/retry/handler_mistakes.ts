@@ -77,12 +77,13 @@ export const handlerMistakeCases: Cases = {
 
   ...Object.fromEntries(
     ([
-      ["error", new RangeError("a secret"), "returned RangeError, which counts as a success. To fail, throw"],
-      ["list with an error", [1, new RetryAfter({ hours: 1 })], "returned RetryAfter, which counts as a success"],
-      ["function", () => {}, "returned a function that nothing calls"],
-      ["module", { [Symbol.toStringTag]: "Module", default() {} }, "returned a function that nothing calls"],
-    ] as const).map(([name, value, warning]) => [
-      `a returned ${name} is a success, with one warning for each receiver`,
+      ["an error", new RangeError("a secret")],
+      ["a list with an error", [1, new RetryAfter({ hours: 1 })]],
+      ["a list of promises", [Promise.resolve()]],
+      ["a function", () => {}],
+      ["a module", { [Symbol.toStringTag]: "Module" }],
+    ] as const).map(([name, value]) => [
+      `returning ${name} is a success, with one warning for each receiver`,
       async (given: Given) => {
         const outbox = given.outbox(Object.values(KINDS).map((declare) => declare(() => value)));
         for (const id of [1, 2]) {
@@ -90,7 +91,8 @@ export const handlerMistakeCases: Cases = {
           await deliverPending(outbox);
         }
         assert.deepEqual(await given.outcomes(), [...keys, ...keys].map((key) => `${key} succeeded 1`));
-        const expected = keys.map((key) => `warning: receiver "${key}" ${warning}`).sort();
+        const expected = keys.map((key) => `warning: receiver "${key}" returned ${name}, which counts as a success. `)
+          .sort();
         assert.deepEqual(given.logs.problems().sort().map((line, i) => line.slice(0, expected[i]?.length)), expected);
         assert.doesNotMatch(given.logs.everything, /a secret/);
       },
