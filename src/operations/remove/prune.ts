@@ -196,8 +196,8 @@ function warnOfKeptEvents(core: Core, app: string, event: string): void {
   if (!isFirstTime(core, `kept events for ${app}`)) return;
   log.warn(
     "events such as {event} outlive this outbox's retention, because app {app} uses the same tables and may need them " +
-      "longer. Give each application its own schema or prefix. If that name is no longer in use, delete its rows from the tables " +
-      "declarations and receivers",
+      "longer. Give each application its own schema or prefix. If that name is no longer in use, delete its rows " +
+      "from the tables declarations and receivers",
     { event, app },
   );
 }

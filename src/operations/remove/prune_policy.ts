@@ -100,7 +100,7 @@ function relationOf(
   }
   // This application, before it was given a name.
   if (stored.app === DEFAULT_APP && overlaps(stored, own)) return "alias";
-  const isSameCode = isPartOf(stored, own) || isPartOf(own, stored);
+  const isSameCode = own.events.length > 0 && (isPartOf(stored, own) || isPartOf(own, stored));
   const hasOurRetentionSince = all.some(({ app, lastSeen, retentionMs }) =>
     app === stored.app && lastSeen >= stored.lastSeen && retentionMs === own.retentionMs
   );

@@ -154,6 +154,12 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, billing, 3651), []);
   },
 
+  "an outbox without events is not taken for a part of another application": async (given) => {
+    await ran(given, [on([Paid, Retired], "ledger")], app("billing"), Retired(null));
+    await ran(given, [on(Paid, "ledger")], app("billing"), Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([], app("shop", 1)), 89), ["invoice.drafted", "invoice.paid"]);
+  },
+
   "a receiver of the same name does not make another application's events ours": async (given) => {
     await ran(given, [on([Created, Paid], "email")], app("billing"), Paid(null));
     const shop = await ran(given, [on(Created, "email")], app("shop", 1));
