@@ -112,7 +112,7 @@ describe("a pooled MySQL connection", () => {
       createOutbox({ storage: mysqlStorage(pool), receivers: [bill, publish(broker, Billed)] }),
     );
 
-    assert.equal((await outbox.storage.migrate()).length, 1);
+    assert.equal((await outbox.storage.migrate()).length, outbox.storage.migrations.length);
     await fireJoined(outbox, pool);
     await outbox.transaction((tx) => fire(tx, Billed({ n: 1 })));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 4 });

@@ -251,7 +251,9 @@ for (const { version, url } of postgresUrls()) {
         if (analysed) await given.query(`analyze ${given.table("events")}; analyze ${given.table("history")}`);
         const ordinary = await readsOfSearch("ordinary");
         // The 50,000 retained events are read only from the index, and recent ones not at all.
-        assert.deepEqual([...ordinary.keys()].filter((key) => key.includes("events")), ["Index Only Scan events_pkey"]);
+        const readsOfEvents = [...ordinary.keys()].filter((key) => key.includes("events"));
+        assert.deepEqual(readsOfEvents, ["Index Only Scan events_pkey", "Index Scan events_pkey"]);
+        assert.ok(ordinary.get("Index Scan events_pkey")! <= 500, "Only the candidates' names are looked up");
         assert.ok(ordinary.get("Index Only Scan events_pkey")! < 51_000);
         const own = await readsOfSearch("own");
         const policy = await readsOfSearch("succeeded");

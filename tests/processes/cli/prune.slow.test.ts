@@ -21,6 +21,9 @@ it("prune counts and deletes only after confirmation; quiet receivers exit with 
   assert.match((await command("run", "--once")).stdout, /^\{"dead":4,.*"succeeded":4\}$/);
   const client = createClient({ url: file.url });
   await client.execute(`update owed_events set recorded_at = recorded_at - 40 * 86400000000`);
+  await client.execute(
+    `update owed_deliveries set completed_at = completed_at - 40 * 86400000000 where status = 'dead'`,
+  );
   client.close();
 
   assert.deepEqual(JSON.parse((await command("prune", "--yes")).stdout), { events: 0, deliveries: 0, dryRun: false });

@@ -329,7 +329,7 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   },
   async prune(workload) {
     await workload.outbox.transaction((tx) =>
-      fireAll(tx, [...Passing.map((of) => of({ n: 1 })), Passing[0]({ n: 5 }), Passing[3]({ n: 5 })])
+      fireAll(tx, [...Passing.map((of) => of({ n: 1 })), ...Passing.map((of) => of({ n: 5 }))])
     );
     await workload.deliver();
     await workload.prune();
