@@ -6,6 +6,7 @@ import { policyOf, type Publishing } from "../declaration/receiver_policy.ts";
 import { rejectUnknownOptions, requireCallable, requireInteger, requireName, show } from "../util/validation.ts";
 import type { DurableContext } from "../delivery/executor/context.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
+import { checkReturned } from "../retry/handler_mistakes.ts";
 import { dateOf } from "../util/instant.ts";
 import type { EventRecord } from "../storage/records.ts";
 import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.ts";
@@ -207,10 +208,11 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
       const { core, event, signal, target } = context as DurableContext;
       const ordering = key ? validateKey(key(publishedEvent(event)), event) : event.key;
       const send = (one: Version, id: string): Promise<void> =>
-        breaker.send(one.topic, () => {
+        breaker.send(one.topic, async () => {
           const input: EnvelopeInput = { ...one, key: ordering, source: source ?? `/${core.identity.app}` };
           const message = { id, topic: one.topic, key: ordering, version: one.event.version, ...targets && { target } };
-          return broker.send({ ...message, ...encodeEnvelope(input, format) }, { signal });
+          const returned = await broker.send({ ...message, ...encodeEnvelope(input, format) }, { signal });
+          checkReturned(returned, core, `broker "${broker.name}"`);
         });
       const own = {
         event,

@@ -12,17 +12,25 @@ const log = logger(["receiver"]);
 
 const CONTROL_ERRORS = [RetryAfter, NotYet, PermanentFailure, NoLongerNeeded] as const;
 
+/** The returned values that show that the handler's body has not run, each with the right form. */
+const NEVER_RUN = {
+  "a generator": "Write async (payload, ctx) => { ... } instead of function*",
+  "a module with a handler": "Wrap the import in lazy()",
+} as const;
+
 /** The returned values that only cause a warning, because a handler that has done its work may return one by chance. */
 const REMEDIES = {
   "an error": "To fail, throw it",
   "a list with an error": "To fail, throw the error, or in a batch pass it to ctx.fail",
+  "the result of a rejected promise": "To fail, use Promise.all, or in a batch pass the reason to ctx.fail",
+  "a failed response": "To fail, throw unless response.ok",
   "a list of promises": "Nothing waits for them, so pass them to Promise.all",
   "a function": "Nothing calls it, so if it does the work, call it or use it as the handler",
-  "a module": "To use its default export as the handler, wrap the import in lazy()",
+  "a module": "To run a handler from it, make that its default export, and wrap the import in lazy()",
 } as const;
 
 /** What a returned value is, if that suggests a mistake. */
-type Mistake = "a control error" | "a generator" | keyof typeof REMEDIES;
+type Mistake = "a control error" | keyof typeof NEVER_RUN | keyof typeof REMEDIES;
 
 /**
  * Checks what a handler returned, once that has been awaited.
@@ -30,22 +38,24 @@ type Mistake = "a control error" | "a generator" | keyof typeof REMEDIES;
  * @param owner the outbox or consumer, for which each warning is logged once
  * @param handler names the handler in messages, such as `receiver "email"`
  * @throws the value, if it is a control error
- * @throws {TypeError} for a generator, whose body has not run
+ * @throws {TypeError} for a generator or an imported handler, whose body has not run
  */
 export function checkReturned(value: unknown, owner: object, handler: string): void {
   const mistake = mistakeIn(value);
   if (mistake === "a control error") throw value;
-  if (mistake === "a generator") {
-    throw new TypeError(
-      `Cannot run ${handler}: it returned a generator, whose body never runs. ` +
-        "Write async (payload, ctx) => { ... } instead of function*",
-    );
+  if (mistake === "a generator" || mistake === "a module with a handler") {
+    throw new TypeError(`Cannot run ${handler}: it returned ${mistake}, whose body never runs. ${NEVER_RUN[mistake]}`);
   }
   if (mistake === undefined || !isFirstTime(owner, `${handler} returned ${mistake}`)) return;
   log.warn("{what}, which counts as a success. {remedy}", {
     what: `${handler} returned ${mistake}`,
     remedy: REMEDIES[mistake],
   });
+}
+
+/** Whether a returned value counts as thrown. Never throws. */
+export function isControlError(value: unknown): boolean {
+  return mistakeIn(value) === "a control error";
 }
 
 function mistakeIn(value: unknown): Mistake | undefined {
@@ -56,14 +66,22 @@ function mistakeIn(value: unknown): Mistake | undefined {
     if (isError(value)) return "an error";
     if (Array.isArray(value) && value.some(isError)) return "a list with an error";
     if (Array.isArray(value) && value.some(isPromise)) return "a list of promises";
+    if (Array.isArray(value) && value.some(isRejection)) return "the result of a rejected promise";
     const { [Symbol.toStringTag]: tag } = value as { [Symbol.toStringTag]?: unknown };
     if (tag === "Generator" || tag === "AsyncGenerator") return "a generator";
+    if (tag === "Response") return (value as Response).status >= 400 ? "a failed response" : undefined;
+    if (tag !== "Module") return undefined;
     // As from `() => import("./handler.ts")`.
-    return tag === "Module" ? "a module" : undefined;
+    return typeof (value as { default?: unknown }).default === "function" ? "a module with a handler" : "a module";
   } catch {
     // A proxy may throw when it is read, which must not fail a handler that has done its work.
     return undefined;
   }
+}
+
+/** Whether a value is what `Promise.allSettled` reports for a promise that was rejected with an error. */
+function isRejection(value: Partial<PromiseRejectedResult> | null | undefined): boolean {
+  return value?.status === "rejected" && isError(value.reason);
 }
 
 /**

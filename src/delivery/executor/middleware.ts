@@ -1,4 +1,5 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
+import { isControlError } from "../../retry/handler_mistakes.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -37,8 +38,8 @@ export async function runMiddleware(
   };
 
   const returned = (async () => await hook(attempt.context!, next))().then(
-    () => {
-      if (!called) attempt.end({ kind: "failed", error: neverCalled() });
+    (value: unknown) => {
+      if (!called) attempt.end({ kind: "failed", error: isControlError(value) ? value : neverCalled() });
     },
     (thrown: unknown) => {
       if (!called) attempt.end({ kind: "failed", error: thrown });

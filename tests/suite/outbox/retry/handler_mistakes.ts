@@ -54,6 +54,23 @@ export const handlerMistakeCases: Cases = {
   "an async generator fails the attempt": (given) =>
     assertEach(given, async function* () {}, "failed 1", /returned a generator/),
 
+  "an import of the handler without lazy fails the attempt": (given) =>
+    assertEach(given, () => ({ [Symbol.toStringTag]: "Module", default() {} }), "failed 1", /import in lazy\(\)/),
+
+  "a control error that middleware returns in place of calling next counts as thrown": async (given) => {
+    const aroundDelivery = () => new PermanentFailure("no such tenant") as never;
+    const outbox = given.outbox([onOrder("mail", () => {})], { aroundDelivery });
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+  },
+
+  "a control error that a broker returns counts as thrown": async (given) => {
+    const broker = { ...inProcessBroker(), send: () => Promise.resolve(new PermanentFailure("too large") as never) };
+    const outbox = given.outbox([publish(broker, [OrderPlaced])]);
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+  },
+
   "a returned RetryAfter counts as thrown": (given) =>
     assertEach(given, () => new RetryAfter({ hours: 1 }), "failed 1", /^RetryAfter/),
 
@@ -80,6 +97,8 @@ export const handlerMistakeCases: Cases = {
       ["an error", new RangeError("a secret")],
       ["a list with an error", [1, new RetryAfter({ hours: 1 })]],
       ["a list of promises", [Promise.resolve()]],
+      ["the result of a rejected promise", [{ status: "rejected", reason: new Error("a secret") }]],
+      ["a failed response", new Response(null, { status: 500 })],
       ["a function", () => {}],
       ["a module", { [Symbol.toStringTag]: "Module" }],
     ] as const).map(([name, value]) => [
@@ -101,7 +120,10 @@ export const handlerMistakeCases: Cases = {
 
   "other returned values are successes, without a warning": async (given) => {
     const unreadable = new Proxy({}, { getPrototypeOf: () => assert.fail("unreadable") });
-    const values = [null, false, "text", [1], new Map().keys(), { error: "data" }, unreadable];
+    const values = [null, false, "text", [1], new Map().keys(), { error: "data" }, unreadable, new Response(), [{
+      status: "rejected",
+      reason: "out of stock",
+    }]];
     const outbox = given.outbox(values.map((value, index) => onOrder(`returns ${index}`, () => value)));
     await given.fire(outbox, order());
     assert.deepEqual([await deliverPending(outbox), given.logs.problems()], [{ succeeded: values.length }, []]);
