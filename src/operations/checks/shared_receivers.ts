@@ -1,7 +1,7 @@
-import type { Core } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/applications.ts";
+import { INTAKE_KEY } from "../../storage/intake.ts";
 import type { Inspection } from "../../storage/operations.ts";
-import { isPartOf, profilesIn, type StoredProfile } from "../shared/declarations.ts";
+import { arePartsOfOne, type Declarant, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
 
 /** How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten. */
@@ -13,31 +13,30 @@ const RECENT_MICROS = 25n * 3_600_000_000n;
  */
 export function sharedReceiverFindings(
   declarations: readonly DeclarationRecord[],
-  { registry }: Pick<Core, "registry">,
+  declarant: Declarant,
   { announced, now }: Inspection,
 ): Finding[] {
+  const own = { ...profileOf(declarant), app: declarant.identity.app };
   const delivering = profilesIn(declarations, announced)
     .filter(({ role, lastSeen }) => role === "delivers" && now - lastSeen < RECENT_MICROS);
-  return registry.durableKeys.flatMap((key): Finding[] => {
-    const profiles = delivering.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));
-    const apps = new Set(profiles.map(({ app }) => `"${app}"`));
-    if (apps.size < 2 && !haveUnrelatedEvents(profiles)) return [];
-    const who = apps.size < 2 ? `several applications named ${[...apps][0]}` : `the apps ${[...apps].join(" and ")}`;
-    const mayBeOneApplication = profiles.some((whole) => profiles.every((part) => isPartOf(part, whole)));
+  // A check before an application's first deployment must find the clash too.
+  const applications = delivering.some((stored) => overlaps(stored, own)) ? delivering : [...delivering, own];
+  return declarant.registry.durableKeys.flatMap((key): Finding[] => {
+    const profiles = applications.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));
+    const apps = [...new Set(profiles.map(({ app }) => `"${app}"`))];
+    const hasOneName = apps.length === 1;
+    const isSameCode = arePartsOfOne(profiles, profiles);
+    if (profiles.length < 2 || hasOneName && isSameCode) return [];
+    const who = hasOneName ? `several applications or releases named ${apps[0]}` : `the apps ${apps.join(" and ")}`;
+    const mayBeOneApplication = hasOneName || isSameCode;
+    const orRename = key === INTAKE_KEY ? "" : ", or rename the receiver in one of them";
     return [{
       id: "R003",
       level: mayBeOneApplication ? "info" : "warning",
       what: `receiver "${key}" is delivered by ${who}, so each runs or kills the other's deliveries`,
       hint: mayBeOneApplication
-        ? "No action needed if they run the same code. Otherwise give each application its own schema or prefix"
-        : "Give each application its own schema or prefix, or rename the receiver in one of them",
+        ? "No action needed if they are one application. Otherwise give each its own schema or prefix"
+        : `Give each application its own schema or prefix${orRename}`,
     }];
   });
-}
-
-/** Whether two of the profiles have no event in common, which tells applications of one name from releases of one. */
-function haveUnrelatedEvents(profiles: readonly StoredProfile[]): boolean {
-  return profiles.some((first) =>
-    profiles.some((second) => !first.events.some((name) => second.events.includes(name)))
-  );
 }

@@ -194,10 +194,15 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
 
 function warnOfKeptEvents(core: Core, app: string, event: string): void {
   if (!isFirstTime(core, `kept events for ${app}`)) return;
+  const [other, ifGone] = app === core.identity.app
+    ? [
+      "another application without a name",
+      "If that was an earlier release of this one, delete the rows of app {app} from the table declarations",
+    ]
+    : ["app {app}", "If that name is no longer in use, delete its rows from the tables declarations and receivers"];
   log.warn(
-    "events such as {event} outlive this outbox's retention, because app {app} uses the same tables and may need them " +
-      "longer. Give each application its own schema or prefix. If that name is no longer in use, delete its rows " +
-      "from the tables declarations and receivers",
+    `events such as {event} outlive this outbox's retention, because ${other} uses the same tables and may need them ` +
+      `longer. Give each application its own schema or prefix, or set the same retention in both. ${ifGone}`,
     { event, app },
   );
 }

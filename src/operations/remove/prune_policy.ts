@@ -4,8 +4,13 @@
  */
 import { type Core, DEFAULT_APP } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
+import { MigrationsMissing } from "../../errors.ts";
 import type { DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
+import { rejectionScope } from "../../storage/shared/errors.ts";
+import { logger } from "../../util/log.ts";
+import { isFirstTime } from "../../util/once.ts";
 import {
+  arePartsOfOne,
   isPartOf,
   orderedReceiversIn,
   overlaps,
@@ -14,6 +19,8 @@ import {
   profilesIn,
   type StoredProfile,
 } from "../shared/declarations.ts";
+
+const log = logger(["relay"]);
 
 /** How long an application keeps the events that declare no retention. `Infinity` if that is unknown. */
 export interface AppRetention {
@@ -42,11 +49,10 @@ interface OtherRetention extends AppRetention {
 export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise<PrunePolicy> {
   const retentionMs = olderThanMs ?? core.settings.retentionMs;
   const declarations = await core.storage.applications.declarations();
-  const announcements = await core.storage.applications.lastAnnouncements();
+  const announcements = await readAnnouncements(core);
   const profiles = profilesIn(declarations, announcements);
   // As `owed prune --older-than` without a module: no application is asking, and the operator has chosen the age.
-  const isForAllTables = olderThanMs !== undefined && core.identity.app === DEFAULT_APP &&
-    core.registry.events.size === 0;
+  const isForAllTables = olderThanMs !== undefined && !isApplication(core, [...profiles, ...announcements]);
   const others = isForAllTables ? [] : [
     ...declaredRetentions(core, profiles),
     ...unknownRetentions(core, profiles, announcements),
@@ -60,6 +66,26 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
     retentionOf: (eventName) => longestFirst.find((other) => other.appliesTo(eventName)) ?? own,
     blockingReceivers: blockingReceivers(core, declarations, announcements),
   };
+}
+
+/** Returns none if this role may not read them, because a cleanup role that was made for an earlier release must work. */
+async function readAnnouncements(core: Core): Promise<LastAnnouncement[]> {
+  try {
+    return await core.storage.applications.lastAnnouncements();
+  } catch (error) {
+    if (rejectionScope(error) !== "statement" || error instanceof MigrationsMissing) throw error;
+    if (isFirstTime(core, "unreadable announcements")) {
+      log.warn(
+        "this prune cannot see what other processes need to keep; grant select on the tables receivers and declarations",
+      );
+    }
+    return [];
+  }
+}
+
+/** Whether an outbox declares events or has the name of a recorded application. Otherwise it is only a cleanup job. */
+function isApplication({ registry, identity }: Core, recorded: readonly { readonly app: string }[]): boolean {
+  return registry.events.size > 0 || identity.app !== DEFAULT_APP && recorded.some(({ app }) => app === identity.app);
 }
 
 /** How a stored profile is related to this process. */
@@ -85,7 +111,11 @@ function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): Oth
       // An event that neither declares may be one that they have retired.
       return relation === "other" || theirEvents.has(eventName);
     };
-    return [{ app: stored.app, retentionMs: stored.retentionMs, appliesTo }];
+    const declared = { app: stored.app, retentionMs: stored.retentionMs, appliesTo };
+    if (relation === "alias" || !stored.keepsEvents) return [declared];
+    // It may prune from a scheduler. If two such applications kept the events that they share, neither would delete them.
+    const isOnlyTheirs = (name: string): boolean => theirEvents.has(name) && !core.registry.events.has(name);
+    return [declared, { app: stored.app, retentionMs: Infinity, appliesTo: isOnlyTheirs }];
   });
 }
 
@@ -95,12 +125,14 @@ function relationOf(
   all: readonly StoredProfile[],
 ): Relation {
   if (stored.app === own.app) {
-    // Unrelated applications may both have the default name. That counts only if the other has set a retention.
-    return own.app === DEFAULT_APP && stored.isRetentionSet && !overlaps(stored, own) ? "other" : "own";
+    // Unrelated applications may both have the default name. That counts only if the other has chosen what to keep.
+    const hasChosen = stored.isRetentionSet || stored.keepsEvents;
+    return own.app === DEFAULT_APP && hasChosen && !overlaps(stored, own) ? "other" : "own";
   }
-  // This application, before it was given a name.
-  if (stored.app === DEFAULT_APP && overlaps(stored, own)) return "alias";
-  const isSameCode = own.events.length > 0 && (isPartOf(stored, own) || isPartOf(own, stored));
+  // This application, before it was given a name. Overriding a retention that was set needs stronger evidence.
+  const isSuccessor = stored.isRetentionSet ? own.isRetentionSet && isPartOf(stored, own) : overlaps(stored, own);
+  if (stored.app === DEFAULT_APP && isSuccessor) return "alias";
+  const isSameCode = own.events.length > 0 && arePartsOfOne([stored, own], [own, ...all]);
   const hasOurRetentionSince = all.some(({ app, lastSeen, retentionMs }) =>
     app === stored.app && lastSeen >= stored.lastSeen && retentionMs === own.retentionMs
   );

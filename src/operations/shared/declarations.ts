@@ -15,6 +15,8 @@ export interface Profile {
   readonly retentionMs: number;
   /** False if that is the default. */
   readonly isRetentionSet: boolean;
+  /** Whether pruning is off and no retention is set, so that the application may want its events for ever. */
+  readonly keepsEvents?: boolean;
   readonly events: readonly string[];
   /** The durable receivers, with the events that each gets. */
   readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
@@ -39,12 +41,18 @@ export function profileOf({ registry, settings, isRetentionSet }: Declarant): Pr
   return {
     retentionMs: settings.retentionMs,
     isRetentionSet,
+    keepsEvents: !settings.prune && !isRetentionSet,
     events,
     receivers: registry.durableKeys.toSorted().map((key) => ({
       key,
       events: events.filter((name) => listensTo(registry.receivers.get(key)!, registry.events.get(name)!)),
     })),
   };
+}
+
+/** Whether one of `candidates` does all that these profiles do, so that they may be parts of one application. */
+export function arePartsOfOne(parts: readonly Profile[], candidates: readonly Profile[]): boolean {
+  return candidates.some((whole) => parts.every((part) => isPartOf(part, whole)));
 }
 
 /** Whether all that `part` does is in `whole`, as for a worker with some of an application's receivers. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Sql } from "postgres";
-import { createOutbox, event, fire, fireAll, receiver } from "../../../mod.ts";
+import { createOutbox, event, fire, fireAll, pruneEvents, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { completeStorage } from "../../../src/storage/backend.ts";
@@ -144,6 +144,20 @@ for (const { version, url } of postgresUrls()) {
       const { applications } = completeStorage(database.storage);
       await applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
       assert.deepEqual((await applications.declarations()).map(({ app }) => app), ["shop"]);
+    });
+
+    it("a cleanup role that may not read the announcements still prunes, with one warning", async () => {
+      await using database = await openAsRole(url, "relay");
+      const { storage } = database;
+      const schema = database.table("events").split(".")[0]!;
+      await database.query(`revoke all on ${database.table("receivers")} from ${roleOf(schema, "relay")}`);
+      await storage.transaction((tx) => storage.append(tx, [anEvent()], []));
+      const logs = await recordLogs();
+      await using outbox = createOutbox({ storage, receivers: [] });
+      const now = new Date(Date.now() + 91 * 86_400_000);
+      for (const events of [1, 0]) assert.deepEqual(await pruneEvents(outbox, { now }), { events, deliveries: 0 });
+      assert.equal(logs.problems().length, 1);
+      assert.match(logs.problems()[0]!, /grant select on the tables receivers and declarations/);
     });
 
     it("the script is idempotent and accepts any schema name", async () => {

@@ -112,7 +112,7 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
     assert.match(
       (await clashes(shop)).join(),
-      /^warning: receiver "email" is delivered by several applications named "app"/,
+      /^info: receiver "email" is delivered by several applications or releases named "app"/,
     );
   },
 
@@ -125,6 +125,60 @@ export const sharedTableCases: Cases = {
   "an application that takes a name may lower its retention too": async (given) => {
     await ran(given, [on(Paid, "ledger")], app(undefined, 365), Paid(null));
     assert.deepEqual(await leftAfter(given, given.outbox([on(Paid, "ledger")], app("billing", 30)), 31), []);
+  },
+
+  "a named application is not taken for the successor of an unnamed one that does more": async (given) => {
+    await ran(given, [on(Paid, "email"), on(Paid, "ledger")], app(undefined, 3650), Paid(null));
+    for (const days of [undefined, 1]) {
+      const mailer = given.outbox([on(Paid, "email")], app("mailer", days));
+      assert.deepEqual(await leftAfter(given, mailer, 91), ["invoice.paid"]);
+    }
+  },
+
+  "the warning about an unnamed application's earlier release has a remedy that works": async (given) => {
+    await ran(given, [on(Retired, "drafts")], app(undefined, 365), Retired(null));
+    const outbox = await ran(given, [on(Paid, "ledger")], app(undefined, 30), Paid(null));
+    assert.deepEqual(await leftAfter(given, outbox, 31), ["invoice.drafted"]);
+    assert.match(given.logs.problems().join(), /earlier release of this one, delete the rows of app app from/);
+    await given.database.query(`delete from ${given.database.table("declarations")} where app = 'app'`);
+    assert.deepEqual(await leftAfter(given, outbox, 31), []);
+  },
+
+  ...Object.fromEntries(["billing", undefined].map((name) => [
+    `${
+      name ? "a named" : "an unnamed"
+    } application that has turned pruning off keeps its events until it sets a retention`,
+    async (given: Given) => {
+      const receivers = [on(Paid, "ledger")];
+      await ran(given, receivers, { ...app(name), settings: { prune: false } }, Paid(null));
+      const shop = await ran(given, [on(Placed, "receipt")], {}, Placed(null));
+      assert.deepEqual(await leftAfter(given, shop, 10_000), ["invoice.paid"]);
+      await ran(given, receivers, { ...app(name), settings: { prune: false, retention: { days: 100 } } }, Paid(null));
+      assert.deepEqual(await leftAfter(given, shop, 101), []);
+    },
+  ])),
+
+  "a process that has turned pruning off leaves it to the application's other processes": async (given) => {
+    const receivers = [on(Paid, "ledger"), on(Placed, "receipt")];
+    await ran(given, receivers, { app: "web", settings: { prune: false } }, Paid(null), Placed(null));
+    assert.deepEqual(await leftAfter(given, given.outbox(receivers.slice(1), app("worker")), 91), []);
+    assert.deepEqual(given.logs.problems(), []);
+  },
+
+  "workers that divide a web process's receivers count as one application": async (given) => {
+    const [email, ledger] = [on(Paid, "email"), on(Paid, "ledger")];
+    await fired(given, given.outbox([email, ledger], app("web", 90)), Paid(null));
+    await ran(given, [email], app("mailer", 90));
+    const booker = await ran(given, [ledger], app("booker", 90));
+    assert.deepEqual(await leftAfter(given, booker, 31, { olderThan: { days: 30 } }), []);
+  },
+
+  "a cleanup job's olderThan applies to the application of its name, or else to all": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing"), Paid(null));
+    await ran(given, [on(Placed, "receipt")], app("shop"));
+    const options = { olderThan: { days: 30 } };
+    assert.deepEqual(await leftAfter(given, given.outbox([], app("shop")), 31, options), ["invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, given.outbox([], app("cleanup")), 31, options), []);
   },
 
   "a web process that once delivered does not hold up a lower retention": async (given) => {
@@ -298,6 +352,24 @@ export const sharedTableCases: Cases = {
 
     await ran(given, [on(Placed, "shop.email")], app("shop"));
     assert.deepEqual(await clashes(billing), []);
+  },
+
+  "check reports a shared receiver before the second application has run": async (given) => {
+    await ran(given, [on(Paid, "email")], app("billing"));
+    const shop = given.outbox([on(Placed, "email")], app("shop"));
+    assert.match((await clashes(shop)).join(), /^warning: receiver "email" .* "billing" and "shop"/);
+  },
+
+  "check notes unnamed applications whose shared receiver has an event in common": async (given) => {
+    await ran(given, [on([Paid, Created], "email")], {});
+    const shop = await ran(given, [on([Placed, Created], "email")], {});
+    assert.match((await clashes(shop)).join(), /^info: receiver "email"/);
+  },
+
+  "check accepts a release that adds an event, under any name": async (given) => {
+    await ran(given, [on(Placed, "email")], {});
+    assert.deepEqual(await clashes(given.outbox([on([Paid, Placed], "email")], app("web"))), []);
+    assert.deepEqual(await clashes(await ran(given, [on([Paid, Placed], "email")], {})), []);
   },
 
   "check accepts a web process and its worker with different names": async (given) => {
