@@ -8,7 +8,7 @@ import { basename, resolve } from "node:path";
 import process from "node:process";
 import { mayRead, maySet, readVariable } from "../util/environment.ts";
 import { decodeText } from "./decode_text.ts";
-import { type EnvFile, expandVariables, parseEnvFile } from "./env_syntax.ts";
+import { type EnvFile, expandAsBun, expandVariables, parseEnvFile } from "./env_syntax.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
 
@@ -53,7 +53,7 @@ function fileNamingDatabase(): string | undefined {
 
 function loadNamedFiles(paths: readonly string[]): LoadedVariables {
   // Bun has already put its own files into the environment. They must not override a file that the user named.
-  const preloaded = process.versions.bun && !isBunAsNode() ? conventionalFiles() : [];
+  const preloaded = hasBunLoadedFiles() ? conventionalFiles() : [];
   const inherited = (name: string): string | undefined => {
     const value = readVariable(name);
     return preloaded.some(({ variables }) => variables.get(name) === value) ? undefined : value;
@@ -85,8 +85,8 @@ function warnOfRemainingSettings({ path, variables }: ConventionalFile, named: R
     .map(([name]) => name);
   if (remaining.length === 0) return;
   printNotice(
-    `owed: warning: this command takes ${remaining.join(", ")} from ${path}, which Bun loads too; set that in your ` +
-      `--env-file, or start Bun with --no-env-file`,
+    `owed: warning: this command takes ${remaining.join(", ")} from ${path}, which Bun loads too; if the application ` +
+      `uses that, set it in your --env-file, or start Bun with --no-env-file`,
   );
 }
 
@@ -115,6 +115,10 @@ function readNamedFile(path: string): EnvFile {
 /** `bun run --bun` and `bunx --bun` start Bun under the name `node`, which turns off its loading of `.env`. */
 function isBunAsNode(): boolean {
   return process.versions.bun !== undefined && basename(process.argv0, ".exe") === "node";
+}
+
+function hasBunLoadedFiles(): boolean {
+  return process.versions.bun !== undefined && !isBunAsNode();
 }
 
 function loadBunFiles(): void {
@@ -152,10 +156,11 @@ interface ConventionalFile {
 /** The readable files that Bun and most frameworks load, highest priority first. */
 function conventionalFiles(): ConventionalFile[] {
   const mode = readVariable("NODE_ENV") || "development";
+  const expand = hasBunLoadedFiles() ? expandAsBun : expandVariables;
   return [`.env.${mode}.local`, ".env.local", `.env.${mode}`, ".env"].filter(mayRead).flatMap((path) => {
     try {
       // Secret managers mount named pipes, where a read would block.
-      return statSync(path).isFile() ? { path, variables: expandVariables(readEnvFile(path), readVariable) } : [];
+      return statSync(path).isFile() ? { path, variables: expand(readEnvFile(path), readVariable) } : [];
     } catch {
       return []; // the user did not ask for this file
     }

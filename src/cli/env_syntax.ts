@@ -67,3 +67,22 @@ export function expandVariables(
   };
   return new Map([...assignments.keys()].map((name) => [name, expand(name, [])!]));
 }
+
+/**
+ * Returns a file's variables as Bun expands them when it loads the file itself: with `$NAME` and `${NAME:-default}` too,
+ * inside any quotes, and with nothing in place of an unknown name.
+ *
+ * @param loaded looks a name up in the environment that Bun has filled
+ */
+export function expandAsBun(
+  { assignments }: EnvFile,
+  loaded: (name: string) => string | undefined,
+): Map<string, string> {
+  const expand = (value: string): string =>
+    value.replace(
+      /\\\$|\$(\w+)|\$\{(\w+)(?::-((?:\$\{\w+\}|[^}])*))?\}/g,
+      (reference, bare, braced, fallback = "") =>
+        reference === "\\$" ? "$" : loaded(bare ?? braced) ?? expand(fallback),
+    );
+  return new Map([...assignments].map(([name, { value }]) => [name, expand(value)]));
+}

@@ -151,6 +151,23 @@ if (process.versions.bun) {
       assert.deepEqual(await run(MIGRATE, { files, env }), { code: 0, migrated: ["prod.db"], stderr: "" });
     });
 
+    for (
+      const url of [
+        "file:$NAME.db",
+        "file:${NAME}.db",
+        "file:${UNSET:-dev}.db",
+        "file:${UNSET:-${NAME}}.db",
+        "file:dev${UNSET}.db",
+        "'file:$NAME.db'",
+        "file:de\\$v.db",
+      ]
+    ) {
+      it(`--env-file overrides the URL ${url}, which Bun has expanded`, async () => {
+        const files = { ...PROD, ".env": `NAME=dev\nDATABASE_URL=${url}` };
+        assert.deepEqual(await run(MIGRATE, { files, env }), { code: 0, migrated: ["prod.db"], stderr: "" });
+      });
+    }
+
     it("a built outbox is refused, even if its address says nothing", async () => {
       for (const SHOP_LABEL of ["", "the shop's"]) {
         const { code, migrated } = await run(MIGRATE, { form: "outbox", files, env: { ...env, SHOP_LABEL } });
