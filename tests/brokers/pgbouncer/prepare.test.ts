@@ -79,3 +79,26 @@ for (const [name, setup] of Object.entries(postgresSetups).filter(([name]) => /^
     });
   });
 }
+
+describe(`prepare: true behind a full PgBouncer in session mode, Postgres ${version}`, () => {
+  it("prepares, and says why the start was late", async () => {
+    await using pooler = await startPgbouncer(url, undefined, { pool_mode: "session", default_pool_size: 4 });
+    await using place = await freshSchema(url);
+    const storage = postgresStorage(pooler.url, { schema: place.schema, prepare: true, maxConnections: 4 });
+    await storage.migrate();
+    const look = receiver(
+      Placed,
+      "look",
+      async (_, ctx) => assert.ok(await isPrepared((await ctx.transaction()).client)),
+    );
+    await using outbox = createOutbox({ storage, receivers: [look] });
+    // With both work connections and the relay's open, the pooler has room for only one more.
+    await outbox.transaction(async (tx) => {
+      await fireAll(tx, [Placed(1)]);
+      await storage.pendingMigrations();
+    });
+    const logs = await recordLogs();
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+    assert.equal(logs.lines("warning").filter((line) => /started late.* lowering maxConnections/.test(line)).length, 1);
+  });
+});

@@ -9,6 +9,7 @@ import { logger } from "../../../util/log.ts";
 import { PING_TIMEOUT_MS } from "../../shared/deadline.ts";
 import type { Client, Prepare } from "../drivers/client.ts";
 import { probePooler, type Verdict } from "./pooler_probe.ts";
+import { settlesWithin } from "./timers.ts";
 
 const log = logger(["storage", "postgres"]);
 
@@ -19,6 +20,8 @@ const IGNORED_WARNING = `${LOST}so prepare: true is ignored. Use a pooler in ses
 const LOST_WARNING = `${LOST}${CHANGES_JSON}Use a pooler in session mode, or set prepare: false to accept that`;
 const UNTESTED_WARNING = `{address} had no second connection with which to test prepared statements, ${CHANGES_JSON}` +
   "Set prepare: true if the pooler is in session mode, and otherwise prepare: false";
+const DELAYED_WARNING = "deliveries started late, because {address} had no free connection with which to test " +
+  "prepare: true. Leave two of the pooler's connections free, by lowering maxConnections or raising its pool size";
 
 /** What {@linkcode PrepareSetting} needs of the storage's pools. */
 export interface PreparingPools {
@@ -63,12 +66,17 @@ export class PrepareSetting {
     }));
   }
 
-  #probe(): Promise<Verdict> {
+  async #probe(): Promise<Verdict> {
     const { open, deadlineMs } = this.#pools;
-    if (this.#pools.reusesStatementNames()) return probePooler({ open, deadlineMs, reusesStatementNames: true });
+    if (this.#pools.reusesStatementNames()) return await probePooler({ open, deadlineMs, reusesStatementNames: true });
     // With other drivers, a lost statement is only an error. Their pools may already hold every connection that the
-    // pooler allows, and the relay must not wait for one.
-    return probePooler({ open, deadlineMs: PING_TIMEOUT_MS, reusesStatementNames: false }).catch(() => "untested");
+    // pooler allows, so the probe gives up sooner, and the option then stands.
+    const probing = probePooler({ open, deadlineMs: PING_TIMEOUT_MS, reusesStatementNames: false })
+      .catch((): Verdict => "untested");
+    const isPrompt = await settlesWithin(probing, PING_TIMEOUT_MS / 2);
+    const verdict = await probing;
+    if (verdict === "untested" && !isPrompt) log.warn(DELAYED_WARNING, { address: this.#pools.address() });
+    return verdict;
   }
 
   #apply(verdict: Verdict): void {
