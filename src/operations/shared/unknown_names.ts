@@ -64,7 +64,7 @@ async function warnUnlessKnown(
   try {
     const known = await readKnown();
     for (const name of names.filter((name) => !known.includes(name))) {
-      log.warn(`asked to ${operation} of ${kind} "{${kind}}", which no process has recorded; check its spelling`, {
+      log.warn(`asked to ${operation} of ${kind} {${kind}}, which no process has recorded; check its spelling`, {
         [kind]: name,
       });
     }

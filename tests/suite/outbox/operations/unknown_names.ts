@@ -43,7 +43,7 @@ export const unknownNameCases: Cases = {
         assert.equal(given.logs.problems().length, 1);
         assert.match(
           given.logs.problems()[0]!,
-          /of receiver "remnid", which no process has recorded; check its spelling/,
+          /of receiver remnid, which no process has recorded; check its spelling/,
         );
       },
     ]),
@@ -67,7 +67,7 @@ export const unknownNameCases: Cases = {
       for (let call = 0; call < 2; call++) await run(outbox, { consumers: ["billing", "search", "biling"] });
     }
     assert.deepEqual(
-      given.logs.problems().map((line) => /of consumer "(\w+)", which no/.exec(line)?.[1]),
+      given.logs.problems().map((line) => /of consumer (\w+), which no/.exec(line)?.[1]),
       Array(4).fill("biling"),
     );
   },
