@@ -68,6 +68,8 @@ export function expandVariables(
   return new Map([...assignments.keys()].map((name) => [name, expand(name, [])!]));
 }
 
+const BUN_REFERENCE = /\\\$|\$(?<bare>\w+)|\$\{(?<braced>\w+)(?::-(?<fallback>(?:\$\{\w+\}|[^}])*))?\}/g;
+
 /**
  * Returns a file's variables as Bun expands them when it loads the file itself: with `$NAME` and `${NAME:-default}` too,
  * inside any quotes, and with nothing in place of an unknown name.
@@ -78,11 +80,12 @@ export function expandAsBun(
   { assignments }: EnvFile,
   loaded: (name: string) => string | undefined,
 ): Map<string, string> {
-  const expand = (value: string): string =>
-    value.replace(
-      /\\\$|\$(\w+)|\$\{(\w+)(?::-((?:\$\{\w+\}|[^}])*))?\}/g,
-      (reference, bare, braced, fallback = "") =>
-        reference === "\\$" ? "$" : loaded(bare ?? braced) ?? expand(fallback),
-    );
-  return new Map([...assignments].map(([name, { value }]) => [name, expand(value)]));
+  const expand = (value: string, ownName: string): string =>
+    value.replace(BUN_REFERENCE, (reference, bare, braced, fallback = "") => {
+      if (reference === "\\$") return "$";
+      const name = bare ?? braced;
+      // Looking up a variable's own name would make a value from the shell pass for the file's.
+      return name === ownName ? reference : loaded(name) ?? expand(fallback, ownName);
+    });
+  return new Map([...assignments].map(([name, { value }]) => [name, expand(value, name)]));
 }

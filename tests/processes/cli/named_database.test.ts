@@ -168,6 +168,13 @@ if (process.versions.bun) {
       });
     }
 
+    it("the shell's URL wins although .env refers to it", async () => {
+      const files = { ...PROD, ".env": "DATABASE_URL=${DATABASE_URL:-file:dev.db}" };
+      const { migrated, stderr } = await run(MIGRATE, { files, env: { DATABASE_URL: "file:shell.db" } });
+      assert.match(stderr, /DATABASE_URL is already set/);
+      assert.deepEqual(migrated, ["shell.db"]);
+    });
+
     it("a built outbox is refused, even if its address says nothing", async () => {
       for (const SHOP_LABEL of ["", "the shop's"]) {
         const { code, migrated } = await run(MIGRATE, { form: "outbox", files, env: { ...env, SHOP_LABEL } });
