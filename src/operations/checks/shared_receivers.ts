@@ -9,7 +9,7 @@ const RECENT_MICROS = 25n * 3_600_000_000n;
 
 /**
  * Finds the receivers that are listed here, and that several applications deliver. Claims go by the receiver's key alone,
- * so each of them runs the others' deliveries. A process that only fires does not count.
+ * so each of them runs the others' deliveries. Another process that only fires does not count.
  */
 export function sharedReceiverFindings(
   declarations: readonly DeclarationRecord[],

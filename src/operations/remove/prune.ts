@@ -1,6 +1,6 @@
 import { isSupported } from "../../storage/backend.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { type Core, coreOf, DEFAULT_APP, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { type Duration, longDuration } from "../../util/duration.ts";
@@ -36,7 +36,10 @@ export interface PruneProgress extends Progress {
 
 /** Options of {@linkcode pruneEvents}. */
 export interface PruneEventsOptions {
-  /** Overrides the `retention` setting. Does not shorten an event's own retention, or another application's. */
+  /**
+   * Overrides the `retention` setting. Does not shorten an event's own retention. It shortens another application's only
+   * if this outbox declares no events.
+   */
   readonly olderThan?: Duration;
   /** The reference time, for tests. Default: the database's clock. */
   readonly now?: InstantLike;
@@ -194,15 +197,15 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
 
 function warnOfKeptEvents(core: Core, app: string, event: string): void {
   if (!isFirstTime(core, `kept events for ${app}`)) return;
-  const [other, ifGone] = app === core.identity.app
-    ? [
-      "another application without a name",
-      "If that was an earlier release of this one, delete the rows of app {app} from the table declarations",
-    ]
-    : ["app {app}", "If that name is no longer in use, delete its rows from the tables declarations and receivers"];
+  const [other, ifGone] = app === DEFAULT_APP
+    ? ["an application without a name", "If that was an earlier release of this one"]
+    : ["app {app}", "If that name is no longer in use"];
+  // This application's own announcements keep its deliveries from being orphaned.
+  const tables = app === core.identity.app ? "the table declarations" : "the tables declarations and receivers";
   log.warn(
     `events such as {event} outlive this outbox's retention, because ${other} uses the same tables and may need them ` +
-      `longer. Give each application its own schema or prefix, or set the same retention in both. ${ifGone}`,
+      `longer. Give each application its own schema or prefix, or set the same retention in both. ${ifGone}, ` +
+      `delete the rows of app {app} from ${tables}`,
     { event, app },
   );
 }

@@ -52,9 +52,10 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
   const announcements = await readAnnouncements(core);
   const profiles = profilesIn(declarations, announcements);
   // As `owed prune --older-than` without a module: no application is asking, and the operator has chosen the age.
-  const isForAllTables = olderThanMs !== undefined && !isApplication(core, [...profiles, ...announcements]);
-  const others = isForAllTables ? [] : [
-    ...declaredRetentions(core, profiles),
+  const isCleanupJob = olderThanMs !== undefined && core.registry.events.size === 0;
+  const others = isCleanupJob && core.identity.app === DEFAULT_APP ? [] : [
+    // A job with a name is meant for one application. If the tables hold only one, the names need not match.
+    ...isCleanupJob && arePartsOfOne(profiles, profiles) ? [] : declaredRetentions(core, profiles),
     ...unknownRetentions(core, profiles, announcements),
   ];
   const longestFirst = others.filter((other) => other.retentionMs > retentionMs)
@@ -83,11 +84,6 @@ async function readAnnouncements(core: Core): Promise<LastAnnouncement[]> {
   }
 }
 
-/** Whether an outbox declares events or has the name of a recorded application. Otherwise it is only a cleanup job. */
-function isApplication({ registry, identity }: Core, recorded: readonly { readonly app: string }[]): boolean {
-  return registry.events.size > 0 || identity.app !== DEFAULT_APP && recorded.some(({ app }) => app === identity.app);
-}
-
 /** How a stored profile is related to this process. */
 type Relation =
   /** This application's. Its retention is ignored, so that lowering it takes effect. */
@@ -112,11 +108,16 @@ function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): Oth
       return relation === "other" || theirEvents.has(eventName);
     };
     const declared = { app: stored.app, retentionMs: stored.retentionMs, appliesTo };
-    if (relation === "alias" || !stored.keepsEvents) return [declared];
+    if (relation === "alias" || !keepsEventsFrom(stored, own)) return [declared];
     // It may prune from a scheduler. If two such applications kept the events that they share, neither would delete them.
     const isOnlyTheirs = (name: string): boolean => theirEvents.has(name) && !core.registry.events.has(name);
     return [declared, { app: stored.app, retentionMs: Infinity, appliesTo: isOnlyTheirs }];
   });
+}
+
+/** Turning pruning off does not hold against an outbox without events, which may be the job that prunes instead. */
+function keepsEventsFrom(stored: Profile, pruner: Profile): boolean {
+  return stored.keepsEvents === true && pruner.events.length > 0;
 }
 
 function relationOf(
@@ -125,14 +126,16 @@ function relationOf(
   all: readonly StoredProfile[],
 ): Relation {
   if (stored.app === own.app) {
-    // Unrelated applications may both have the default name. That counts only if the other has chosen what to keep.
-    const hasChosen = stored.isRetentionSet || stored.keepsEvents;
-    return own.app === DEFAULT_APP && hasChosen && !overlaps(stored, own) ? "other" : "own";
+    // Unrelated applications may both have the default name. That counts only if the other has set a retention.
+    return own.app === DEFAULT_APP && stored.isRetentionSet && !overlaps(stored, own) ? "other" : "own";
   }
-  // This application, before it was given a name. Overriding a retention that was set needs stronger evidence.
-  const isSuccessor = stored.isRetentionSet ? own.isRetentionSet && isPartOf(stored, own) : overlaps(stored, own);
+  // This application, before it was given a name. Overriding a choice needs stronger evidence.
+  const hasChosenWhatToKeep = stored.isRetentionSet || keepsEventsFrom(stored, own);
+  const isSuccessor = hasChosenWhatToKeep ? own.isRetentionSet && isPartOf(stored, own) : overlaps(stored, own);
   if (stored.app === DEFAULT_APP && isSuccessor) return "alias";
-  const isSameCode = own.events.length > 0 && arePartsOfOne([stored, own], [own, ...all]);
+  // Two parts of a third profile are its workers, or services that were split from it. Only workers set one retention.
+  const wholes = stored.isRetentionSet ? [own, ...all] : [own, stored];
+  const isSameCode = own.events.length > 0 && arePartsOfOne([stored, own], wholes);
   const hasOurRetentionSince = all.some(({ app, lastSeen, retentionMs }) =>
     app === stored.app && lastSeen >= stored.lastSeen && retentionMs === own.retentionMs
   );

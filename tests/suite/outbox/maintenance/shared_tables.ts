@@ -151,7 +151,7 @@ export const sharedTableCases: Cases = {
     async (given: Given) => {
       const receivers = [on(Paid, "ledger")];
       await ran(given, receivers, { ...app(name), settings: { prune: false } }, Paid(null));
-      const shop = await ran(given, [on(Placed, "receipt")], {}, Placed(null));
+      const shop = await ran(given, [on(Placed, "receipt")], app("shop"), Placed(null));
       assert.deepEqual(await leftAfter(given, shop, 10_000), ["invoice.paid"]);
       await ran(given, receivers, { ...app(name), settings: { prune: false, retention: { days: 100 } } }, Paid(null));
       assert.deepEqual(await leftAfter(given, shop, 101), []);
@@ -165,6 +165,11 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(given.logs.problems(), []);
   },
 
+  "an unnamed worker prunes for another that has turned pruning off": async (given) => {
+    await ran(given, [on(Paid, "ledger")], { settings: { prune: false } }, Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")]), 91), []);
+  },
+
   "workers that divide a web process's receivers count as one application": async (given) => {
     const [email, ledger] = [on(Paid, "email"), on(Paid, "ledger")];
     await fired(given, given.outbox([email, ledger], app("web", 90)), Paid(null));
@@ -173,12 +178,27 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, booker, 31, { olderThan: { days: 30 } }), []);
   },
 
-  "a cleanup job's olderThan applies to the application of its name, or else to all": async (given) => {
-    await ran(given, [on(Paid, "ledger")], app("billing"), Paid(null));
-    await ran(given, [on(Placed, "receipt")], app("shop"));
-    const options = { olderThan: { days: 30 } };
-    assert.deepEqual(await leftAfter(given, given.outbox([], app("shop")), 31, options), ["invoice.paid"]);
-    assert.deepEqual(await leftAfter(given, given.outbox([], app("cleanup")), 31, options), []);
+  "services that were split from one application keep their own retentions": async (given) => {
+    const [email, ledger] = [on(Paid, "email"), on(Paid, "ledger")];
+    await ran(given, [email, ledger], app("monolith"));
+    await ran(given, [ledger], app("billing"), Paid(null));
+    assert.deepEqual(await leftAfter(given, given.outbox([email], app("shop", 1)), 89), ["invoice.paid"]);
+  },
+
+  "a named cleanup job's olderThan applies unless the tables hold several applications": async (given) => {
+    const cleanUp = () => leftAfter(given, given.outbox([], app("cleanup")), 31, { olderThan: { days: 30 } });
+    await ran(given, [on(Placed, "receipt")], app("shop"), Placed(null));
+    assert.deepEqual(await cleanUp(), []);
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    assert.deepEqual(await cleanUp(), ["invoice.paid"]);
+  },
+
+  "a job without events prunes for an application that has turned pruning off": async (given) => {
+    for (const name of [undefined, "billing"]) {
+      await ran(given, [on(Paid, "ledger")], { ...app(name), settings: { prune: false } }, Paid(null));
+      assert.deepEqual(await leftAfter(given, given.outbox([]), 91), []);
+    }
+    assert.deepEqual(given.logs.problems(), []);
   },
 
   "a web process that once delivered does not hold up a lower retention": async (given) => {
