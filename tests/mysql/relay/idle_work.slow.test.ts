@@ -15,6 +15,10 @@ describeIdleWork("MySQL", async () => {
       const counters = rowsOf(await pool.query("show session status like 'Handler_read%'"));
       return counters.reduce((sum, row) => sum + Number(row.Value), 0);
     },
+    // With the statistics of a nearly empty table, the search for orphans reads every owed row.
+    async refreshStatistics() {
+      await pool.query("analyze table owed_deliveries");
+    },
     async [Symbol.asyncDispose]() {
       await storage.close();
       await pool.end();

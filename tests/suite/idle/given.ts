@@ -12,6 +12,8 @@ export interface MeteredDatabase extends AsyncDisposable {
   readonly storage: Storage;
   /** The rows that the storage has read so far, or a count that grows with them. */
   reads(): Promise<number>;
+  /** Updates the planner's statistics, where the server would do so by itself if the minutes were real. */
+  refreshStatistics?(): Promise<void>;
 }
 
 export class Given {
@@ -54,6 +56,7 @@ export class Given {
 
   /** The reads of an idle minute. It takes the cheapest of several, because heartbeats follow real time. */
   async idleReads(): Promise<number> {
+    await this.#database.refreshStatistics?.();
     await this.pass(3);
     const counts: number[] = [];
     while (counts.length < 3) {
