@@ -40,7 +40,7 @@ for (const { version, url } of postgresUrls()) {
           const choice = choose(candidates, asked);
           assert.deepEqual([choice.ids, choice.part], [[id], maxRows === 3 ? 3 : null]);
           await storage.reopen([{ eventId: id, deliveries: [aDelivery({ id }, { receiverKey: "c" })] }]);
-          const batch = await pruneAmong(storage, candidates, asked);
+          const batch = await pruneAmong(storage, candidates, asked, later());
           assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
           assert.equal((await storage.findDeliveries({ eventId: id })).length, 5);
           // The cursor moves past it.
@@ -62,7 +62,7 @@ for (const { version, url } of postgresUrls()) {
       const choice = choose(candidates, asked);
       assert.deepEqual(choice.ids, [id]);
       const stopped = { ...asked, stopping: ["b"] };
-      const { events, deliveries } = await pruneAmong(storage, candidates, stopped);
+      const { events, deliveries } = await pruneAmong(storage, candidates, stopped, later());
       assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
     }
   });

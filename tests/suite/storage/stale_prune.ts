@@ -6,11 +6,12 @@ export async function pruneAmong(
   { operations }: Storage,
   candidates: PruneCandidate[],
   request: PruneRequest,
+  now?: bigint,
 ): Promise<PruneBatch> {
   const pruneCandidates = operations.pruneCandidates!;
   operations.pruneCandidates = () => Promise.resolve(candidates);
   try {
-    return await operations.prune(request);
+    return await operations.prune(request, now);
   } finally {
     operations.pruneCandidates = pruneCandidates;
   }

@@ -27,7 +27,7 @@ it("keeps an event reopened after selection, libSQL", async () => {
       const choice = choose(candidates, asked);
       assert.deepEqual([choice.ids, choice.part], [[event.id], maxRows === 3 ? 3 : null]);
       await storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { receiverKey: "c" })] }]);
-      const batch = await pruneAmong(storage, candidates, asked);
+      const batch = await pruneAmong(storage, candidates, asked, later());
       assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
       assert.equal((await storage.findDeliveries({ eventId: event.id })).length, 5);
       assert.notEqual(batch.next, "");
@@ -46,7 +46,7 @@ it("rechecks for a blocked key before deleting an event, libSQL", async () => {
     const candidates = await storage.operations.pruneCandidates!(asked, later());
     const choice = choose(candidates, asked);
     assert.deepEqual(choice.ids, [id]);
-    const { events, deliveries } = await pruneAmong(storage, candidates, { ...asked, stopping: ["b"] });
+    const { events, deliveries } = await pruneAmong(storage, candidates, { ...asked, stopping: ["b"] }, later());
     assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
   }
 });
