@@ -20,6 +20,7 @@ const stop = new AbortController();
 for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => stop.abort());
 
 await runConsumer(services[name]!.consumer(`${run}.${name}`, storage), crashBeforeAck(transport.subscription), {
+  waitForDatabase: true,
   signal: stop.signal,
   concurrency: 4,
   onReady: () => console.log("ready"),

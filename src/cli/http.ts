@@ -1,5 +1,6 @@
 import process from "node:process";
 import type { Outbox } from "../core.ts";
+import type { HealthApp } from "../http/health_app.ts";
 import type { RunningServer } from "../http/serve.ts";
 import { requireToken } from "../http/token.ts";
 import { logger } from "../util/log.ts";
@@ -73,34 +74,53 @@ function tokenFromEnvironment(variable: string, feature: string): string | undef
   return token;
 }
 
-/**
- * Serves probes and the optional dashboard until disposed. The HTTP modules load lazily so that other commands start faster.
- *
- * @throws {Error} if it cannot listen on the address
- */
-export async function serveHealth(
-  outbox: Outbox | Readonly<Record<string, Outbox>>,
-  settings: HttpSettings | undefined,
-  signal: AbortSignal,
-): Promise<AsyncDisposable | null> {
-  if (settings === undefined) return null;
-  const { host, port, token, dashboard } = settings;
-  const { createHealthApp } = await import("../http/health_app.ts");
-  const { serveApp } = await import("../http/serve.ts");
-  const app = createHealthApp(outbox, { signal, ...(token === undefined ? {} : { token }) });
-  if (dashboard) {
-    const { createDashboard } = await import("../dashboard/mod.ts");
-    const handler = createDashboard(outbox, dashboard);
-    for (const path of ["/dashboard", "/dashboard/"]) app.all(path, (c) => handler(c.req.raw));
-    app.get("/", (c) => c.redirect("dashboard"));
+/** Serves probes and the optional dashboard until disposed. Its modules load lazily, so other commands start faster. */
+export class HealthServer implements AsyncDisposable {
+  readonly #settings: HttpSettings;
+  #app: HealthApp | undefined;
+  #server: RunningServer | undefined;
+
+  constructor(settings: HttpSettings) {
+    this.#settings = settings;
   }
-  let server: RunningServer;
-  try {
-    server = await serveApp(app, host, port);
-  } catch (error) {
-    throw new Error(`${(error as Error).message}; choose another --port (0 picks a free port), or --no-http`);
+
+  /** Answers the probes until there is an outbox. `findError` returns the database error that delays it. */
+  async serveStarting(findError: () => unknown): Promise<void> {
+    const { createStartingApp } = await import("../http/starting_app.ts");
+    await this.#switchTo(createStartingApp(findError));
   }
-  log.info("probes and metrics at {url}", { url: server.url });
-  if (dashboard) log.info("dashboard at {url}", { url: `${server.url}/dashboard` });
-  return { [Symbol.asyncDispose]: () => server.close() };
+
+  async serve(outbox: Outbox | Readonly<Record<string, Outbox>>, signal: AbortSignal): Promise<void> {
+    const { token, dashboard } = this.#settings;
+    const { createHealthApp } = await import("../http/health_app.ts");
+    const app = createHealthApp(outbox, { signal, ...(token === undefined ? {} : { token }) });
+    if (dashboard) {
+      const { createDashboard } = await import("../dashboard/mod.ts");
+      const handler = createDashboard(outbox, dashboard);
+      for (const path of ["/dashboard", "/dashboard/"]) app.all(path, (c) => handler(c.req.raw));
+      app.get("/", (c) => c.redirect("dashboard"));
+    }
+    await this.#switchTo(app);
+    if (dashboard) log.info("dashboard at {url}", { url: `${this.#server!.url}/dashboard` });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const server = this.#server;
+    this.#server = undefined;
+    await server?.close();
+  }
+
+  /** @throws {Error} if it cannot listen on the address */
+  async #switchTo(app: HealthApp): Promise<void> {
+    this.#app = app;
+    if (this.#server) return;
+    const { host, port } = this.#settings;
+    const { serveApp } = await import("../http/serve.ts");
+    try {
+      this.#server = await serveApp({ fetch: (...request) => this.#app!.fetch(...request) }, host, port);
+    } catch (error) {
+      throw new Error(`${(error as Error).message}; choose another --port (0 picks a free port), or --no-http`);
+    }
+    log.info("probes and metrics at {url}", { url: this.#server.url });
+  }
 }

@@ -61,6 +61,8 @@ export interface AppRequest {
   readonly receivers?: readonly string[];
   /** Whether the command works without connecting. */
   readonly isOffline?: boolean;
+  /** Awaited before the command opens `DATABASE_URL` itself, with logging set up. */
+  readonly beforeOpening?: (() => Promise<void>) | undefined;
 }
 
 /** The application that a custom entry point uses when the command line names none. */
@@ -114,14 +116,14 @@ export async function openApps(request: AppRequest, needsOne = false): Promise<A
   if (isUnnamed && wanted.length > 0) {
     throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
   }
-  if (usesTables) return alone(await openTables(await openConfigured(isOffline), receivers, fallback === "new tables"));
+  if (usesTables) return alone(await openTables(await openConfigured(request), receivers, fallback === "new tables"));
 
   const name = app ?? (isUnnamed ? "the example shop" : "this relay's application");
   const module = await moduleOf(isUnnamed ? exampleShopUrl() : app, name);
   const { exported } = module;
   // After the module, which may configure LogTape itself.
   await configureLogging(logLevel());
-  if (typeof exported === "function") return alone(await openFunction(module, name, isUnnamed, isOffline));
+  if (typeof exported === "function") return alone(await openFunction(module, name, isUnnamed, request));
   if (!isRecord(exported)) {
     const opened = alone(ownApp(requireOutbox(exported, name), name));
     await checkSettings([opened.apps[0]!.outbox], isOffline);
@@ -147,8 +149,12 @@ async function moduleOf(app: string | undefined, name: string): Promise<AppModul
   return await loadModule(() => importApp(url), name);
 }
 
-function openConfigured(isOffline: boolean): Promise<OpenedStorage> {
-  return openStorage(process.env.DATABASE_URL, !isOffline);
+async function openConfigured({ isOffline, beforeOpening }: AppRequest): Promise<OpenedStorage> {
+  if (beforeOpening) {
+    await configureLogging(logLevel());
+    await beforeOpening();
+  }
+  return await openStorage(process.env.DATABASE_URL, !isOffline);
 }
 
 /** What `--env-file` set after the entry point had imported its application. A named module may be that same one. */
@@ -167,9 +173,10 @@ async function openFunction(
   { exported, exampleShopTables: tables }: AppModule,
   name: string,
   isUnnamed: boolean,
-  isOffline: boolean,
+  request: AppRequest,
 ): Promise<App> {
-  const opened = await openConfigured(isOffline);
+  const { isOffline = false } = request;
+  const opened = await openConfigured(request);
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
   // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
   if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {

@@ -1,4 +1,4 @@
-import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";
+import { rejectUnknownOptions, requireFlag, requireInteger, show } from "../util/validation.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
@@ -6,7 +6,8 @@ import type { ConsumerReport, Outage } from "../operations/monitor/workers.ts";
 import { hostName, workerName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
-import { MigrationsMissing } from "../errors.ts";
+import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
+import { untilAborted } from "../util/timeout.ts";
 import { LogThrottle } from "../util/log.ts";
 import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
@@ -36,6 +37,12 @@ export interface RunConsumerOptions {
   readonly workerId?: string;
   /** Called once every queue is bound and consuming has started. */
   readonly onReady?: () => void;
+  /**
+   * Waits at startup, without a time limit, while the database is unreachable or lacks migrations, and takes no messages
+   * meanwhile. `signal` or closing the consumer's outbox ends the wait. A rejected login or certificate still throws, as
+   * does an unreachable broker. Default false.
+   */
+  readonly waitForDatabase?: boolean;
 }
 
 /** Message counts by outcome. */
@@ -47,21 +54,25 @@ export type ConsumeCounts = Record<ConsumeOutcome, number>;
  */
 const FAILURE_TTL_MS = 30_000;
 
-const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady"];
+const NO_MESSAGES: Readonly<ConsumeCounts> = { processed: 0, duplicate: 0, stale: 0, ignored: 0, parked: 0, dead: 0 };
+
+const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady", "waitForDatabase"];
 
 /**
  * Runs a consumer until it is stopped. It reads one queue per topic, `<consumer>.<topic>`, shared by all workers of
  * that consumer. It also retries parked messages and prunes ids older than `window`. A message is acknowledged after
  * its outcome commits, so the broker keeps it during a database outage.
  *
+ * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started.
+ *
  * @param consumer the result of `consumer()`
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
  * @returns message counts by outcome, after the consumer has stopped and recorded its last outcomes
- * @throws {MigrationsMissing} when the schema is not up to date
+ * @throws {MigrationsMissing} when the schema is not up to date, unless `waitForDatabase` is set
  * @throws {Error} with the SQL that repairs it, if row-level security hides work
  * @throws {TypeError | RangeError} for an option out of range
  * @throws the broker's error if a queue cannot be declared or the broker is unreachable at startup
- * @throws the database's error if it is unreachable at startup
+ * @throws the database's error if it is unreachable at startup, unless `waitForDatabase` is set
  *
  * @example Run until SIGTERM
  * ```ts no-run
@@ -82,23 +93,58 @@ export async function runConsumer(
   options: RunConsumerOptions = {},
 ): Promise<ConsumeCounts> {
   const bound = boundConsumerOf(consumer, "run a consumer");
+  const { core } = bound;
+  let hasStarted = false;
+  const run = (): Promise<ConsumeCounts> => startAndRun(bound, subscription, options, () => hasStarted = true);
+  const name = `consumer "${bound.name}"`;
+  const worker = { name, duties: [name], hasStarted: (): boolean => hasStarted };
+  return await withOutboxName(core?.name, () => core?.liveness.workers.run(worker, options?.signal, run) ?? run());
+}
+
+async function startAndRun(
+  bound: BoundConsumer,
+  subscription: Subscription,
+  options: RunConsumerOptions,
+  onStarted: () => void,
+): Promise<ConsumeCounts> {
   rejectUnknownOptions(options, OPTIONS, "run a consumer");
   if (typeof subscription?.run !== "function") {
     throw new TypeError(`Cannot run a consumer: expected a broker subscription, got ${show(subscription)}`);
   }
   const { signal = new AbortController().signal, workerId, onReady = () => {} } = options;
-  const { concurrency = bound.settings.concurrency } = options;
+  const { concurrency = bound.settings.concurrency, waitForDatabase = false } = options;
+  requireFlag(waitForDatabase, "run a consumer", "waitForDatabase");
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   const graceMs = optional(options.grace, "the option grace");
-  const missing = await bound.storage.pendingMigrations();
-  await bound.databaseCheck.require();
-  if (missing.length > 0) throw new MigrationsMissing(bound.storage, missing);
-  await announce(bound);
+  if (!waitForDatabase) await prepare(bound);
+  else if (!await waitUntilPrepared(bound, signal)) return { ...NO_MESSAGES };
+  onStarted();
   if (bound.core) bound.core.liveness.isWriter = true;
   using _connections = bound.policy.isOutside ? null : transactionSlotsOf(bound).addWorker();
 
   const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true), signal);
-  return await withOutboxName(bound.core?.name, () => runner.run(subscription, graceMs, onReady));
+  return await runner.run(subscription, graceMs, onReady);
+}
+
+async function prepare(consumer: BoundConsumer, signal?: AbortSignal): Promise<void> {
+  await requireUsableDatabase(consumer);
+  if (!signal?.aborted) await announce(consumer);
+}
+
+/** Returns false if the consumer is stopped first. */
+async function waitUntilPrepared(consumer: BoundConsumer, stop: AbortSignal): Promise<boolean> {
+  const { name, core, clock, settings: { pollMs } } = consumer;
+  const signal = core ? AbortSignal.any([stop, core.closing]) : stop;
+  const startup = new Startup({
+    what: `start consumer ${name}`,
+    clock,
+    pollMs,
+    signal,
+    shouldRetry: isWorthWaitingFor,
+  });
+  using _readiness = core?.liveness.watch(() => startup.error);
+  await startup.run(() => untilAborted(prepare(consumer, signal), signal));
+  return startup.isComplete;
 }
 
 /** One run of a consumer. */
@@ -112,7 +158,7 @@ class ConsumerRunner {
   /** Aborts when the shutdown grace period ends. */
   readonly #graceExpired = new AbortController();
   readonly #logThrottle = new LogThrottle();
-  readonly #counts: ConsumeCounts = { processed: 0, duplicate: 0, stale: 0, ignored: 0, parked: 0, dead: 0 };
+  readonly #counts: ConsumeCounts = { ...NO_MESSAGES };
   #outage: Outage | undefined;
   /** The last time that a message found the database unreachable. Cleared when a message gets an outcome. */
   #failure: { readonly error: unknown; readonly at: number } | undefined;

@@ -19,7 +19,7 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
 /**
  * Creates a Hono application with an outbox's health probes and Prometheus metrics:
  *
- * - `GET /livez`: 503 if a relay loop in this process has stalled, otherwise 200. Does not query the database.
+ * - `GET /livez`: 503 if a relay loop in this process has stalled or a worker has failed. Does not query the database.
  * - `GET /readyz` (alias `/healthz`): 200 if the database is reachable, fully migrated, and grants the privileges that
  *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503 otherwise,
  *   and during shutdown.
@@ -29,7 +29,8 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *   external scheduler. Returns a {@linkcode DeliverAnswer} as JSON, or 401 without the token. Returns 503 if the outbox
  *   is not ready, or if work is still running at the deadline; that work continues, and `outbox.close()` waits for it.
  *
- * The app monitors relays started by `runRelay` with the same outbox. It owns no timer or listening socket.
+ * The app monitors the relays and consumers of the same outbox. After one ends with an error, both probes return 503
+ * until another is started for the same lanes or consumer. It owns no timer or listening socket.
  *
  * Given several outboxes, such as `{ eu, us }`, it answers for all of them under `outboxes`, or for one with
  * `?outbox=NAME`. `/readyz` then returns 200 while any is ready, since the process still serves that one.

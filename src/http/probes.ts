@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import { DatabaseUnreachable, MigrationsDiffer } from "../errors.ts";
+import { DatabaseUnreachable, MigrationsDiffer, MigrationsMissing } from "../errors.ts";
 import { errorType } from "../util/log.ts";
 import type { MissingRight } from "../storage/operations.ts";
 import type { Migration } from "../storage/storage.ts";
@@ -12,17 +12,18 @@ export interface ProbeResult<Body = { readonly status: string } & Readonly<Recor
 }
 
 /**
- * Checks that every relay loop in this process has a recent heartbeat. Does not query the database, because restarting
- * the process would not fix a database outage.
+ * Checks that no worker in this process has ended with an error, and that every relay loop has a recent heartbeat. Does
+ * not query the database, because restarting the process would not fix a database outage.
  */
 export function checkLiveness({ liveness }: Core, heartbeatTimeoutMs: number): ProbeResult {
-  const problems = liveness.relays.flatMap(({ loops }) =>
+  const loopProblems = liveness.relays.flatMap(({ loops }) =>
     loops.flatMap(({ name, gaveUp, lateMs }) => {
       if (gaveUp) return [`loop ${name} gave up`];
       if (lateMs <= heartbeatTimeoutMs) return [];
       return [`loop ${name} is ${Math.round(lateMs / 1000)} s late with its heartbeat`];
     })
   );
+  const problems = [...liveness.workers.failures, ...loopProblems];
   const loops = liveness.relays.flatMap((relay) => relay.loops.map(({ name }) => name));
   if (problems.length === 0) return { ok: true, body: { status: "alive", loops } };
   return { ok: false, body: { status: "stalled", problems } };
@@ -36,8 +37,8 @@ export interface ReadinessQueries {
 }
 
 /**
- * Checks that the process is not stopping and that the database is reachable and migrated. If a relay runs here, also
- * checks its database privileges; a process that only fires needs fewer.
+ * Checks that the process is not stopping, that no worker has ended with an error, and that the database is reachable
+ * and migrated. If a relay runs here, also checks its database privileges; a process that only fires needs fewer.
  */
 export async function checkReadiness(
   core: Core,
@@ -45,7 +46,7 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = findDatabaseOutage(core) ??
+  const problem = core.liveness.workers.failures[0] ?? findDatabaseOutage(core) ??
     await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
   if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
@@ -71,6 +72,8 @@ function findPermanentError(core: Core): string | undefined {
   // failing after the repair.
   if (liveness.relays.length > 0 && databaseCheck.fatal) return databaseCheck.fatal.what;
   const error = liveness.databaseError;
+  // The probe has just found no migration missing, and the worker has yet to look again.
+  if (error instanceof MigrationsMissing) return "work is waiting for its next attempt after a migration";
   return error === undefined ? undefined : `the database rejects the relay's statements with ${errorType(error)}`;
 }
 

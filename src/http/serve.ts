@@ -19,7 +19,7 @@ export interface RunningServer {
  *
  * @throws {Error} if it cannot listen on that address
  */
-export async function serveApp(app: HealthApp, host: string, port: number): Promise<RunningServer> {
+export async function serveApp(app: Pick<HealthApp, "fetch">, host: string, port: number): Promise<RunningServer> {
   const listening = Promise.withResolvers<AddressInfo>();
   const server = serve(
     { fetch: app.fetch, hostname: host, port, overrideGlobalObjects: false },

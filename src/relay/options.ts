@@ -5,7 +5,18 @@ import { DEFAULT_LANE } from "../declaration/lanes.ts";
 import { type LaneSelection, requireLane } from "../delivery/lanes.ts";
 import { workerName } from "../util/worker_name.ts";
 
-const OPTIONS = ["signal", "grace", "concurrency", "batchSize", "lane", "passes", "workerId", "onReady", "signals"];
+const OPTIONS = [
+  "signal",
+  "grace",
+  "concurrency",
+  "batchSize",
+  "lane",
+  "passes",
+  "workerId",
+  "onReady",
+  "signals",
+  "waitForDatabase",
+];
 
 /** Options of {@linkcode runRelay}. */
 export interface RunRelayOptions {
@@ -29,6 +40,11 @@ export interface RunRelayOptions {
    */
   readonly signals?: boolean;
   /**
+   * Waits at startup, without a time limit, while the database is unreachable or lacks migrations. It logs the cause,
+   * and fails `/readyz` but not `/livez`. A rejected login or certificate still throws. Default false.
+   */
+  readonly waitForDatabase?: boolean;
+  /**
    * Called once the relay has checked the schema and is listening, and awaited before the first claim. An error ends
    * the relay. Shutdown does not wait for it. With several outboxes, it is called for each.
    */
@@ -47,6 +63,7 @@ export interface ResolvedRunRelayOptions {
   readonly worker: string;
   readonly onReady: () => void | Promise<void>;
   readonly signals: boolean;
+  readonly waitForDatabase: boolean;
 }
 
 /**
@@ -57,11 +74,12 @@ export interface ResolvedRunRelayOptions {
 export function resolveRunRelayOptions(core: Core, options: RunRelayOptions): ResolvedRunRelayOptions {
   rejectUnknownOptions(options, OPTIONS, "run a relay");
   const { concurrency = core.settings.concurrency, batchSize = core.settings.batchSize, passes } = options;
-  const { lane = DEFAULT_LANE, signals = false } = options;
+  const { lane = DEFAULT_LANE, signals = false, waitForDatabase = false } = options;
   requireLane(core, lane);
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   requireInteger(batchSize, 1, 1000, "the option batchSize");
   requireFlag(signals, "run a relay", "signals");
+  requireFlag(waitForDatabase, "run a relay", "waitForDatabase");
   if (passes !== undefined) requireInteger(passes, 1, Number.MAX_SAFE_INTEGER, "the option passes");
   return {
     signal: options.signal ?? new AbortController().signal,
@@ -75,5 +93,6 @@ export function resolveRunRelayOptions(core: Core, options: RunRelayOptions): Re
     worker: workerName(options.workerId),
     onReady: options.onReady ?? (() => {}),
     signals,
+    waitForDatabase,
   };
 }

@@ -1,14 +1,15 @@
 import { type Core, coreOf, isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
-import { MigrationsMissing } from "../errors.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
 import { runMaintenance } from "../maintenance/maintenance_loop.ts";
+import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
 import { inBackground } from "../util/background.ts";
 import type { LoopWatchdog, RelayLiveness } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { ClaimLoop } from "./claim_loop.ts";
 import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOptions } from "./options.ts";
+import { describeRelay, INVALID_RELAY } from "./registration.ts";
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
 import { warnOfUnservedLanes } from "./unserved_lanes.ts";
@@ -26,12 +27,14 @@ const log = logger(["relay"]);
  * Given several outboxes, such as `{ eu, us }`, it runs a relay with these options for each, and adds up their counts.
  * One that cannot start logs why and keeps trying, so that it stops no other.
  *
+ * If it rejects, the outbox's health probes fail until other relays are started for its lanes.
+ *
  * @returns attempt counts by resulting status, once the relay has stopped and its claims are settled or released
- * @throws {MigrationsMissing} when the schema is not up to date
+ * @throws {MigrationsMissing} when the schema is not up to date, unless `waitForDatabase` is set
  * @throws {MigrationsDiffer} when a newer release has migrated it, or its record was edited
  * @throws {Error} with the SQL that repairs it, if row-level security hides work or a lagging sequence breaks order
  * @throws {TypeError | RangeError} for an option out of range
- * @throws the database's error if it is unreachable at startup
+ * @throws the database's error if it is unreachable at startup, unless `waitForDatabase` is set
  * @throws the error of `onReady`, after stopping the relay
  *
  * @example In a process of your own
@@ -39,7 +42,7 @@ const log = logger(["relay"]);
  * import { type Outbox, runRelay } from "@owed/outbox";
  *
  * export async function relay(outbox: Outbox, signal: AbortSignal) {
- *   const counts = await runRelay(outbox, { signal, grace: { seconds: 30 } });
+ *   const counts = await runRelay(outbox, { signal, waitForDatabase: true, grace: { seconds: 30 } });
  *   console.log("stopped", counts);
  * }
  * ```
@@ -54,24 +57,68 @@ export async function runRelay(
   outbox: Outbox | Readonly<Record<string, Outbox>>,
   options: RunRelayOptions = {},
 ): Promise<DeliveryCounts> {
-  const outboxes = listOutboxes(outbox, "run a relay");
-  if (isOutboxRecord(outbox)) return await runSeveral(outboxes, options, runRelay);
-  const core = coreOf(outbox, "run a relay");
-  return await withOutboxName(core.name, () => runOne(core, options));
+  const cores = listOutboxes(outbox, "run a relay").map((one) => coreOf(one, "run a relay"));
+  const resolved = resolveForEach(cores, options);
+  const stopped = new AbortController();
+  using _signals = options.signals ? onStop(() => stopped.abort()) : null;
+  const relays = cores.map((core, index) => (otherFailed?: AbortSignal): Promise<DeliveryCounts> => {
+    const given = resolved[index]!;
+    const signal = AbortSignal.any([given.signal, stopped.signal, core.closing]);
+    // The startup check is background work too, so that `close()` does not end the pool under it.
+    const run = () => inBackground(core.background, () => runOne(core, { ...given, signal }, otherFailed));
+    return withOutboxName(core.name, run);
+  });
+  return await (isOutboxRecord(outbox) ? runSeveral(relays) : relays[0]!());
 }
 
-async function runOne(core: Core, options: RunRelayOptions): Promise<DeliveryCounts> {
-  const given = resolveRunRelayOptions(core, options);
-  const stopped = new AbortController();
-  using _signals = given.signals ? onStop(() => stopped.abort()) : null;
-  const resolved = { ...given, signal: AbortSignal.any([given.signal, stopped.signal, core.closing]) };
-  // The check is background work too, so that `close()` does not end the pool under it.
-  return await inBackground(core.background, async () => {
-    const missing = await core.storage.pendingMigrations();
-    await core.databaseCheck.require();
-    if (missing.length > 0) throw new MigrationsMissing(core.storage, missing);
+/** An invalid option fails the probes like any other error: the caller may only log it. */
+function resolveForEach(cores: readonly Core[], options: RunRelayOptions): ResolvedRunRelayOptions[] {
+  try {
+    return cores.map((core) => resolveRunRelayOptions(core, options));
+  } catch (error) {
+    for (const { liveness } of cores) liveness.workers.recordFailure(INVALID_RELAY, error);
+    throw error;
+  }
+}
+
+/** @param otherFailed given if the outbox is one of several; aborts with the error that ended another's relay */
+async function runOne(
+  core: Core,
+  options: ResolvedRunRelayOptions,
+  otherFailed?: AbortSignal,
+): Promise<DeliveryCounts> {
+  const { waitForDatabase, passes, lane, onReady } = options;
+  const isOneOfSeveral = otherFailed !== undefined;
+  const signal = isOneOfSeveral ? AbortSignal.any([options.signal, otherFailed]) : options.signal;
+  const startup = new Startup({
+    what: "start",
+    clock: core.clock,
+    pollMs: core.settings.pollMs,
+    signal,
+    // One of several retries any error, because giving up would stop the others.
+    shouldRetry: (error, attempts) =>
+      (waitForDatabase && isWorthWaitingFor(error)) || (isOneOfSeveral && attempts < passes),
+  });
+  const onStarted = (): void | Promise<void> => {
+    startup.complete();
+    return onReady();
+  };
+  const start = async (): Promise<DeliveryCounts> => {
+    if (waitForDatabase || isOneOfSeveral) {
+      // An unresponsive database must not delay a stop.
+      await untilAborted(requireUsableDatabase(core), signal);
+      if (signal.aborted) return {};
+    } else {
+      await requireUsableDatabase(core);
+    }
     using _connections = transactionSlotsOf(core).addWorker();
-    return await runUntilStopped(core, resolved);
+    return await runUntilStopped(core, { ...options, signal, onReady: onStarted });
+  };
+  using _readiness = core.liveness.watch(() => startup.error);
+  return await core.liveness.workers.run(describeRelay(core, lane, startup), options.signal, async () => {
+    const counts = await startup.run(start);
+    otherFailed?.throwIfAborted();
+    return counts ?? {};
   });
 }
 
@@ -85,9 +132,6 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
     using _readiness = core.liveness.watch(() => loop.databaseError);
     await shutDown(core, pipeline, runLoops(core, loop, options, liveness, heartbeat), options);
     return pipeline.completer.counts;
-  } catch (error) {
-    watchdog.giveUp();
-    throw error;
   } finally {
     core.liveness.end(liveness);
   }

@@ -36,7 +36,7 @@ export async function warnOfUnservedLanes(
       // After a short run, other relays may have no heartbeat yet, so only waiting work counts as evidence.
       if (ended.aborted && await storage.nextDue(receiversOf(core, lane), clock.now()) !== 0) continue;
       log.warn(
-        'found no running relay that serves lane "{lane}"; unless a scheduled job delivers it, start one with ' +
+        "found no running relay that serves lane {lane}; unless a scheduled job delivers it, start one with " +
           "{option}, or serve every lane with --all-lanes (in runRelay, lane: null)",
         { lane, option: `--lane ${shellWord(lane)}` },
       );

@@ -4,6 +4,7 @@
  * does not query the database, so a database outage does not get the process restarted.
  */
 import type { Clock } from "./clock.ts";
+import { WorkerRegistry } from "./worker_registry.ts";
 
 /** Detects a stuck loop. The loop calls `tick` in each pass, and says how long it expects to be silent. */
 export class LoopWatchdog {
@@ -62,7 +63,7 @@ export class LoopWatchdog {
   }
 }
 
-/** The watchdogs of one running or crashed relay. */
+/** The watchdogs of one running relay. */
 export class RelayLiveness {
   readonly #liveness: Liveness;
   readonly #stop: AbortSignal;
@@ -88,11 +89,6 @@ export class RelayLiveness {
   get isStopping(): boolean {
     return this.#stop.aborted;
   }
-
-  /** Whether any loop exited unexpectedly. */
-  get isBroken(): boolean {
-    return !this.isStopping && this.#loops.some((loop) => loop.gaveUp);
-  }
 }
 
 /** Relay state that health probes read without querying the database. A process without relays counts as alive. */
@@ -102,8 +98,9 @@ export class Liveness {
   isWriter = false;
   /** The running consumers that cannot receive from their brokers, by worker. */
   readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
+  readonly workers: WorkerRegistry = new WorkerRegistry();
   readonly #relays = new Set<RelayLiveness>();
-  readonly #workers = new Set<() => unknown>();
+  readonly #errorFinders = new Set<() => unknown>();
   readonly #ticks = new Map<string, number>();
   #lastSuccess: Date | undefined;
 
@@ -111,17 +108,16 @@ export class Liveness {
     this.clock = clock;
   }
 
-  /** Registers a relay. This counts as a restart, so crashed relays are forgotten. */
+  /** Registers a relay. */
   begin(stop: AbortSignal): RelayLiveness {
-    for (const other of this.#relays) if (other.isBroken) this.#relays.delete(other);
     const relay = new RelayLiveness(this, stop);
     this.#relays.add(relay);
     return relay;
   }
 
-  /** Unregisters a relay, unless it crashed: probes must still see that. */
+  /** Unregisters a relay. */
   end(relay: RelayLiveness): void {
-    if (!relay.isBroken) this.#relays.delete(relay);
+    this.#relays.delete(relay);
   }
 
   get relays(): readonly RelayLiveness[] {
@@ -135,13 +131,13 @@ export class Liveness {
 
   /** Registers a relay or consumer until disposed. `findError` returns the database error that keeps it from working. */
   watch(findError: () => unknown): Disposable {
-    this.#workers.add(findError);
-    return { [Symbol.dispose]: () => void this.#workers.delete(findError) };
+    this.#errorFinders.add(findError);
+    return { [Symbol.dispose]: () => void this.#errorFinders.delete(findError) };
   }
 
   /** The database error that keeps one of this process's relays or consumers from working, if any. */
   get databaseError(): unknown {
-    return [...this.#workers].map((findError) => findError()).find((error) => error !== undefined);
+    return [...this.#errorFinders].map((findError) => findError()).find((error) => error !== undefined);
   }
 
   /** Counts a tick. */

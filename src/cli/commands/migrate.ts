@@ -2,15 +2,20 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
+import { onStop } from "../../relay/signals.ts";
+import { DatabaseWait } from "../database_wait.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { type Report, reportOnEach } from "../each_outbox.ts";
-import { type App, openApp } from "../open_app.ts";
+import { type App, type AppRequest, openApp } from "../open_app.ts";
 import { printVerbatim } from "../output.ts";
 import { appArgument, integerOption } from "../options.ts";
 
 const parser = object({
   app: appArgument(),
+  waitForDatabase: option("--wait-for-database", {
+    description: message`Wait while the database is unreachable, instead of exiting. A rejected login still fails.`,
+  }),
   print: option("--print", {
     description: message`Print the SQL of all migrations for a database administrator; connect to nothing.`,
   }),
@@ -38,7 +43,9 @@ Run it before the relay and the application of a new release start; neither migr
   ),
 }, execute);
 
-async function execute({ app, print, after = 0, roles }: InferValue<typeof parser>): Promise<number | void> {
+async function execute(
+  { app, print, after = 0, roles, waitForDatabase }: InferValue<typeof parser>,
+): Promise<number | void> {
   if (roles && !print) {
     throw new UsageError("Cannot use --roles alone: it prints SQL and changes nothing, so --print is required");
   }
@@ -47,6 +54,10 @@ async function execute({ app, print, after = 0, roles }: InferValue<typeof parse
       "Cannot use --after without --print, or with --roles: it says where the printed migrations begin",
     );
   }
+  if (waitForDatabase && print) {
+    throw new UsageError("--print connects to nothing, so it takes no --wait-for-database; leave it out");
+  }
+  if (waitForDatabase) return await waitAndApply(app);
   if (!print) return await reportOnEach({ app, fallback: "new tables" }, null, apply);
   const { outbox } = await openApp({ app, fallback: "new tables", isOffline: true });
   const { storage } = outbox;
@@ -68,6 +79,15 @@ async function execute({ app, print, after = 0, roles }: InferValue<typeof parse
   } finally {
     await outbox.close();
   }
+}
+
+async function waitAndApply(app: string | undefined): Promise<number> {
+  const stopping = new AbortController();
+  // A stop is a failure here: after exit code 0, a deployment would go on without its migrations.
+  using _signals = onStop(() => stopping.abort(new Error("Stopped before the migration had finished; run it again")));
+  const wait = new DatabaseWait("migrate", stopping.signal);
+  const request: AppRequest = { app, fallback: "new tables", beforeOpening: () => wait.untilServerAnswers() };
+  return await reportOnEach(request, null, (one) => wait.retry(() => apply(one)));
 }
 
 async function apply({ outbox: { storage } }: App): Promise<Report> {

@@ -23,10 +23,11 @@ import {
   wordOption,
 } from "../options.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
+import { DatabaseWait } from "../database_wait.ts";
 import { whileOnlyShopData } from "../example_shop.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { type App, type Apps, openApps, requireMigrated } from "../open_app.ts";
-import { type HttpSettings, httpSettings, serveHealth } from "../http.ts";
+import { HealthServer, httpSettings } from "../http.ts";
 import { isTerminal, printLines, printNotice } from "../output.ts";
 import { deferHandlers, onStop } from "../../relay/signals.ts";
 import { sumCounts } from "../../relay/several.ts";
@@ -57,6 +58,10 @@ const parser = object({
     "--grace",
     message`How long receivers may run after the first signal: seconds, or 30s, 2m. Unfinished deliveries are then released without using an attempt. Default: no limit.`,
   ),
+  waitForDatabase: option("--wait-for-database", {
+    description:
+      message`Wait while the database is unreachable or lacks migrations, instead of exiting. A rejected login still fails.`,
+  }),
   lane: multiple(option("--lane", nameValue(), {
     description: message`A lane to serve; repeat it for several. Default: ${
       text("default")
@@ -90,6 +95,7 @@ POST /deliver when OWED_DELIVER_TOKEN is set.`,
   footer: exampleFooter(
     ["owed ./shop/outbox.ts", "deliver until stopped"],
     ["owed ./shop/outbox.ts --grace 30s", "in a container that is killed after 40 seconds"],
+    ["owed ./shop/outbox.ts --wait-for-database", "when it may start before its database"],
     ["owed ./shop/outbox.ts --once", "from a scheduler"],
     ["owed ./shop/outbox.ts --lane mail --batch-size 5", "serve only a slow lane"],
     ["owed ./outboxes.ts --outbox eu,us", "serve only some of several outboxes"],
@@ -111,12 +117,13 @@ type OnFailure = (error: unknown) => void;
 
 async function runUntilStopped(args: RunArguments, stop: AbortSignal, onFailure: OnFailure): Promise<void> {
   const http = isOneShot(args) ? undefined : httpSettings(args);
+  await using server = http && new HealthServer(http);
   // Nothing is claimed during startup, so a stop need not wait for an unresponsive database.
-  const opened = await untilAborted(start(args), stop);
+  const opened = await untilAborted(start(args, server, stop), stop);
   if (opened === undefined) return await printCounts({}, args);
   try {
     const work = (signal: AbortSignal): Promise<DeliveryCounts> =>
-      isOneShot(args) ? deliverOnce(opened, args, signal, onFailure) : deliver(opened, args, http, signal);
+      isOneShot(args) ? deliverOnce(opened, args, signal, onFailure) : deliver(opened, args, server, signal);
     const { exampleShop } = opened.apps[0]!;
     const counts = exampleShop === undefined ? work(stop) : whileOnlyShopData(exampleShop, stop, work);
     await printCounts(await counts, args, stop);
@@ -156,8 +163,15 @@ function rejectConflictingOptions(args: RunArguments): void {
   );
 }
 
-async function start(args: RunArguments): Promise<Apps> {
-  const opened = await openApps({ app: args.app, fallback: "example" });
+async function start(args: RunArguments, server: HealthServer | undefined, stop: AbortSignal): Promise<Apps> {
+  const waitForServer = async (): Promise<void> => {
+    stop.throwIfAborted();
+    const wait = new DatabaseWait("start", stop);
+    await server?.serveStarting(() => wait.error);
+    await wait.untilServerAnswers();
+  };
+  const beforeOpening = args.waitForDatabase ? waitForServer : undefined;
+  const opened = await openApps({ app: args.app, fallback: "example", beforeOpening });
   for (const app of opened.apps) await withOutboxName(app.outboxName, () => startOne(app, opened.isRecord, args));
   return opened;
 }
@@ -166,7 +180,8 @@ async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): 
   const served = servedLanes(app.outbox, args);
   requireKnownLane(app, served);
   // With several outboxes, each checks its migrations when it starts to deliver, so none waits for another's database.
-  if (!isOneOfSeveral) await requireMigrated(app);
+  const checksLater = isOneOfSeveral || (args.waitForDatabase && !app.migratesItself);
+  if (!checksLater) await requireMigrated(app);
   log.info("worker {worker} is delivering for {app} in {database}", {
     worker: workerIdOf(args.workerId),
     app: app.name,
@@ -194,15 +209,18 @@ function requireKnownLane({ outbox, outboxName }: App, lane: LaneSelection): voi
 async function deliver(
   { apps, isRecord }: Apps,
   args: RunArguments,
-  http: HttpSettings | undefined,
+  server: HealthServer | undefined,
   signal: AbortSignal,
 ): Promise<DeliveryCounts> {
-  const { concurrency, grace, passes, batchSize, workerId } = args;
+  const { concurrency, grace, passes, batchSize, workerId, waitForDatabase } = args;
   const { outbox } = apps[0]!;
   const served = isRecord ? Object.fromEntries(apps.map(({ outboxName, outbox }) => [outboxName!, outbox])) : outbox;
-  await using _server = await serveHealth(served, http, signal);
+  // Closed here, so that its requests end before the outboxes close.
+  await using _server = server;
+  await server?.serve(served, signal);
   return await runRelay(served, {
     signal,
+    waitForDatabase,
     lane: servedLanes(outbox, args),
     ...definedOptions({ concurrency, batchSize, workerId, grace, passes }),
     onReady: () => log.info("the relay is ready"),
@@ -221,12 +239,15 @@ async function deliverOnce(
     const concurrency = args.concurrency ?? coreOf(outbox, "run a relay").settings.concurrency;
     const options = { signal, concurrency, lane: servedLanes(outbox, args) };
     try {
-      if (isRecord) await untilAborted(requireMigrated(app), signal);
+      const check = (): Promise<void> => requireMigrated(app);
+      if (args.waitForDatabase) await new DatabaseWait("start", signal).retry(check);
+      else if (isRecord) await untilAborted(check(), signal);
       if (signal.aborted) return {};
       const counts = await deliverPending(outbox, { ...options, ...definedOptions({ batchSize, workerId, limit }) });
       await sweepOnce(outbox, signal);
       return counts;
     } catch (error) {
+      if (signal.aborted && error === signal.reason) return {};
       if (!isRecord) throw error;
       onFailure(error);
       return {};

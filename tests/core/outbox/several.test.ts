@@ -176,6 +176,17 @@ describe("a record of outboxes", () => {
     assert.equal((await ask("/readyz")).status, "draining");
   });
 
+  it("fails every outbox's probes when one relay's error has stopped them all", async () => {
+    await using eu = open("eu");
+    await using us = open("us");
+    let ready = 0;
+    await assert.rejects(runRelay({ eu, us }, { onReady: () => assert.ok(++ready < 2) }));
+    const health = createHealthApp({ eu, us });
+    for (const path of ["/livez?outbox=eu", "/livez?outbox=us", "/readyz"]) {
+      assert.equal((await health.request(path)).status, 503, path);
+    }
+  });
+
   it("stops all relays for an error of onReady", async () => {
     await using eu = open("eu");
     await using us = open("us");

@@ -10,7 +10,7 @@ describe("the options of a relay", () => {
   it("default to the settings", () => {
     const { signal, worker, onReady, ...rest } = resolve({});
     const sizes = { concurrency: 7, batchSize: 70, maxBatchSize: 70, passes: Infinity };
-    assert.deepEqual(rest, { graceMs: undefined, lane: "default", signals: false, ...sizes });
+    assert.deepEqual(rest, { graceMs: undefined, lane: "default", signals: false, waitForDatabase: false, ...sizes });
     assert.equal(signal.aborted, false);
     assert.match(worker, /^.+:\d+#[0-9a-f]{8}$/);
     onReady();
@@ -33,6 +33,7 @@ describe("the options of a relay", () => {
   const notWhole = [0, -1, 2.5, NaN, "2", true, null];
   const bad: Record<string, unknown[]> = {
     concurrency: [...notWhole, 1001],
+    waitForDatabase: ["yes", 1, null],
     signals: ["yes", 1, null],
     batchSize: [...notWhole, 1001],
     passes: notWhole,

@@ -21,7 +21,7 @@ it("prints each kind of failure once, with the next step and without the error's
     /^owed warning: \[eu\] receiver mail failed .* attempt 1 of 5 .* delivery (\d+) will be retried in .*"owed show PATH\/TO\/outbox\.ts \1 --outbox eu"/,
     /^owed error: \[eu\] receiver sms failed .* delivery (\d+) is dead .*"owed requeue \S+ --delivery-id \1 --outbox eu".*"owed dead \S+ --outbox eu"/,
     /^owed warning: \[eu\] receiver sms says a\\nb\\u001b$/,
-    /^owed warning: \[eu\] found no running relay that serves lane "slow"; .*--lane slow/,
+    /^owed warning: \[eu\] found no running relay that serves lane slow; .*--lane slow/,
   ];
   assert.deepEqual(expected.map((line) => lines.filter((one) => line.test(one)).length), [1, 1, 1, 1, 1, 1]);
   assert.equal(lines.length, expected.length, lines.join("\n"));

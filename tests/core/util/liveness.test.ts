@@ -45,17 +45,6 @@ it("a process is draining when all its relays are stopping", () => {
   assert.equal(liveness.isDraining, true, "one still drains");
 });
 
-it("a crashed relay is reported until another starts", () => {
-  const { liveness, relay, loop } = given();
-  loop.giveUp();
-  liveness.end(relay);
-  assert.deepEqual(liveness.relays, [relay]);
-  const next = liveness.begin(new AbortController().signal);
-  assert.deepEqual(liveness.relays, [next]);
-  liveness.end(next);
-  assert.deepEqual(liveness.relays, []);
-});
-
 it("ticks are counted by loop over all relays", () => {
   const { liveness, loop } = given();
   loop.tick();

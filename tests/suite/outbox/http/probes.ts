@@ -11,6 +11,7 @@ import { type Cases, rejection } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
+import { workerProbeCases } from "./workers.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -28,6 +29,8 @@ function brokenClock(fails: (ms: number) => boolean): { clock: Clock; broken: { 
 }
 
 export const probeCases: Cases = {
+  ...workerProbeCases,
+
   "/livez passes without a relay and never queries the database": async (given) => {
     const storage = new Proxy(given.storage, {
       get: (target, verb) =>

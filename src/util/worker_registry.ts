@@ -1,0 +1,51 @@
+/** Remembers the relays and consumers that ended with an error, so that the health probes fail until they are replaced. */
+import { errorType } from "./log.ts";
+
+/** A relay or consumer, as the probes know it. */
+export interface RegisteredWorker {
+  /** Such as `consumer "billing"`. */
+  readonly name: string;
+  /** What it serves, such as its lanes. It is replaced once other workers have taken on all of these. */
+  readonly duties: readonly string[];
+  /** Whether it got past its startup checks. */
+  hasStarted(): boolean;
+}
+
+interface Failure {
+  readonly description: string;
+  readonly hadStarted: boolean;
+}
+
+/** The running and failed workers of one outbox. */
+export class WorkerRegistry {
+  readonly #running = new Set<RegisteredWorker>();
+  readonly #failuresByDuty = new Map<string, Failure>();
+
+  /** Runs a worker, which replaces failed ones at once. An error after `stop` has aborted is not a failure. */
+  async run<R>(worker: RegisteredWorker, stop: AbortSignal | undefined, work: () => Promise<R>): Promise<R> {
+    if (stop?.aborted) return await work();
+    for (const duty of worker.duties) this.#failuresByDuty.delete(duty);
+    this.#running.add(worker);
+    try {
+      return await work();
+    } catch (error) {
+      if (!stop?.aborted) this.recordFailure(worker, error);
+      throw error;
+    } finally {
+      this.#running.delete(worker);
+    }
+  }
+
+  /** Keeps only the error's class, cause and code, because its message may hold a password. */
+  recordFailure(worker: RegisteredWorker, error: unknown): void {
+    const failure = { description: `${worker.name} ended with ${errorType(error)}`, hadStarted: worker.hasStarted() };
+    for (const duty of worker.duties) this.#failuresByDuty.set(duty, failure);
+  }
+
+  /** Describes the workers that need replacing. A failed start costs nothing while an earlier worker does its work. */
+  get failures(): string[] {
+    const served = new Set([...this.#running].flatMap(({ duties }) => duties));
+    const unreplaced = [...this.#failuresByDuty].filter(([duty, { hadStarted }]) => hadStarted || !served.has(duty));
+    return [...new Set(unreplaced.map(([, { description }]) => description))];
+  }
+}

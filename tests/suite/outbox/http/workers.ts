@@ -1,0 +1,175 @@
+import assert from "node:assert/strict";
+import {
+  consumer,
+  event,
+  handle,
+  MigrationsDiffer,
+  type Outbox,
+  runConsumer,
+  runRelay,
+  type Subscription,
+} from "../../../../mod.ts";
+import { unavailable } from "../../../../src/storage/shared/errors.ts";
+import { untilAborted } from "../../../../src/util/timeout.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
+import { waitFor } from "../../../support/wait_for.ts";
+import { type Cases, type Given, rejection } from "../given.ts";
+import { onOrder } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
+
+const DOWN = unavailable("unreachable", "no connection to db", "db", new Error("password=secret"));
+const HEALTHY = [200, 200, undefined];
+const never = (): Promise<never> => new Promise(() => {});
+const crash = (): never => assert.fail(new Error("password=secret"));
+
+/** The statuses of `/livez` and `/readyz`, and the problem that the latter names. */
+async function probes(outbox: Outbox): Promise<unknown[]> {
+  const app = patientHealthApp(outbox);
+  const [live, ready] = [await app.request("/livez"), await app.request("/readyz")];
+  const { problem } = await ready.json();
+  if (!live.ok) assert.deepEqual(await live.json(), { status: "stalled", problems: [problem] });
+  return [live.status, ready.status, problem];
+}
+
+/** An outbox whose database is down until the test changes `database.answer`. */
+function early(given: Given) {
+  const database = { answer: (): ReturnType<Outbox["storage"]["pendingMigrations"]> => Promise.reject(DOWN) };
+  const storage = given.changed({ pendingMigrations: () => database.answer() });
+  return { database, outbox: given.outbox([onOrder("stock")], { storage }) };
+}
+
+interface Options {
+  readonly signal?: AbortSignal;
+  readonly concurrency?: number;
+  readonly waitForDatabase?: boolean;
+  readonly onReady?: () => void;
+}
+
+const silentBroker: Subscription = {
+  name: "silent",
+  async run(_queues, _receive, { signal, onReady }) {
+    onReady();
+    await untilAborted(never(), signal);
+  },
+};
+
+function consume(outbox: Outbox, options: Options, name = "billing"): Promise<unknown> {
+  const handlers = { paid: handle(event<null>("orders.paid"), () => {}) };
+  return runConsumer(consumer(name, { outbox, handlers }), silentBroker, options);
+}
+
+/** Options for a worker that stops as soon as it is ready. */
+function briefly(): Options {
+  const stop = new AbortController();
+  return { signal: stop.signal, onReady: () => stop.abort() };
+}
+
+function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Options) => Promise<unknown>): Cases {
+  return {
+    [`a ${kind} that could not start fails both probes until it is replaced`]: aboutTime(async (given) => {
+      const { database, outbox } = early(given);
+      assert.equal(await rejection(run(outbox, {})), DOWN);
+      database.answer = () => Promise.resolve([]);
+      assert.deepEqual(await probes(outbox), [503, 503, `${name} ended with DatabaseUnreachable (no connection)`]);
+      await run(outbox, briefly());
+      assert.deepEqual(await probes(outbox), HEALTHY);
+    }),
+
+    [`a ${kind} with an invalid option fails both probes`]: aboutTime(async (given) => {
+      const outbox = given.outbox([onOrder("stock")]);
+      await assert.rejects(run(outbox, { waitForDatabase: "yes" as never }), /waitForDatabase/);
+      assert.match(String(await probes(outbox)), /^503,503,.* ended with TypeError$/);
+      await run(outbox, briefly());
+      assert.deepEqual(await probes(outbox), HEALTHY);
+    }),
+
+    [`a ${kind} that fails after its stop passes the probes`]: aboutTime(async (given) => {
+      const { outbox } = early(given);
+      const stop = new AbortController();
+      const running = run(outbox, { signal: stop.signal });
+      stop.abort();
+      assert.equal(await rejection(running), DOWN);
+      assert.equal((await probes(outbox))[0], 200);
+    }),
+
+    [`a ${kind} is live but not ready while it waits for the database and its migrations`]: aboutTime(async (given) => {
+      const { database, outbox } = early(given);
+      const logged = (text: string) =>
+        waitFor(() => given.logs.lines("warning", "storage").some((line) => line.includes(text)), { what: text });
+      await assert.rejects(run(outbox, {}));
+      const options = briefly();
+      const running = run(outbox, { ...options, waitForDatabase: true });
+      await logged("waiting for the database: no connection to db");
+      const outage = "work is waiting for the database (DatabaseUnreachable (no connection))";
+      assert.deepEqual(await probes(outbox), [200, 503, outage]);
+      database.answer = () => Promise.resolve(given.storage.migrations.slice(0, 1));
+      await logged("owed migrate");
+      assert.match(String(await probes(outbox)), /^200,503,the database lacks migration 1/);
+      database.answer = () => Promise.resolve([]);
+      await running;
+      assert.ok(options.signal!.aborted, "It became ready");
+      assert.deepEqual(await probes(outbox), HEALTHY);
+    }),
+
+    [`a ${kind} does not wait on a mistake, or start twice`]: aboutTime(async (given) => {
+      const { database, outbox } = early(given);
+      const mistakes = [
+        unavailable("credentialsRejected", "wrong password", "db"),
+        unavailable("unreachable", "no connection", "db", new Error("self-signed certificate")),
+        new MigrationsDiffer("edited"),
+      ];
+      for (const mistake of mistakes) {
+        database.answer = () => Promise.reject(mistake);
+        assert.equal(await rejection(run(outbox, { waitForDatabase: true })), mistake);
+      }
+      database.answer = () => Promise.resolve([]);
+      const onReady = (): never => assert.fail(DOWN);
+      assert.equal(await rejection(run(outbox, { waitForDatabase: true, onReady })), DOWN);
+    }),
+
+    [`a signal or close() ends the wait of a ${kind}, even on a hung database`]: aboutTime(async (given) => {
+      const { database, outbox } = early(given);
+      const stop = new AbortController();
+      const options = { waitForDatabase: true, onReady: crash };
+      const start = () => [run(outbox, { ...options, signal: stop.signal }), run(outbox, options)];
+      const sleeping = start();
+      await waitFor(() => given.logs.lines("warning", "storage").length === 2, { what: "both to wait" });
+      database.answer = never;
+      const hung = start();
+      stop.abort();
+      await assert.doesNotReject(Promise.all([sleeping[0], hung[0]]));
+      await assert.doesNotReject(Promise.all([outbox.close(), sleeping[1], hung[1]]));
+    }),
+  };
+}
+
+export const workerProbeCases: Cases = {
+  ...casesOf("relay", "the relay of lane default", runRelay),
+  ...casesOf("consumer", 'consumer "billing"', consume),
+
+  "a failed relay is replaced once all its lanes are served": aboutTime(async (given) => {
+    const outbox = given.outbox(["mail", "sms"].map((lane) => onOrder(lane, () => {}, { lane })));
+    await assert.rejects(runRelay(outbox, { lane: null, onReady: crash }));
+    await using _mail = await given.relay(outbox, { lane: "mail" });
+    assert.deepEqual(await probes(outbox), [503, 503, "the relay of lanes default, mail, sms ended with Error"]);
+    await using _sms = await given.relay(outbox, { lane: "sms" });
+    assert.deepEqual(await probes(outbox), HEALTHY);
+  }),
+
+  "a failed consumer is replaced only by its namesake": aboutTime(async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    await assert.rejects(consume(outbox, { onReady: crash }));
+    await consume(outbox, briefly(), "search");
+    await runRelay(outbox, briefly());
+    assert.deepEqual(await probes(outbox), [503, 503, 'consumer "billing" ended with Error']);
+  }),
+
+  "a failed start counts once the relay that it was to replace has stopped": aboutTime(async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    const first = await given.relay(outbox);
+    await assert.rejects(runRelay(outbox, { concurrency: 0 }));
+    assert.deepEqual(await probes(outbox), HEALTHY);
+    await first.stop();
+    assert.deepEqual(await probes(outbox), [503, 503, "a relay ended with RangeError"]);
+  }),
+};
