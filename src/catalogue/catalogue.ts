@@ -76,6 +76,8 @@ export interface CataloguedDelivery {
   readonly backoffCapSeconds: number | LeftToSetting;
   /** How long a delivery may be owed before a deferral makes it dead; null if not set. */
   readonly giveUpAfterSeconds: number | null;
+  /** Present if the receiver has a circuit breaker. */
+  readonly circuitBreaker?: true;
   /** The delay in seconds, or the name of the function that computes it; null for no delay. */
   readonly due: number | string | null;
   /** The name of the function that fans out, or null. */
@@ -189,6 +191,7 @@ const policies: {
   giveUpAfterMs: ({ giveUpAfterMs }) => ({
     giveUpAfterSeconds: giveUpAfterMs === undefined ? null : giveUpAfterMs / 1000,
   }),
+  circuitBreaker: ({ circuitBreaker }) => circuitBreaker ? { circuitBreaker } : {},
   due: ({ due }) => ({ due: typeof due === "number" ? due / 1000 : nameOf(due, "due") }),
   targets: ({ targets }) => ({ targets: nameOf(targets, "targets") }),
   ordered: ({ ordered }) => ({ ordered }),

@@ -96,6 +96,7 @@ function optionNotes(key: string, delivery: CataloguedDelivery): string[] {
     ...usesSetting(backoffBaseSeconds) && usesSetting(backoffCapSeconds)
       ? []
       : [`it waits from ${secondsText(backoffBaseSeconds)} to ${secondsText(backoffCapSeconds)} between attempts`],
+    ...delivery.circuitBreaker ? ["it has a circuit breaker"] : [],
     ...giveUpAfterSeconds === null ? [] : [`a deferral ends it after ${secondsText(giveUpAfterSeconds)}`],
     ...due === null
       ? []

@@ -99,10 +99,19 @@ export interface ReceiverOptions<Payload = any> {
    */
   readonly site?: "relay" | "task";
   /**
-   * Limits uncounted deferrals (`RetryAfter` with `counts: false`): once a delivery has been owed this long, the next
-   * one makes it dead. Without this option, every deferral counts as an attempt.
+   * Limits uncounted deferrals (`RetryAfter` with `counts: false`, or `circuitBreaker`): once a delivery has been owed
+   * this long, the next one makes it dead. Without this option, every deferral counts as an attempt.
    */
   readonly giveUpAfter?: Duration;
+  /**
+   * Waits out an outage of the service that the handler calls. A failure then uses an attempt only if other deliveries
+   * succeed meanwhile. After five failed calls in a row, a relay suspends the receiver (with `targets`, that target),
+   * and tries one delivery at least every 30 seconds until one succeeds.
+   *
+   * Requires `giveUpAfter`, as in `{ circuitBreaker: true, giveUpAfter: { days: 2 } }`. Not with `site: "task"`.
+   * `drainOutbox` ignores it. Default false.
+   */
+  readonly circuitBreaker?: boolean;
   /**
    * Called after each failure is recorded. Runs outside the receiver's transaction, so its writes are not rolled back.
    * Errors it throws are logged.

@@ -63,6 +63,8 @@ export interface ReceiverPolicy {
   readonly site: "relay" | "task";
   /** See {@linkcode ReceiverOptions.giveUpAfter}, in milliseconds. */
   readonly giveUpAfterMs: number | undefined;
+  /** See {@linkcode ReceiverOptions.circuitBreaker}; absent if it is off. */
+  readonly circuitBreaker?: true;
   /** Batch options; undefined unless this is a batch receiver. */
   readonly batch: BatchPolicy | undefined;
   /** Publishing options; undefined unless this is a publisher. */
@@ -89,6 +91,7 @@ const OPTIONS = [
   "onDead",
   "site",
   "giveUpAfter",
+  "circuitBreaker",
   "onFailure",
   "batch",
 ];
@@ -144,10 +147,31 @@ export function policyOf(
     giveUpAfterMs: giveUpAfter === undefined
       ? undefined
       : longDuration(giveUpAfter, 1, `giveUpAfter of receiver "${key}"`),
+    ...hasCircuitBreaker(key, options) && { circuitBreaker: true as const },
     batch: resolveBatchPolicy(key, options),
     publishes: undefined,
     onFailure: callback(key, "onFailure", options.onFailure),
   });
+}
+
+function hasCircuitBreaker(
+  key: string,
+  { circuitBreaker = false, giveUpAfter, site }: ReceiverOptions<never>,
+): boolean {
+  requireFlag(circuitBreaker, `declare receiver "${key}"`, "circuitBreaker");
+  if (circuitBreaker && giveUpAfter === undefined) {
+    throw new TypeError(
+      `Cannot declare receiver "${key}": circuitBreaker needs a limit on how long a delivery waits; ` +
+        "add one such as giveUpAfter: { days: 2 }",
+    );
+  }
+  if (circuitBreaker && site === "task") {
+    throw new TypeError(
+      `Cannot declare receiver "${key}": circuitBreaker does not work with site "task", because the relay does not ` +
+        "see a task's failures; run the receiver in the relay, or raise maxAttempts instead",
+    );
+  }
+  return circuitBreaker;
 }
 
 function resolveOrdering(key: string, options: ReceiverOptions<never>): { ordered: boolean; onDead: OnDead } {

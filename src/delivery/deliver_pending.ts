@@ -128,6 +128,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     ...once && { maxBytes: Infinity, claimsInDueOrder: true },
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
     breaker: new CircuitBreaker(() => 0),
+    isSinglePass: true,
   });
   const { fetcher, completer } = pipeline;
   // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.

@@ -17,7 +17,7 @@ export interface DrainOutboxOptions {
 /**
  * Runs all due deliveries to completion through the relay's pipeline, for tests. Skips retry backoff, so a failing
  * delivery is dead after one call, but respects scheduled times. Rows of unknown receivers are orphaned immediately,
- * and rows of undeclared events or versions become dead. Ignores `rateLimit`.
+ * and rows of undeclared events or versions become dead. Ignores `rateLimit` and `circuitBreaker`.
  *
  * First waits for the on-commit receivers and eager deliveries of `joinTransaction`, which the counts do not include.
  *
@@ -55,6 +55,7 @@ export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = 
     concurrency: 1,
     orphanAfterMs: 0,
     ignoreBackoff: true,
+    countsEveryFailure: true,
     lane: null,
     claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
     stop: options.signal,

@@ -5,7 +5,8 @@
  * - The delivery's own. It uses an attempt and is retried with backoff, until `maxAttempts` makes it dead.
  * - An outage of the destination. The delivery is deferred: it is retried without using an attempt, until
  *   `giveUpAfter`.
- * - An ambiguous one, such as a broker's timeout. It is treated as an outage unless `resolveAmbiguity` finds otherwise.
+ * - An ambiguous one, such as a broker's timeout or any ordinary error under `circuitBreaker`. It is treated as an
+ *   outage until the destination accepts other deliveries.
  */
 import { NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
 import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
@@ -33,6 +34,8 @@ export interface RetryContext {
   readonly lapses: number;
   /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
   readonly ambiguousFailures?: number | undefined;
+  /** Whether the receiver has `circuitBreaker`, and nothing shows yet that this failure is the delivery's own. */
+  readonly mayBeOutage?: boolean;
   readonly backoff: BackoffPolicy;
   /** When the row became owed. */
   readonly owedSince: Instant;
@@ -159,9 +162,16 @@ export function isDestinationUnavailable(outcome: Outcome, context: RetryContext
 }
 
 /** Why a destination did not take a message. Undefined for other errors, and if a user's broker gave no cause. */
-export function unavailabilityOf(error: unknown, { publishes }: RetryContext): FailureCause | undefined {
+export function unavailabilityOf(error: unknown, { publishes, mayBeOutage }: RetryContext): FailureCause | undefined {
   if (isBrokerOutage(error)) return failureCauseOf(error);
+  if (mayBeOutage) return "unknown";
   return publishes && isThrown(error, ReceiverTimeout) ? "noReply" : undefined;
+}
+
+/** Whether the error has no meaning of its own for the retry policy, so that `circuitBreaker` applies to it. */
+export function isOrdinaryError(error: unknown): boolean {
+  const classes = [NotYet, NoLongerNeeded, PermanentFailure, RetryAfter, TopicUnavailable];
+  return !isConflict(error) && !isBrokerOutage(error) && !classes.some((as) => isThrown<Error>(error, as));
 }
 
 /** Who the error of a handler counts against. */

@@ -29,6 +29,7 @@ export function policyFacts({ registry, settings }: Core, key: string, policy: R
       backoffBaseMs: { Backoff: `${formatDuration(backoffBaseMs)}, doubling up to ${formatDuration(backoffCapMs)}` },
       backoffCapMs: {}, // Part of "Backoff".
       giveUpAfterMs: { "Gives up after": giveUpAfterMs && formatDuration(giveUpAfterMs) },
+      circuitBreaker: { "Circuit breaker": policy.circuitBreaker && "yes" },
       timeoutMs: { Timeout: timeoutMs === null ? "none" : formatDuration(timeoutMs) },
       leaseMs: { Lease: formatDuration(policy.leaseMs ?? settings.leaseMs) },
       ordered: { Ordering: policy.ordered ? `by key (onDead: ${policy.onDead})` : "none" },

@@ -1,5 +1,6 @@
 import type { Receiver } from "../../declaration/receiver.ts";
 import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
+import { FailureStreaks } from "./failure_streaks.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
 import type { TargetState } from "./target_shares.ts";
@@ -25,6 +26,10 @@ export interface AdmissionOptions {
   readonly receivers?: readonly string[];
   /** Without a breaker, deferrals are recorded but suspend nothing. */
   readonly breaker?: CircuitBreaker;
+  /** Whether a suspension lasts until the pipeline ends, as in `deliverPending`. Default false. */
+  readonly isSinglePass?: boolean;
+  /** Treats receivers as if they had no `circuitBreaker`, so that every failure uses an attempt. Default false. */
+  readonly countsEveryFailure?: boolean;
   /** Whether an attempt of the receiver is likely to end before the caller's deadline. Default: always. */
   readonly fitsDeadline?: ((receiverKey: string) => boolean) | undefined;
 }
@@ -66,6 +71,7 @@ export class Admission {
    * on that circuit starts in the meantime.
    */
   readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
+  readonly streaks: FailureStreaks = new FailureStreaks();
   /** Whether a delivery that may have crashed a process is running alone, or waiting to. */
   hasCrashSuspect = false;
   /**

@@ -57,7 +57,7 @@ export function circuitOf({ key, policy }: Receiver): string {
 
 /**
  * Suspends deliveries to a throttled or unavailable destination. A circuit is a group of deliveries that are suspended
- * together: those of a lane, a publisher or a target. It is in one of three states:
+ * together: those of a lane, a receiver or a target. It is in one of three states:
  *
  * - Closed: it has no `Suspension`, and deliveries start freely.
  * - Open: after `suspend` (a receiver asked for a delay) or `trip` (an outage), nothing starts for a time.
@@ -117,6 +117,11 @@ export class CircuitBreaker {
     return suspension?.requestedBy.has(receiverKey) ? suspension.outage : undefined;
   }
 
+  /** The cause of each circuit's outage that has not ended. */
+  outages(): FailureCause[] {
+    return [...this.#suspensions.values()].flatMap(({ outage }) => outage ?? []);
+  }
+
   /** Milliseconds until a delivery may start: 0 if one may now, Infinity if a probe must end first. */
   remainingMs(circuit: string, receiverKey?: string): number {
     const suspension = this.#affecting(circuit, receiverKey);
@@ -150,7 +155,10 @@ export class CircuitBreaker {
       if (!suspension.probe && this.#now() - suspension.until >= MAX_PROBE_WAIT_MS) this.#suspensions.delete(circuit);
       return undefined;
     }
-    suspension.probeUntil = hasTargets || suspension.requestedBy.size > 1 ? this.#now() + EXCLUSIVE_PROBE_MS : Infinity;
+    const isShared = hasTargets || suspension.requestedBy.size > 1;
+    // A probe can hang on a connection from during the outage, and must not delay the recovery until its timeout.
+    const exclusiveMs = isShared ? EXCLUSIVE_PROBE_MS : suspension.outage ? MAX_OUTAGE_WAIT_MS : Infinity;
+    suspension.probeUntil = this.#now() + exclusiveMs;
     return suspension.probe = { breaker: this, circuit, until: suspension.until };
   }
 

@@ -59,6 +59,8 @@ export class Attempt {
   slot: TargetSlot | undefined;
   /** How often the delivery has failed in a way that could be its own fault or an outage. */
   ambiguousFailures: number | undefined;
+  /** See {@linkcode RetryContext.mayBeOutage}. */
+  mayBeOutage = false;
 
   // Running
   /** Paused time that does not count towards `giveUpAfter`, in milliseconds. */
@@ -226,6 +228,7 @@ export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
     maxAttempts: delivery.maxAttempts,
     lapses: delivery.lapses,
     ambiguousFailures: attempt.ambiguousFailures,
+    mayBeOutage: attempt.mayBeOutage,
     // A receiver's base delay may exceed the default cap; it then acts as the cap.
     backoff: { baseMs, capMs: receiver?.policy.backoffCapMs ?? Math.max(settings.backoffCapMs, baseMs) },
     owedSince,

@@ -79,7 +79,7 @@ export async function reportFailure(
     const next = status === null ? "will be tried again" : status === "dead" ? IS_DEAD : "is {status}";
     log[status === "dead" ? "error" : status === null ? "debug" : "info"](
       `receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery} ${next}`,
-      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, names.delivery) } },
+      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, attempt) } },
     );
     return status === "dead" ? await callOnFailure(attempt, status, stored!) : undefined;
   }
@@ -90,9 +90,10 @@ export async function reportFailure(
   const settlement = attempt.settlement!;
   const isUncounted = settlement.kind === "deferredUntil";
   const next = status === "dead" ? IS_DEAD : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
+  // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may as well be a bug.
+  const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !retry.mayBeOutage;
   logFailure(log, core.settings.logErrorDetails, {
-    // The scheduler logs one warning for a whole outage.
-    level: status === "dead" ? "error" : isDestinationUnavailable(outcome!, retry) ? "debug" : "warn",
+    level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +
       `({error}); delivery {delivery} ${next}`,
     properties: {
@@ -102,18 +103,23 @@ export async function reportFailure(
       error: errorType(thrownBy(outcome!)),
       status,
       ..."delayMs" in settlement && { retrySeconds: roundedSeconds(settlement.delayMs) },
-      hint: hintFor(status, names.delivery),
+      hint: hintFor(status, attempt),
     },
     thrown: "failure" in settlement ? settlement.failure?.error : undefined,
   });
   await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
 }
 
-function hintFor(status: "failed" | "dead", delivery: string): string {
+function hintFor(
+  status: "failed" | "dead",
+  { fence: { id: delivery }, receiver, delivery: { event } }: Attempt,
+): string {
   const show = `See the full error with "${owedCommand("show", delivery)}"`;
   if (status === "failed") return show;
+  const isBlocking = receiver?.policy.onDead === "block" && event.key !== null;
   // Repeats are not all printed, so this line may stand for many dead deliveries.
   return `${show}. After a fix, run "${owedCommand("requeue", ["--delivery-id", delivery])}". ` +
+    (isBlocking ? "Its ordering key is blocked until then. " : "") +
     `List all dead deliveries with "${owedCommand("dead")}"`;
 }
 

@@ -1,5 +1,6 @@
 import { Batch } from "./batch.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
+import { isFirstTry } from "../admission/failure_streaks.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
@@ -26,7 +27,7 @@ export class OpenBatches {
 
   /** Whether the attempt would join an open batch. */
   hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
-    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(keyOf(attempt, group));
+    return this.#open.size > 0 && !runsAlone(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -40,7 +41,7 @@ export class OpenBatches {
   join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
-    const isAlone = isLastRetry(attempt);
+    const isAlone = runsAlone(attempt);
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
@@ -79,8 +80,12 @@ function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undef
   return typeof group === "string" ? `${receiverKey}\0${group}` : group ?? receiverKey;
 }
 
-/** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */
-function isLastRetry({ number, delivery }: Attempt): boolean {
+/**
+ * A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. With `circuitBreaker`
+ * every retry does, because a batch that kept failing for one bad event would look like an outage.
+ */
+function runsAlone({ number, delivery, receiver }: Attempt): boolean {
+  if (receiver?.policy.circuitBreaker && !isFirstTry(delivery)) return true;
   return number > 1 && number >= delivery.maxAttempts;
 }
 

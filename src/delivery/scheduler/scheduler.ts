@@ -16,6 +16,8 @@ import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 
 /** Bounds the wait for a release to be written, so that an outage does not stall the caller. */
 const RELEASE_WAIT_MS = 1000;
+/** A row that is released with any delay loses its place in the queue. */
+const SHORTEST_DELAY_MS = 1;
 /** Bounds how often a waiting crash suspect's place in a rate limit is renewed. */
 const RATE_RENEWAL_MS = { min: 25, max: 60_000 };
 
@@ -241,6 +243,12 @@ export class Scheduler {
     if (releaseReasonOf(this.#admission, state, attempt.delivery.target)) return void this.#runner.release(attempt, 0);
     if (state.receiver?.policy.ordered && this.#dependencies.orderingKeys.isBlocked(attempt.delivery)) {
       return void this.#runner.release(attempt, this.#core.settings.pollMs);
+    }
+    // A single pass gets no probe after it suspends a receiver. The retries that have failed so far may all be bad
+    // events, so the remaining ones go to the back of the queue, and an untried delivery tests the destination.
+    if (this.#admission.options.isSinglePass && this.#admission.streaks.maySkip(attempt.delivery)) {
+      this.#admission.streaks.onSkipped(attempt.delivery);
+      return void this.#runner.release(attempt, SHORTEST_DELAY_MS);
     }
     attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery), target);
     this.#running.add(attempt);

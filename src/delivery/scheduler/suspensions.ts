@@ -3,23 +3,27 @@ import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import {
   blameForHandlerError,
   isDestinationUnavailable,
+  isOrdinaryError,
   resolveAmbiguity,
   suspensionMs,
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
-import { describeCause } from "../../util/failure_policy.ts";
+import { owedCommand } from "../../util/command_line.ts";
+import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
+import { isFirstTry } from "../admission/failure_streaks.ts";
+import type { ReceiverState } from "../admission/receiver_state.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
-import { type AmbiguousFailures, isFirstTry } from "./ambiguous_failures.ts";
+import type { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
 
 const log = logger(["delivery"]);
 
 /**
- * Updates the circuit breakers from attempts' outcomes. A lane, publisher or target is suspended when a handler defers
+ * Updates the circuit breakers from attempts' outcomes. A lane, receiver or target is suspended when a handler defers
  * its delivery (`RetryAfter` with `counts: false`) or finds its destination unavailable. It resumes when a trial
  * delivery, the probe, gets through. Unlike an operator's pause, a suspension exists only in this process.
  *
@@ -49,10 +53,12 @@ export class Suspensions {
     const { outcome, delivery } = attempt;
     if (!this.#breaker || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
-    if (!isDestinationUnavailable(outcome, retry) && suspensionMs(outcome, retry) === undefined) return;
+    const isUnavailable = attempt.mayBeOutage ? this.#opensCircuit(attempt) : isDestinationUnavailable(outcome, retry);
+    if (!isUnavailable && suspensionMs(outcome, retry) === undefined) return;
     const state = this.#admission.stateOf(delivery.receiverKey);
-    // A publisher's targets are separate destinations.
-    const isOfTarget = (state.hasTargets && state.receiver!.policy.publishes) ||
+    const { publishes, circuitBreaker } = state.receiver!.policy;
+    // With either option, each target is a separate destination. A receiver without targets has the one target "".
+    const isOfTarget = (state.hasTargets && publishes) || (circuitBreaker && isUnavailable) ||
       (isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true);
     this.#admission.suspending.set(
       attempt,
@@ -68,8 +74,14 @@ export class Suspensions {
    */
   #assignBlame(attempt: Attempt): void {
     const { outcome, delivery } = attempt;
-    if (outcome?.kind === "succeeded") this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
+    const hasBreaker = attempt.receiver?.policy.circuitBreaker && !this.#admission.options.countsEveryFailure;
+    if (hasBreaker) this.#ambiguous.adopt(delivery, attempt.claimedAt);
+    if (outcome?.kind === "succeeded") {
+      this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
+      this.#admission.streaks.onSucceeded(delivery);
+    }
     if (outcome?.kind !== "failed") return;
+    if (hasBreaker && isOrdinaryError(outcome.error)) return this.#weighOrdinaryError(attempt);
     const retry = retryContextOf(this.#core, attempt);
     const blame = blameForHandlerError(outcome.error, retry);
     if (blame === "outage") this.#ambiguous.onOutage(delivery, performance.now());
@@ -78,6 +90,26 @@ export class Suspensions {
     attempt.ambiguousFailures = evidence.failures;
     const setsMaxAttempts = attempt.receiver?.policy.publishes?.setsMaxAttempts ?? false;
     attempt.outcome = { kind: "failed", error: resolveAmbiguity(outcome.error, retry, evidence, setsMaxAttempts) };
+  }
+
+  /** Under `circuitBreaker`, an ordinary error is ambiguous too. It stays the attempt's error, whoever is blamed. */
+  #weighOrdinaryError(attempt: Attempt): void {
+    const { delivery } = attempt;
+    const { streaks, options: { isSinglePass } } = this.#admission;
+    const evidence = this.#ambiguous.onFailed(delivery, performance.now(), streaks.seemsDown(delivery));
+    attempt.ambiguousFailures = evidence.failures;
+    attempt.mayBeOutage = !evidence.hasAcceptedOthers || evidence.isIntermittent;
+    // A delivery that has used an attempt is probably a bad event, whose retries must not open a quiet receiver's
+    // circuit. A single pass counts them anyway: if they are slow, they keep coming due, and it would never end.
+    if (attempt.mayBeOutage && (delivery.attempts === 0 || isSinglePass)) {
+      streaks.onFailed(delivery, attempt.batch ?? attempt);
+    }
+  }
+
+  /** Whether an ordinary error opens the circuit. A single pass first looks for an untried delivery; see `Scheduler`. */
+  #opensCircuit({ delivery }: Attempt): boolean {
+    const { streaks, options: { isSinglePass } } = this.#admission;
+    return streaks.seemsDown(delivery) && !(isSinglePass && streaks.maySkip(delivery));
   }
 
   /**
@@ -108,8 +140,13 @@ export class Suspensions {
       return breaker.suspend(circuit, requestedMs, receiverKey);
     }
     const cause = unavailabilityOf(outcome.error, retry);
-    const ms = breaker.trip(circuit, { receiverKey, cause, isRetry: !isFirstTry(attempt.delivery) });
+    const wasOpen = breaker.outageOf(circuit, receiverKey) !== undefined;
+    // One retry opens no circuit, but a streak of them does.
+    const isRetry = !isFirstTry(attempt.delivery) && (wasOpen || !attempt.mayBeOutage);
+    const ms = breaker.trip(circuit, { receiverKey, cause, isRetry });
     if (ms === undefined) return;
+    // Each failed probe is logged as a failure, with the handler's own error.
+    if (attempt.mayBeOutage) return wasOpen ? undefined : this.#logOpened(attempt, outcome.error);
     const properties = {
       receiver: receiverKey,
       error: errorClass(outcome.error),
@@ -126,6 +163,19 @@ export class Suspensions {
     log[this.#logThrottle.level(receiverKey, "warn")](
       "the target of delivery {delivery} of receiver {receiver} is unavailable ({error}): {cause}; retrying it in {seconds} s",
       { ...properties, delivery: attempt.delivery.fence.id },
+    );
+  }
+
+  #logOpened({ delivery: { receiverKey, target, fence } }: Attempt, error: unknown): void {
+    log[this.#logThrottle.level(receiverKey, "warn")](
+      `the circuit breaker of receiver {receiver} is open${target && " for the target of delivery {delivery}"} after ` +
+        "repeated failures ({error}); its deliveries wait without using attempts, and resume once one succeeds",
+      {
+        receiver: receiverKey,
+        delivery: fence.id,
+        error: errorClass(error),
+        hint: `See the full error with "${owedCommand("show", fence.id)}"`,
+      },
     );
   }
 
@@ -148,9 +198,19 @@ export class Suspensions {
 
   /** The receivers whose destination has not recovered from an outage, with its cause. */
   *outages(): Iterable<{ readonly name: string; readonly cause: string }> {
-    for (const { key, circuit } of this.#admission.served) {
-      const cause = this.#breaker?.outageOf(circuit!, key);
-      if (cause) yield { name: key, cause: describeCause(cause) };
+    for (const state of this.#admission.served) {
+      const { key, circuit, targetBreaker } = state;
+      const cause = this.#breaker?.outageOf(circuit!, key) ?? targetBreaker?.outageOf("", key);
+      if (cause) yield { name: key, cause: describeOutage(state, cause) };
+    }
+  }
+
+  /** The receivers with targets that have not recovered from an outage: how many, and the latest cause. */
+  *targetOutages(): Iterable<{ readonly name: string; readonly cause: string; readonly targets: number }> {
+    for (const state of this.#admission.served.filter(({ hasTargets }) => hasTargets)) {
+      const causes = state.targetBreaker?.outages() ?? [];
+      if (causes.length === 0) continue;
+      yield { name: state.key, cause: describeOutage(state, causes.at(-1)!), targets: causes.length };
     }
   }
 
@@ -162,4 +222,8 @@ export class Suspensions {
     }
     return ms;
   }
+}
+
+function describeOutage({ receiver }: ReceiverState, cause: FailureCause): string {
+  return receiver!.policy.circuitBreaker && cause === "unknown" ? "circuit breaker open" : describeCause(cause);
 }

@@ -54,6 +54,7 @@ import { customerWebhookCases } from "./publishing/customer_webhooks.ts";
 import { webhookCases } from "./publishing/webhooks.ts";
 import { quietCases } from "./operations/quiet.ts";
 import { probeCases } from "./http/probes.ts";
+import { partnerOutageCases } from "./retry/partner_outages.ts";
 import { relayCases } from "./relay/relay.ts";
 import { listEventsCases } from "./operations/list_events.ts";
 import { listDeliveriesCases } from "./operations/list_deliveries.ts";
@@ -173,6 +174,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "control errors": thrownCases,
   deferrals: deferralCases,
   pauses: pauseCases,
+  circuitBreaker: partnerOutageCases,
   lanes: laneCases,
   "claims by target": targetClaimCases,
   admission: admissionCases,

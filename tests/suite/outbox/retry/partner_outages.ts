@@ -1,0 +1,246 @@
+import assert from "node:assert/strict";
+import {
+  checkOutbox,
+  deliverPending,
+  drainOutbox,
+  event,
+  NoLongerNeeded,
+  PermanentFailure,
+  receiver,
+  type ReceiverOptions,
+  RetryAfter,
+} from "../../../../mod.ts";
+import { takeTime } from "../../../support/wait_for.ts";
+import { type Cases, type Given, upTo } from "../given.ts";
+import { aboutTime, each } from "../timing.ts";
+
+const MINUTE = 60_000;
+const Synced = event<{ n: number }>("crm.synced", { key: ({ n }) => String(n % 20) });
+const BREAKER = {
+  circuitBreaker: true,
+  giveUpAfter: { days: 2 },
+  backoff: { base: { seconds: 2 }, cap: { hours: 1 } },
+} as const;
+
+class PartnerError extends Error {
+  override name = "PartnerError";
+}
+
+/** A service that can go down, and always fails every hundredth event. */
+class Partner {
+  isDown = false;
+  calls = 0;
+  readonly accepted: number[] = [];
+
+  async send(...numbers: number[]) {
+    this.calls++;
+    await takeTime(2);
+    if (this.isDown || numbers.some((n) => n % 100 === 0)) throw new PartnerError("503");
+    this.accepted.push(...numbers);
+  }
+
+  receiver(options: ReceiverOptions = {}) {
+    return receiver(Synced, "crm", ({ n }) => this.send(n), { ...BREAKER, ...options });
+  }
+
+  batchReceiver() {
+    return receiver(Synced, "crm", (all) => this.send(...all.map(({ n }) => n)), { ...BREAKER, batch: { max: 10 } });
+  }
+}
+
+const events = (count: number, after = 0) => upTo(count).map((n) => Synced({ n: after + n }));
+const openings = (given: Given) => given.logs.problems().filter((line) => line.includes("circuit breaker of"));
+
+/** Counts the deliveries by status and attempts. */
+async function tally(given: Given) {
+  const groups = Map.groupBy(await given.rows(), ({ status, attempts }) => `${status} ${attempts}`);
+  return Object.fromEntries([...groups].map(([name, rows]) => [name, rows.length]));
+}
+
+async function assertSurvivesOutage(
+  given: Given,
+  declare: (partner: Partner) => ReturnType<Partner["receiver"]>,
+) {
+  const partner = new Partner();
+  const outbox = given.outbox([declare(partner)]);
+  partner.isDown = true;
+  await given.fire(outbox, ...events(99));
+  await using _ = await given.relay(outbox);
+  await takeTime(2 * MINUTE);
+  assert.ok(partner.calls < 280, `${partner.calls} calls`);
+  assert.equal(openings(given).length, 1);
+  partner.isDown = false;
+  await takeTime(MINUTE);
+  assert.deepEqual(await tally(given), { "succeeded 1": 99 });
+  return partner;
+}
+
+export const partnerOutageCases: Cases = each(aboutTime, {
+  "an outage uses no attempt, and work resumes within a minute": async (given) => {
+    await assertSurvivesOutage(given, (partner) => partner.receiver());
+  },
+
+  "a batch receiver survives an outage": async (given) => {
+    await assertSurvivesOutage(given, (partner) => partner.batchReceiver());
+  },
+
+  "the relay opens the circuit for deliveries that first failed eagerly": async (given) => {
+    await assertSurvivesOutage(given, (partner) => partner.receiver({ eager: true }));
+  },
+
+  "an ordered receiver keeps its order through an outage": async (given) => {
+    const { accepted } = await assertSurvivesOutage(given, (partner) => partner.receiver({ ordered: true }));
+    assert.deepEqual(accepted.filter((n) => n % 20 === 1), [1, 21, 41, 61, 81]);
+  },
+
+  "timeouts are an outage too": async (given) => {
+    await assertSurvivesOutage(
+      given,
+      (partner) =>
+        receiver(Synced, "crm", ({ n }) => partner.isDown ? new Promise(() => {}) : partner.send(n), {
+          ...BREAKER,
+          timeout: { seconds: 5 },
+        }),
+    );
+  },
+
+  "a probe that hangs does not delay the recovery": async (given) => {
+    let state = "down";
+    const hung = Promise.withResolvers<void>();
+    const outbox = given.outbox([receiver(Synced, "crm", async () => {
+      if (state === "down") throw new PartnerError("503");
+      if (state === "up") return;
+      state = "up";
+      await hung.promise;
+    }, BREAKER)]);
+    await given.fire(outbox, ...events(50));
+    await using _ = await given.relay(outbox);
+    await takeTime(5000);
+    state = "hanging";
+    await takeTime(MINUTE);
+    const counts = await tally(given);
+    hung.resolve();
+    assert.equal(counts["succeeded 1"], 49);
+  },
+
+  "an open circuit holds only its own receiver and target": async (given) => {
+    const partner = Object.assign(new Partner(), { isDown: true });
+    const outbox = given.outbox([
+      receiver(Synced, "crm", ({ n }, { target }) => target === "down" && partner.send(n), {
+        ...BREAKER,
+        targets: () => ["down", "up"],
+      }),
+      receiver(Synced, "mail", () => {}),
+    ]);
+    await given.fire(outbox, ...events(99));
+    await using _ = await given.relay(outbox);
+    await takeTime(10_000);
+    assert.equal((await tally(given))["succeeded 1"], 198);
+    assert.ok(partner.calls < 30, `${partner.calls} calls`);
+    partner.isDown = false;
+    await takeTime(MINUTE);
+    assert.deepEqual(await tally(given), { "succeeded 1": 297 });
+  },
+
+  "bad events open no circuit, and use their attempts while others succeed": async (given) => {
+    const partner = new Partner();
+    const outbox = given.outbox([partner.receiver()]);
+    await given.fire(outbox, ...events(850));
+    await using _ = await given.relay(outbox);
+    await takeTime(MINUTE);
+    assert.deepEqual(await tally(given), { "succeeded 1": 842, "failed 1": 8 });
+    for (const n of upTo(6)) {
+      await given.fire(outbox, Synced({ n }));
+      await takeTime(MINUTE);
+    }
+    assert.deepEqual(await tally(given), { "succeeded 1": 848, "dead 5": 8 });
+    assert.deepEqual(openings(given), []);
+  },
+
+  "a bad event does not keep the rest of its batch waiting": async (given) => {
+    const partner = new Partner();
+    const outbox = given.outbox([partner.batchReceiver()]);
+    await given.fire(outbox, ...events(10, 95));
+    assert.deepEqual(await deliverPending(outbox), { failed: 10 });
+    await takeTime(MINUTE);
+    assert.deepEqual(await deliverPending(outbox), { failed: 1, succeeded: 9 });
+  },
+
+  "operators see the open circuit and the handler's own error": async (given) => {
+    const partner = Object.assign(new Partner(), { isDown: true });
+    const causes: unknown[] = [];
+    const outbox = given.outbox([partner.receiver({ onFailure: ({ cause }) => causes.push(cause) })]);
+    await given.fire(outbox, ...events(1));
+    await using _ = await given.relay(outbox);
+    await takeTime(2 * MINUTE);
+    assert.match(given.logs.problems()[0]!, /\(PartnerError\).* does not count/);
+    assert.match(openings(given)[0]!, /receiver crm is open after repeated failures \(PartnerError\)/);
+    assert.match((await given.row()).lastError!, /^PartnerError: 503/);
+    assert.ok(causes.length >= 5 && causes.every((cause) => cause instanceof PartnerError));
+    assert.match((await checkOutbox(outbox)).map(({ what }) => what).join("\n"), /"crm".*circuit breaker open/);
+  },
+
+  "giveUpAfter ends the wait": async (given) => {
+    const outbox = given.outbox([new Partner().receiver({ giveUpAfter: { minutes: 1 } })]);
+    await given.fire(outbox, Synced({ n: 100 }));
+    await using _ = await given.relay(outbox);
+    await takeTime(2 * MINUTE);
+    assert.deepEqual(await tally(given), { "dead 0": 1 });
+    assert.match((await given.row()).lastError!, /giveUpAfter.*PartnerError: 503/);
+  },
+
+  "control errors and deadlocks keep their meaning": async (given) => {
+    const deadlock = Object.assign(new Error("deadlock"), { code: "40P01" });
+    const errors = [new PermanentFailure("gone"), new NoLongerNeeded("paid"), new RetryAfter({ hours: 1 }), deadlock];
+    const outbox = given.outbox([receiver(Synced, "crm", ({ n }) => Promise.reject(errors[n - 1]), BREAKER)]);
+    await given.fire(outbox, ...events(4));
+    await deliverPending(outbox);
+    assert.deepEqual(await given.outcomes(), ["crm dead 1", "crm cancelled 1", "crm failed 1", "crm failed 1"]);
+  },
+
+  "each deliverPending of a new process makes a few calls during an outage": async (given) => {
+    const partner = Object.assign(new Partner(), { isDown: true });
+    const cold = () => given.outbox([partner.receiver()]);
+    await given.fire(cold(), ...events(99));
+    for (const _ of upTo(60)) {
+      const { failed } = await deliverPending(cold());
+      assert.ok(failed! <= 6, `${failed} calls`);
+      await takeTime(MINUTE);
+    }
+    partner.isDown = false;
+    await deliverPending(cold());
+    assert.deepEqual(await tally(given), { "succeeded 1": 99 });
+  },
+
+  "bad events at the head of the queue do not stop deliverPending, and end dead": async (given) => {
+    const partner = new Partner();
+    const cold = () => given.outbox([partner.receiver({ maxAttempts: 1 })]);
+    await given.fire(cold(), ...upTo(20).flatMap((n) => [Synced({ n: 100 * n }), Synced({ n })]));
+    assert.deepEqual(await deliverPending(cold()), { failed: 20, succeeded: 20 });
+    await takeTime(MINUTE);
+    await given.fire(cold(), ...events(30));
+    assert.deepEqual(await deliverPending(cold()), { failed: 5, succeeded: 30, dead: 15 });
+  },
+
+  "deliverPending returns although slow failures keep coming due": async (given) => {
+    const outbox = given.outbox([receiver(Synced, "crm", () => new Promise(() => {}), BREAKER)]);
+    await given.fire(outbox, ...events(3));
+    assert.ok((await deliverPending(outbox)).failed! <= 6);
+    assert.deepEqual(await tally(given), { "failed 0": 3 });
+  },
+
+  "drainOutbox counts every failure": async (given) => {
+    const outbox = given.outbox([Object.assign(new Partner(), { isDown: true }).receiver()]);
+    await given.fire(outbox, ...events(3));
+    assert.deepEqual(await drainOutbox(outbox), { failed: 12, dead: 3 });
+  },
+
+  "the option is refused where it cannot work": () => {
+    const declare = (options: object) => () => receiver(Synced, "crm", () => {}, options);
+    assert.throws(declare({ circuitBreaker: true }), /add one such as giveUpAfter/);
+    assert.throws(declare({ ...BREAKER, site: "task" }), /does not work with site "task"/);
+    assert.throws(declare({ ...BREAKER, circuitBreaker: { failures: 3 } }), /circuitBreaker must be/);
+    assert.throws(declare({ circuitBreaker: true, mode: "inline" }), /requires mode "durable"/);
+    return Promise.resolve();
+  },
+});
