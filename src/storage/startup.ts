@@ -3,7 +3,7 @@ import { DatabaseUnreachable, MigrationsMissing } from "../errors.ts";
 import type { Clock } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import { failureCauseOf, withFailureCause } from "../util/failure_policy.ts";
-import { logger } from "../util/log.ts";
+import { errorType, logger } from "../util/log.ts";
 import type { Backend } from "./backend.ts";
 import type { DatabaseCheck } from "./database_check.ts";
 
@@ -107,7 +107,7 @@ export class Startup {
     const isTemporary = isWorthWaitingFor(error);
     // These messages are the library's own. They give the address and the remedy, and hold no secret.
     if (isTemporary && String(error) !== String(this.#error)) {
-      log.warn("waiting for the database: {reason}", { reason: error.message });
+      log.warn("waiting for the database: {reason}", { reason: error.message, error: errorType(error) });
     }
     this.#error = error;
     return this.#backoff.recordFailure(this.#options.what, error, !isTemporary);
