@@ -5,6 +5,7 @@ import { foldStack } from "../operations/inspect/stack_frames.ts";
 import { escapedLines } from "../util/escape.ts";
 import { formatAge, pluralize } from "./output.ts";
 import { wrapLine } from "./table.ts";
+import { isInTaskQueue } from "../operations/inspect/queued_tasks.ts";
 
 interface Entry {
   readonly at: Date;
@@ -101,6 +102,7 @@ function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   const details = lastError === null || status === "succeeded" ? [] : escapedLines(lastError);
   if (completedAt !== null) return [...entries, { at: completedAt, text: `${who} ${status} (${spent})`, details }];
   if (status === "claimed") {
+    if (isInTaskQueue(delivery)) details.push("waiting: enqueued, and no task worker has taken it yet");
     const age = formatAge((now.getTime() - claimedAt!.getTime()) / 1000);
     return [...entries, { at: claimedAt!, text: `${who} claimed for ${age} by ${claimedBy} (${spent})`, details }];
   }

@@ -4,13 +4,17 @@
 import { errorDetail } from "../retry/error_detail.ts";
 import { errorText, storable } from "../retry/error_text.ts";
 import { type Masked, maskOf, privateValuesOf, withMask } from "../retry/private_values.ts";
-import { VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
+import { OTHER_RELEASE_HINT, VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
 import { decideSettlement } from "../retry/decide_settlement.ts";
 import type { InboxSettlement } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
+import { NO_HANDLER } from "../storage/waits.ts";
+import { logger } from "../util/log.ts";
+
+const log = logger(["consuming"]);
 
 /** The settlement of a message that could not be processed. */
 export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>>;
@@ -96,17 +100,32 @@ export function mismatched(attempt: InboxAttempt, error: unknown): FailureSettle
  * Parks a message that needs another release, as during a rolling deploy, for up to `orphanAfter`. The time counts from
  * when this process first saw it, not from its arrival: the other release may have deferred it for days.
  */
-export function awaitOtherRelease({ consumer, parked }: InboxAttempt, what: string): FailureSettlement {
+export function awaitOtherRelease({ consumer, parked, envelope }: InboxAttempt, what: string): FailureSettlement {
   const orphanAfterMs = consumer.settings.orphanAfterMs;
   const waitedMs = parked === undefined ? 0 : consumer.versionSkew.observe(parked);
-  const error = storable(`Consumer "${consumer.name}" has no handler for ${what}; deploy the release that has one`);
+  const error = storable(`Consumer "${consumer.name}" ${NO_HANDLER} ${what}; deploy the release that has one`);
   if (waitedMs >= orphanAfterMs) return { kind: "dead", counted: false, reason: "unknown", error };
+  const { topic: name, version } = envelope;
+  const mismatch = consumer.handlers.has(name) ? "newerVersion" : "undeclaredEvent";
+  // A short-lived process may see a message only once, so the age of one that was never attempted counts too.
+  const parkedForMs = parked?.attempts === 0 ? parked.ageMs : waitedMs;
+  if (consumer.versionSkew.note({ owner: consumer.name, name, version, mismatch }, parkedForMs)) {
+    log.warn(
+      `messages of consumer {consumer} are waiting for another release: it has no handler for {what}. ${OTHER_RELEASE_HINT}`,
+      { consumer: consumer.name, what },
+    );
+  }
   return {
     kind: "parked",
     counted: false,
     wait: { ms: Math.min(VERSION_SKEW_RETRY_MS, orphanAfterMs - waitedMs) },
     error,
   };
+}
+
+/** Whether `awaitOtherRelease` parked the message. */
+export function awaitsOtherRelease({ kind, failure, error }: FailureSettlement): boolean {
+  return kind === "parked" && failure === undefined && error !== null && error.includes(NO_HANDLER);
 }
 
 /** A message whose claim lapsed too often is dead, since it probably crashes its workers. */

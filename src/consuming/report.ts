@@ -4,7 +4,7 @@ import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
-import type { FailureSettlement } from "./decide_inbox_settlement.ts";
+import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["consuming"]);
@@ -65,7 +65,8 @@ export function reportUnprocessed(
     ? IS_DEAD
     : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
   logFailure(log, consumer.settings.logErrorDetails, {
-    level: outcome === "dead" ? "error" : "warn",
+    // `awaitOtherRelease` logs one warning for all of its messages.
+    level: outcome === "dead" ? "error" : awaitsOtherRelease(settlement) ? "debug" : "warn",
     template: `consumer {consumer} ${what}; the message ${next}`,
     properties: {
       consumer: consumer.name,

@@ -2,7 +2,13 @@ import type { Core } from "../core.ts";
 import { releaseReasonOf } from "../delivery/admission/policy.ts";
 import { timeoutOf } from "../delivery/attempt/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import type { ReceiverWait, RelayReport } from "../operations/monitor/workers.ts";
+import {
+  describeWait,
+  type ReceiverWait,
+  type RelayReport,
+  type UntakenTask,
+  type WaitReason,
+} from "../operations/monitor/workers.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger } from "../util/log.ts";
 import { Cooldown } from "../util/cooldown.ts";
@@ -10,6 +16,11 @@ import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
 import { diagnose, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
+import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
+import { isFirstTime } from "../util/once.ts";
+import { LockMonitor } from "./lock_monitor.ts";
+import { TaskMonitor } from "./task_monitor.ts";
 
 const log = logger(["relay"]);
 
@@ -22,6 +33,10 @@ const COOLDOWN_RATIO = 20;
 const MAX_COOLDOWN_MS = 60_000;
 /** An older sample no longer describes the relay. */
 const MAX_SAMPLE_AGE_MS = MAX_COOLDOWN_MS + STALLED_AFTER_MS;
+/** A wait that a rule explains is logged after this long. */
+const LONG_WAIT_MS = 90_000;
+/** The waits that no pause or limit has asked for. Running handlers cause them. */
+const FOR_HANDLERS: readonly WaitReason[] = ["slots", "reserved", "crashSuspect"];
 /** The maximum JSON length of each list in a report. */
 const MAX_LIST_LENGTH = 16_000;
 
@@ -32,6 +47,8 @@ export interface StallMonitorOptions {
   readonly signal: AbortSignal;
   /** Kept equal to the stalled receivers, for metrics. */
   readonly stalled: Set<string>;
+  /** Returns why the relay's claims are failing, if they are. */
+  readonly claimError?: () => unknown;
 }
 
 /** A receiver's oldest waiting delivery. Times are monotonic. */
@@ -48,7 +65,7 @@ interface Watch {
  *
  * Each sample reads the oldest due delivery of every receiver that has started nothing since the last sample. If it is
  * the same delivery as last time, `diagnose` looks for a rule that holds it, such as a pause or a limit. A wait that no
- * rule explains for `STALLED_AFTER_MS` is reported as a stall.
+ * rule explains for `STALLED_AFTER_MS` is reported as a stall, unless a table is locked or writes are failing.
  *
  * So that it also catches a scheduler bug, it reads due rows from the database without the fetcher's cursors, and
  * accepts a lack of slots only if running attempts account for it.
@@ -60,6 +77,9 @@ export class StallMonitor {
   readonly #lastStarts = new Map<string, number>();
   #watches = new Map<string, Watch>();
   #waits: readonly ReceiverWait[] = [];
+  readonly #locks: LockMonitor;
+  readonly #tasks: TaskMonitor;
+  #untakenTasks: readonly UntakenTask[] = [];
   readonly #cooldown: Cooldown;
   #sampling = Promise.resolve();
   #sampledAt = -Infinity;
@@ -68,6 +88,8 @@ export class StallMonitor {
     this.#core = core;
     this.#pipeline = pipeline;
     this.#options = options;
+    this.#locks = new LockMonitor(core);
+    this.#tasks = new TaskMonitor(core, options.receivers);
     this.#cooldown = new Cooldown(core.clock, { ratio: COOLDOWN_RATIO, maxMs: MAX_COOLDOWN_MS });
   }
 
@@ -77,7 +99,8 @@ export class StallMonitor {
     const { scheduler, admission } = this.#pipeline;
     const { receivers, signal } = this.#options;
     if (this.#cooldown.isOver) this.#sampling = this.#sample();
-    await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS);
+    // A sample that is late may itself be waiting for a lock.
+    if (!await completesWithin(this.#sampling, SAMPLE_TIMEOUT_MS) && !signal.aborted) void this.#locks.refresh();
     const isMonitoring = !signal.aborted && clock.monotonic() - this.#sampledAt < MAX_SAMPLE_AGE_MS;
     let isPartial = false;
     const bounded = <T>(items: Iterable<T>): T[] => {
@@ -86,7 +109,9 @@ export class StallMonitor {
       isPartial ||= length > MAX_LIST_LENGTH;
       return kept;
     };
-    return {
+    const taskOutages = [...taskBackendErrorsOf(this.#core)]
+      .map(([name, error]) => ({ name, cause: `the task backend accepts no tasks (${error})` }));
+    const report: RelayReport = {
       kind: "relay",
       host: hostName(),
       ...identity,
@@ -104,15 +129,22 @@ export class StallMonitor {
         receivers.filter((key) => releaseReasonOf(admission, admission.stateOf(key), "") === "suspended"),
       ),
       suspensions: bounded(this.#pipeline.suspensions.receivers()),
-      outages: bounded(this.#pipeline.suspensions.outages()),
+      outages: bounded([...this.#pipeline.suspensions.outages(), ...taskOutages]),
       heldTargets: bounded(this.#pipeline.heldTargets()),
+      unhandled: bounded(deliveryStateOf(this.#core).versionSkew.unhandled),
+      untakenTasks: bounded(isMonitoring ? this.#untakenTasks : []),
       isPartial,
     };
+    this.#logLongWaits(report);
+    return report;
   }
 
   async #sample(): Promise<void> {
     try {
-      this.#publish(await this.#cooldown.run(() => this.#findWaits()));
+      await this.#cooldown.run(async () => {
+        this.#publish(await this.#unlessBlocked(await this.#findWaits()));
+        if (!this.#options.signal.aborted && !this.#locks.isLocked) this.#untakenTasks = await this.#tasks.sample();
+      });
       this.#sampledAt = this.#core.clock.monotonic();
     } catch (error) {
       // The claim loop reports outages, and their duration does not count towards a stall.
@@ -121,6 +153,20 @@ export class StallMonitor {
       this.#sampledAt = -Infinity;
       log.debug("could not check for stalls ({error})", { error: errorType(error) });
     }
+  }
+
+  /** Drops the waits, and restarts their clocks, if the database is their real cause. */
+  async #unlessBlocked(waits: ReceiverWait[]): Promise<ReceiverWait[]> {
+    const { outage, openingOutage } = this.#pipeline;
+    const isFailing = (outage.error ?? openingOutage.error ?? this.#options.claimError?.()) !== undefined;
+    const wasLocked = this.#locks.isLocked;
+    const mayBeLocked = waits.some(({ reason, forMs }) =>
+      forMs >= STALLED_AFTER_MS && (reason === "stalled" || FOR_HANDLERS.includes(reason))
+    );
+    if (isFailing || wasLocked || mayBeLocked) await this.#locks.refresh();
+    if (!isFailing && !wasLocked && !this.#locks.isLocked) return waits;
+    this.#watches.clear();
+    return [];
   }
 
   /** Costs at most one query, unless a delivery has waited since the previous sample. */
@@ -197,6 +243,17 @@ export class StallMonitor {
     const previous = watch.lastSuccess;
     watch.lastSuccess = (await storage.operations.lastSuccesses([key], clock.now())).successes[0]?.succeededAt;
     return watch.lastSuccess !== previous;
+  }
+
+  /** Names each rule that has long held a receiver, once. */
+  #logLongWaits(report: RelayReport): void {
+    for (const { receiverKey: receiver, reason, forMs } of report.waits) {
+      if (reason === "stalled" || forMs < LONG_WAIT_MS || !isFirstTime(this, `${reason} ${receiver}`)) continue;
+      const message = "receiver {receiver} has started none of its due deliveries for {seconds} seconds: it is {why}";
+      const properties = { receiver, seconds: Math.round(forMs / 1000), why: describeWait(reason, report) };
+      if (!FOR_HANDLERS.includes(reason)) log.info(message, properties);
+      else log.warn(`${message}. Shorten the running handlers' timeout, or add slots or relays`, properties);
+    }
   }
 
   /** Logs the start and the end of each stall. */

@@ -1,8 +1,42 @@
 import type { Fence } from "../storage/settlement.ts";
 import type { Clock } from "../util/clock.ts";
+import type { ReleaseMismatch } from "../declaration/release_mismatch.ts";
 
 /** The longest delay before a row that needs another release is claimed again. */
 export const VERSION_SKEW_RETRY_MS = 30_000;
+
+/** A wait for another release is logged after this long. A shorter one is part of any rolling deploy. */
+const WARN_AFTER_MS = 60_000;
+/** Bounds the memory, because a message's sender chooses its version. */
+const MAX_UNHANDLED = 1000;
+
+/** What to do about work that needs another release. */
+export const OTHER_RELEASE_HINT =
+  "Deploy a release that handles them; otherwise they are dead after orphanAfter, and can be replayed later";
+
+/** A version of an event or topic that this release cannot handle. Heartbeats store it. */
+export interface Unhandled {
+  /** The receiver's key or the consumer's name. */
+  readonly owner: string;
+  /** The event's name or the topic. */
+  readonly name: string;
+  readonly version: number;
+  readonly mismatch: ReleaseMismatch;
+}
+
+/** Explains why a receiver cannot take an event. `where` names the process, such as `this release`. */
+export function describeUnhandled({ name, version, mismatch }: Omit<Unhandled, "owner">, where: string): string {
+  return mismatch === "newerVersion"
+    ? `event "${name}" has version ${version}, which is newer than ${where} declares`
+    : `event "${name}" is not declared for the receiver in ${where}`;
+}
+
+/** A period in which rows of one `Unhandled` version keep appearing. */
+interface Episode {
+  readonly unhandled: Unhandled;
+  readonly lastAt: number;
+  readonly isLogged: boolean;
+}
 
 interface Sighting {
   readonly firstAt: number;
@@ -21,6 +55,8 @@ export class VersionSkew {
   readonly #maxGapMs: number;
   /** By row id, least recently seen first. */
   readonly #sightings = new Map<string, Sighting>();
+  /** Least recently seen first. */
+  readonly #episodes = new Map<string, Episode>();
 
   constructor(clock: Clock, orphanAfterMs: number) {
     this.#clock = clock;
@@ -45,5 +81,24 @@ export class VersionSkew {
     this.#sightings.delete(fence.id);
     this.#sightings.set(fence.id, sighting);
     return now - sighting.firstAt;
+  }
+
+  /** Records what a row has been waiting for, and returns whether to log that: once, when it has outlasted a deploy. */
+  note(unhandled: Unhandled, waitedMs: number): boolean {
+    const now = this.#clock.monotonic();
+    const key = JSON.stringify([unhandled.owner, unhandled.name, unhandled.version]);
+    const previous = this.#episodes.get(key);
+    const wasLogged = previous !== undefined && previous.isLogged && now - previous.lastAt <= this.#maxGapMs;
+    const shouldLog = !wasLogged && waitedMs >= WARN_AFTER_MS;
+    this.#episodes.delete(key);
+    this.#episodes.set(key, { unhandled, lastAt: now, isLogged: wasLogged || shouldLog });
+    if (this.#episodes.size > MAX_UNHANDLED) this.#episodes.delete(this.#episodes.keys().next().value!);
+    return shouldLog;
+  }
+
+  /** The versions that were noted within the last two retries. */
+  get unhandled(): Unhandled[] {
+    const since = this.#clock.monotonic() - 2 * VERSION_SKEW_RETRY_MS;
+    return [...this.#episodes.values()].filter(({ lastAt }) => lastAt > since).map(({ unhandled }) => unhandled);
   }
 }

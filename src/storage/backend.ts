@@ -22,6 +22,7 @@ import type { NewDelivery } from "./records.ts";
 import type { StorageSamples } from "./samples.ts";
 import type { Migration, Storage, StorageFailover, StorageTransaction } from "./storage.ts";
 import type { StorageTargets } from "./targets.ts";
+import type { StorageWaits, TableLock } from "./waits.ts";
 
 /** A storage with every part and method of every release. New methods go here, never on `Storage`. */
 export interface Backend<Client = unknown> extends Storage<Client> {
@@ -35,6 +36,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
     databaseId(within?: StorageTransaction): Promise<string | undefined>;
     /** Finds a table, or a name in the outbox's rows, that is not among these. Works before migrating. May be slow. */
     foreignData(own: OwnNames): Promise<ForeignData | null>;
+    /** Lists the locked tables without waiting for them. Works before migrating. SQLite has no such locks. */
+    tableLocks(): Promise<TableLock[]>;
   };
   readonly inbox: Required<StorageInbox>;
   readonly samples: Required<StorageSamples>;
@@ -43,6 +46,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
+  readonly waits: StorageWaits;
   readonly applications: StorageApplications;
   readonly failover: StorageFailover;
   /** Records successes of ordered deliveries, and claims the next row of each key if `claimOrdered` would. */
@@ -151,6 +155,7 @@ const FALLBACKS: Members<Backend> = {
     failuresOfEvent: answer(new Map()),
     laggingSequences: answer([]),
     rowSecurity: answer([]),
+    tableLocks: answer([]),
   },
   inbox: {},
   samples: {},
@@ -159,6 +164,7 @@ const FALLBACKS: Members<Backend> = {
   pauses: {},
   targets: {},
   backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
+  waits: { owedVersions: answer([]), oldestTask: answer(null), parkedMessages: answer([]) },
   applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   acceptEvents: unsupported("acceptEvents"),

@@ -19,6 +19,7 @@ import {
 } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { isInTaskQueue } from "../../operations/inspect/queued_tasks.ts";
 
 /** One delivery with its attempts. */
 export async function deliveryPage(context: PageContext): Promise<Page> {
@@ -97,11 +98,12 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
   `;
 }
 
-function currentStep(
-  context: PageContext,
-  { status, waiting, claimedAt, claimedBy, completedAt }: ShownDelivery,
-): Html {
+function currentStep(context: PageContext, delivery: ShownDelivery): Html {
+  const { status, waiting, claimedAt, claimedBy, completedAt } = delivery;
   const worker = claimedBy && muted(` on ${claimedBy}`);
+  if (status === "claimed" && isInTaskQueue(delivery)) {
+    return step("info", ["Waiting for a task worker: enqueued ", time(context, claimedAt!), worker]);
+  }
   if (status === "claimed") return step("info", ["Claimed ", claimedAt && time(context, claimedAt), worker]);
   if (completedAt === null) {
     return step(waiting?.reason === "paused" ? "held" : "info", [

@@ -4,7 +4,7 @@ import { countFailedMessages } from "../../operations/summaries/errors.ts";
 import { summarizeReceivers } from "../../operations/summaries/receivers.ts";
 import { listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
-import { backlogStats, countLink, oldestAge, pauseBanners } from "../ui/backlog.ts";
+import { backlogStats, countLink, obstacleBanners, oldestAge, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";
 import { badge, card, empty, link, table } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
@@ -68,6 +68,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       `,
       backlogStats(context, receivers),
       pauseBanners(context, receivers),
+      await obstacleBanners(context, receivers),
       activityCharts(activity, "overview"),
       card(
         "Receivers",

@@ -11,7 +11,7 @@ import {
 } from "../../operations/summaries/receivers.ts";
 import { isSupported } from "../../storage/backend.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
-import { backlogStats, pauseBanners } from "../ui/backlog.ts";
+import { backlogStats, obstacleBanners, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf } from "../ui/charts.ts";
 import {
   actionButton,
@@ -89,6 +89,7 @@ export async function receiverPage(context: PageContext): Promise<Page> {
     body: [
       backlogStats(context, [summary], key),
       pauseBanners(context, [summary]),
+      await obstacleBanners(context, [summary]),
       activityCharts(activity, "receiver", { key }),
       html`
         <div class="columns">

@@ -13,6 +13,7 @@ import {
   type Tone,
 } from "./components.ts";
 import { formatCount, formatDuration, plural } from "./format.ts";
+import { obstaclesOf } from "../../operations/summaries/obstacles.ts";
 
 const MAX_TARGET_BANNERS = 5;
 
@@ -73,6 +74,14 @@ export function pauseBanners(context: PageContext, receivers: readonly ReceiverS
   const receiver = receivers.length === 1 ? receivers[0]!.receiverKey : undefined;
   const more = link(plural(ofTargets.length, "more paused target"), "targets", { receiver, condition: "paused" });
   return [...banners, html`<div class="banner held">${more}</div>`];
+}
+
+/** One banner for each receiver that waits for a release, a task worker or its destination. */
+export async function obstacleBanners({ core }: PageContext, receivers: readonly ReceiverSummary[]): Promise<Html[]> {
+  return (await obstaclesOf(core, receivers)).map(({ receiverKey: receiver, what }) => {
+    const deliveries = link("See deliveries", "deliveries", { receiver, status: "owed" });
+    return html`<div class="banner warn"><p><strong>${receiver}</strong> waits for ${what}.</p>${deliveries}</div>`;
+  });
 }
 
 function stat(label: string, value: Content, detail: Content): Html {

@@ -1,11 +1,16 @@
 import type { Core } from "../../core.ts";
 import { decodePayload } from "../../declaration/stored_payload.ts";
-import { isIntake, listensTo } from "../../declaration/receiver.ts";
+import { isIntake } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
-import type { VersionSkew } from "../../retry/version_skew.ts";
+import { describeUnhandled, OTHER_RELEASE_HINT, type VersionSkew } from "../../retry/version_skew.ts";
 import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/shared/erased.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import { type ReleaseMismatch, releaseMismatchOf } from "../../declaration/release_mismatch.ts";
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import { logger } from "../../util/log.ts";
+
+const log = logger(["delivery"]);
 
 /**
  * The step before the handler: checks that this process can run the claimed row, then parses, upgrades and validates
@@ -18,25 +23,19 @@ export function decode(core: Core, attempt: Attempt, skew: VersionSkew): void | 
   const { delivery, receiver } = attempt;
   if (receiver === undefined || receiver.policy.mode !== "durable") return attempt.end({ kind: "unknownReceiver" });
   if (delivery.lapses > core.settings.maxLapses) return attempt.end({ kind: "lapsedTooOften" });
-  const definition = core.registry.events.get(delivery.event.name);
-  if (definition === undefined || !listensTo(receiver, definition)) {
+  const { event } = delivery;
+  const definition = core.registry.events.get(event.name);
+  if (definition === undefined) {
     // The storage reports an event whose row is missing with an empty name.
-    if (delivery.event.name === "") return withinTimeout(attempt, markMissingEvent(core, attempt, skew));
-    if (!isErased(delivery.event)) {
-      // The receiver for events that are fired from SQL accepts any name, and decodes the payload itself.
-      return isIntake(receiver) ? undefined : markVersionSkew(skew, attempt, "undeclaredEvent");
-    }
-    return attempt.end({ kind: "removedEvent", reason: ERASED_REASON });
+    if (event.name === "") return withinTimeout(attempt, markMissingEvent(core, attempt, skew));
+    if (isErased(event)) return attempt.end({ kind: "removedEvent", reason: ERASED_REASON });
   }
-  const { name, version } = delivery.event;
-  const { publishes } = receiver.policy;
-  // Publishers send any version unchanged, and consumers upgrade it. With `alsoAs` the version must be known here, or
-  // consumers of the converted versions would never receive the event.
-  if (publishes && !publishes.alsoAs.some((other) => other.name === name)) return;
-  if (version > definition.version) return markVersionSkew(skew, attempt, "newerVersion");
-  if (publishes) return;
+  const mismatch = releaseMismatchOf(core.registry, receiver, event);
+  if (mismatch) return markVersionSkew(skew, attempt, mismatch);
+  // These read the stored payload themselves.
+  if (receiver.policy.publishes || isIntake(receiver)) return;
   try {
-    const payload = decodePayload(definition, delivery.event.payload, version);
+    const payload = decodePayload(definition!, event.payload, event.version);
     if (!(payload instanceof Promise)) {
       attempt.payload = payload;
       return;
@@ -63,11 +62,27 @@ async function markMissingEvent(core: Core, attempt: Attempt, skew: VersionSkew)
   const mayExist = await core.storage.operations.erasure.mayHideEvents().catch(() => true);
   // The query may already have timed out.
   if (attempt.outcome) return;
-  if (mayExist) markVersionSkew(skew, attempt, "undeclaredEvent");
+  if (mayExist) attempt.end({ kind: "undeclaredEvent", firstSeenAgoMs: skew.observe(attempt.delivery) });
   else attempt.end({ kind: "removedEvent", reason: DELETED_REASON });
 }
 
 /** Ends an attempt whose event only another release of the application knows, as during a deploy. It does not count. */
-function markVersionSkew(skew: VersionSkew, attempt: Attempt, kind: "undeclaredEvent" | "newerVersion"): void {
-  attempt.end({ kind, firstSeenAgoMs: skew.observe(attempt.delivery) });
+function markVersionSkew(skew: VersionSkew, attempt: Attempt, mismatch: ReleaseMismatch): void {
+  const { delivery } = attempt;
+  const { receiverKey, event: { name, version } } = delivery;
+  const firstSeenAgoMs = skew.observe(delivery);
+  const unhandled = { owner: receiverKey, name, version, mismatch };
+  if (skew.note(unhandled, Math.max(firstSeenAgoMs, postponedForMs(delivery)))) {
+    log.warn(`deliveries of receiver {receiver} are waiting for another release: {why}. ${OTHER_RELEASE_HINT}`, {
+      receiver: receiverKey,
+      why: describeUnhandled(unhandled, "this release"),
+    });
+  }
+  attempt.end({ kind: mismatch, firstSeenAgoMs });
+}
+
+/** How long a row was put off without an attempt. A short-lived process, or one relay of many, may see it only once. */
+function postponedForMs({ attempts, availableAt, dueAt, owedSince }: ClaimedDelivery): number {
+  const dueSince = dueAt !== null && dueAt > owedSince ? dueAt : owedSince;
+  return attempts === 0 ? Number((availableAt - dueSince) / 1000n) : 0;
 }

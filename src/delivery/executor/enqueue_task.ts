@@ -12,6 +12,15 @@ import type { LeaseRenewer } from "../attempt/lease_renewer.ts";
 
 const log = logger(["delivery"]);
 
+const backendErrors = new WeakMap<Core, Map<string, string>>();
+
+/** The type of the task backend's error, for each receiver whose latest task it did not accept. */
+export function taskBackendErrorsOf(core: Core): Map<string, string> {
+  let errors = backendErrors.get(core);
+  if (errors === undefined) backendErrors.set(core, errors = new Map());
+  return errors;
+}
+
 /**
  * Sends a claimed row to the task backend without counting an attempt. Renews the lease first, to confirm the claim and
  * cover the time in the queue. If the message is lost, the lease lapses and the row is claimed again.
@@ -31,7 +40,11 @@ export async function enqueueTask(
     if (!await leases.park(attempt)) return { kind: "lost" };
     // An interrupted attempt gives up its claim, so it must not be enqueued.
     if (attempt.interruption) throw attempt.interruption.reason;
-    await enqueue(core, attempt);
+    await enqueue(core, attempt).catch((error) => {
+      if (!attempt.interruption) taskBackendErrorsOf(core).set(receiverKey, errorType(error));
+      throw error;
+    });
+    taskBackendErrorsOf(core).delete(receiverKey);
     return { kind: "enqueued" };
   } catch (error) {
     log.warn("could not hand delivery {delivery} of receiver {receiver} to the task backend ({error}); trying again", {

@@ -8,14 +8,11 @@ import type { HealthRecord } from "../../storage/records.ts";
 import { dueTargets } from "../inspect/due_targets.ts";
 import { activeIn, describePause, type Pause, pausedUntilMs, resumeCommandFor } from "../pause.ts";
 import { describeWait, type LiveRelay, type LiveWorker, liveWorkers } from "../monitor/workers.ts";
-import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
+import { type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
-
-/**
- * How long a delivery must be due before it is reported. Far longer than a poll interval. A busy relay is not mistaken
- * for a missing one, because it holds claims in the lane.
- */
-const OVERDUE_MS = 60_000;
+import { orderedReceiversOf } from "../../delivery/fetcher/ordered_claims.ts";
+import { hiddenWaitFindings } from "./hidden_waits.ts";
+import { undeliveredFindings } from "./undelivered.ts";
 
 /** A receiver, and how long its oldest claimable delivery has been due. */
 interface Overdue {
@@ -28,15 +25,17 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
   const health = await core.storage.health(now);
   const pauses = await core.storage.pauses.read(now);
   const workers = await liveWorkers(core, now);
-  // A relay that is draining, or cannot read the deliveries, is not monitoring and counts as absent here.
-  const relays = workers.filter((worker) => worker.kind === "relay").filter(({ isMonitoring }) => isMonitoring);
+  // A relay that is not monitoring, as while it drains, counts as absent unless it reports a database error.
+  const relays = workers.filter((worker) => worker.kind === "relay")
+    .filter(({ isMonitoring, databaseError }) => isMonitoring || databaseError);
   return [
     ...await overdueFindings(core, now, health, pauses, relays),
-    ...waitFindings(relays),
+    ...waitFindings(relays.filter(({ databaseError }) => !databaseError)),
+    ...await hiddenWaitFindings(core, health, relays, now, pauses.nowMs),
     ...outageFindings(workers, health),
-    ...workers.filter(({ databaseError }) => databaseError).slice(0, 1).map(blockedFinding),
+    ...blockedWorkerFindings(workers),
     ...activeIn(core, pauses).map(pauseFinding),
-    ...health.dead > 0 ? [deadFinding(health)] : [],
+    ...await undeliveredFindings(core, health),
   ];
 }
 
@@ -71,11 +70,12 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
       // A relay notices a recovery only when it next delivers, so with nothing owed its report may be out of date.
       if (kind === "relay" && !receivers.some(({ receiverKey, owed }) => receiverKey === name && owed > 0)) continue;
       const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
+      const failed = kind === "relay" ? ` or with \`${owedCommand("failed", ["--receiver", name])}\`` : "";
       findings.set(subject, {
         id: "W008",
         level: kind === "relay" ? "info" : "warning",
         what: `${subject} is unavailable to ${worker}: ${cause}`,
-        hint: "See that process's log for the error; work resumes by itself after the repair",
+        hint: `See the error in that process's log${failed}; work resumes by itself after the repair`,
       });
     }
   }
@@ -85,9 +85,12 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
 /**
  * Reports a database error from a worker's heartbeat. The check may not meet it: a full database still allows reads.
  */
-function blockedFinding({ worker, databaseError }: LiveWorker): Finding {
+export function blockedWorkerFindings(workers: readonly LiveWorker[]): Finding[] {
+  const blocked = workers.find(({ databaseError }) => databaseError);
+  if (!blocked) return [];
+  const what = `${blocked.worker} is waiting for the database: ${blocked.databaseError}`;
   const hint = "See that process's log; work resumes by itself after the repair";
-  return { id: "D007", level: "warning", what: `${worker} is waiting for the database: ${databaseError}`, hint };
+  return [{ id: "D007", level: "warning", what, hint }];
 }
 
 function heldFinding(what: string): Finding {
@@ -126,18 +129,6 @@ function pauseFinding(pause: Pause): Finding {
   };
 }
 
-function deadFinding({ dead, receivers }: HealthRecord): Finding {
-  const some = receivers.filter((one) => one.dead > 0);
-  const counts = some.map((one) => `"${one.receiverKey}" (${one.dead})`);
-  return {
-    id: "W005",
-    level: "info",
-    what: `${deliveriesAre(dead)} dead, for ${counts.join(", ")}`,
-    hint: `See the errors with \`${owedCommand("dead")}\`, fix their cause, then run ` +
-      `\`${owedCommand("requeue", ...some.map(({ receiverKey }) => ["--receiver", receiverKey] as const))}\``,
-  };
-}
-
 /** Explains overdue deliveries that no relay works on: by a suspension, a limit, or else a missing relay. */
 async function overdueFindings(
   core: Core,
@@ -152,7 +143,7 @@ async function overdueFindings(
   for (const { receiverKey, claimed } of health.receivers) {
     if (claimed > 0 && registry.durableKeys.includes(receiverKey)) served.add(laneOf(receiverKey));
   }
-  // An ordered receiver's deliveries may legitimately wait behind an earlier one.
+  // An ordered receiver's deliveries may legitimately wait behind an earlier one, so they never cause a warning.
   const isUnclaimed = (key: string): boolean => !registry.orderedKeys.includes(key) && !served.has(laneOf(key));
   const relaysOf = (key: string): LiveRelay[] => relays.filter(({ receivers }) => receivers.includes(key));
   // Leaves out a receiver that some relay serves and has not suspended: `waitFindings` reports why that one waits.
@@ -160,6 +151,11 @@ async function overdueFindings(
     const serving = relaysOf(key);
     return serving.length === 0 ? isUnclaimed(key) : serving.every(({ suspended }) => suspended.includes(key));
   });
+  for (const key of registry.orderedKeys) {
+    if (relaysOf(key).length > 0 || served.has(laneOf(key))) continue;
+    const isOwed = health.receivers.some(({ receiverKey, owed }) => receiverKey === key && owed > 0);
+    if (isOwed && await storage.nextDueInOrder(orderedReceiversOf(core, [key]), now) === 0) candidates.push(key);
+  }
   const overdue: Overdue[] = [];
   for (const [key, { availableAt }] of await storage.firstDue(candidates, now)) {
     const ms = pauses.nowMs - await claimableSinceMs(core, key, availableAt, pauses, now);
@@ -172,19 +168,21 @@ async function overdueFindings(
     ({ key }) => limits.has(key) ? "limited" : "unserved",
   );
   return [
-    ...[...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, own]) => unservedFinding(lane, own)),
+    ...[...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, own]) =>
+      unservedFinding(lane, own, own.some(({ key }) => isUnclaimed(key)) ? "warning" : "info")
+    ),
     ...suspended.map((one) => suspendedFinding(one, isUnclaimed(one.key) ? "warning" : "info")),
     ...limited.map(({ key }) => heldFinding(`receiver "${key}" is limited by ${limits.get(key)!.limit}`)),
   ];
 }
 
-function unservedFinding(lane: string, overdue: readonly Overdue[]): Finding {
+function unservedFinding(lane: string, overdue: readonly Overdue[], level: Finding["level"]): Finding {
   const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${shellWord(lane)}, or --all-lanes)`;
   const longest = formatDuration(Math.max(...overdue.map(({ ms }) => ms)));
   const keys = overdue.map(({ key }) => `"${key}"`).join(", ");
   return {
     id: "W003",
-    level: "warning",
+    level,
     what: `deliveries have been due for ${longest} without being claimed, for ${keys}`,
     hint: `Run a relay${where}; if one is running, check its log for an unavailable database or destination`,
   };

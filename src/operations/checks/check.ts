@@ -7,10 +7,15 @@ import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
 import { sharedReceiverFindings } from "./shared_receivers.ts";
-import { backlogFindings } from "./backlog.ts";
+import { backlogFindings, blockedWorkerFindings } from "./backlog.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { LOST_GUARD_HINT, lostGuards } from "../../util/lost_guards.ts";
+import { MIGRATION_TABLES } from "../../storage/shared/migrations.ts";
+import { CONSUMER_TABLES } from "../../storage/waits.ts";
+import { liveWorkers } from "../monitor/workers.ts";
+import { lastingLocks, withLockFinding } from "./locks.ts";
+import { messageFindings } from "./messages.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -24,10 +29,10 @@ export interface CheckOutboxOptions {
 const LISTEN_TIMEOUT_MS = 3_000;
 
 /**
- * Diagnoses the declarations, database and running processes: undeliverable or unclaimed deliveries, missing
- * privileges, migrations and indexes, row-level security, lagging sequences, blocked vacuuming, broken LISTEN, clock
- * skew, drivers that a guard cannot work with, and processes with different receivers. It stores nothing and runs no
- * application code. `docs/reference/checks.md` explains each finding.
+ * Diagnoses the declarations, database and running processes: waiting or dead deliveries and messages, locked tables,
+ * missing privileges, migrations and indexes, row-level security, lagging sequences, blocked vacuuming, broken LISTEN,
+ * clock skew, drivers that a guard cannot work with, and processes with different receivers. It stores nothing and runs
+ * no application code. `docs/reference/checks.md` explains each finding.
  *
  * Invalid declarations are already rejected by `event`, `receiver` and `createOutbox`.
  *
@@ -56,35 +61,61 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
   rejectUnknownOptions(options, ["now", "signal"], "check the outbox");
   const { signal } = options;
   const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
-  const { storage } = core;
   signal?.throwIfAborted();
+  return await withOutboxName(core.name, async () => {
+    const locks = await lastingLocks(core, signal);
+    signal?.throwIfAborted();
+    const unreadable = locks.filter(({ blocksCheck }) => blocksCheck).map(({ table }) => table);
+    const run = { now, signal, unreadable };
+    const isRelayReadable = unreadable.every((table) => CONSUMER_TABLES.includes(table));
+    const findings = isRelayReadable ? await allFindings(core, run) : await findingsUnderLock(core, run);
+    return sorted(await withLockFinding(core, locks, findings));
+  });
+}
+
+/** The circumstances of one check. */
+interface CheckRun {
+  readonly now: Instant | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** The tables whose queries would wait for a lock. */
+  readonly unreadable: readonly string[];
+}
+
+/** The checks that need only their own tables. */
+async function findingsUnderLock(core: Core, { now, unreadable }: CheckRun): Promise<Finding[]> {
+  return [
+    ...MIGRATION_TABLES.some((table) => unreadable.includes(table)) ? [] : await missingMigrations(core.storage),
+    ...unreadable.includes("heartbeats") ? [] : blockedWorkerFindings(await liveWorkers(core, now)),
+  ];
+}
+
+async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
+  const { storage } = core;
+  const { signal } = run;
   const needs = needsOf(core);
   const rights = await storage.operations.missingRights(needs);
   signal?.throwIfAborted();
   if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
   const policies = faultFindings("P002", await storage.operations.rowSecurity(needs));
-  const migrations = await withOutboxName(core.name, () => missingMigrations(storage));
+  const migrations = await missingMigrations(storage);
   // Row-level security can hide the migration records too.
-  if (migrations.length > 0) return sorted([...policies, ...migrations]);
+  if (migrations.length > 0) return [...policies, ...migrations];
   signal?.throwIfAborted();
   const access = [...rights.map(privilegeFinding), ...policies];
   try {
-    return sorted([...access, ...await withOutboxName(core.name, () => stateFindings(core, now, signal))]);
+    return [...access, ...await stateFindings(core, run)];
   } catch (error) {
     // A policy can raise an error in every query of its table.
     const isRestricted = policies.some(({ level }) => level !== "info");
     if (!isRestricted || error instanceof DatabaseUnreachable || signal?.aborted) throw error;
-    return sorted(access);
+    return access;
   }
 }
 
 /** The checks that read the outbox's tables. */
-async function stateFindings(
-  core: Core,
-  now: Instant | undefined,
-  signal: AbortSignal | undefined,
-): Promise<Finding[]> {
+async function stateFindings(core: Core, { now, signal, unreadable }: CheckRun): Promise<Finding[]> {
   const { storage, settings } = core;
+  const mayReadInbox = unreadable.length === 0;
   const startedAt = Date.now();
   const inspection = await storage.operations.inspect(now);
   const finishedAt = Date.now();
@@ -92,11 +123,12 @@ async function stateFindings(
   const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
   signal?.throwIfAborted();
   return [
-    ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
+    ...mayReadInbox ? faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))) : [],
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
     ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection),
     ...await backlogFindings(core, now),
+    ...mayReadInbox ? await messageFindings(core, inspection.now) : [],
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),
   ];

@@ -66,7 +66,8 @@ function eventFindings(owing: readonly Owing[], events: Core["registry"]["events
     level: "warning",
     what: `${deliveriesAre(count)} owed for event "${name}", which is not declared here`,
     hint:
-      "An event's name is its identity: declare it under that name until its deliveries are settled, or cancel them",
+      "After a rollback, deploy the release that declares it. If it was renamed or removed, declare it under that " +
+      "name until its deliveries are settled, or cancel them",
   }));
 }
 

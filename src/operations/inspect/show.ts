@@ -135,7 +135,7 @@ export async function showEvent(
   if (event === undefined) return null;
   const deliveries = await storage.findDeliveries({ eventId }, now);
   const histories = await storage.operations.failuresOfEvent(event.id);
-  const waiting = await explainWaiting(core, deliveries, now);
+  const waiting = await explainWaiting(core, deliveries, now, event);
   const caused = await storage.operations.causedBy(eventId, MAX_EFFECTS + 1);
   const { causationId } = event;
   // Callers may pass any string as the causation id.

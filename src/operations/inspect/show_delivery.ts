@@ -21,7 +21,7 @@ export async function showDelivery(core: Core, deliveryId: string): Promise<Deli
   const { id, eventId } = row;
   const [event] = await storage.findEvents({ ids: [eventId] });
   const failures = (await storage.operations.failuresOfEvent(eventId, id)).get(id)?.map(failedAttemptOf);
-  const waiting = (await explainWaiting(core, [row], now)).get(id);
+  const waiting = (await explainWaiting(core, [row], now, event)).get(id);
   return {
     ...shownDelivery(row, failures, waiting),
     eventId,

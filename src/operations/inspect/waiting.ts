@@ -3,19 +3,23 @@ import { receiversOf } from "../../delivery/lanes.ts";
 import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
 import { indexByTarget } from "../../delivery/pauses/periods.ts";
 import type { PauseSnapshot } from "../../storage/pauses.ts";
-import type { DeliveryRecord } from "../../storage/records.ts";
+import type { DeliveryRecord, EventRecord } from "../../storage/records.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
 import { limitedTargets } from "./due_targets.ts";
 import { activeIn, affects, describePause, pausedUntilMs } from "../pause.ts";
 import { describeWait, type LiveRelay, liveRelays, suspendedUntil } from "../monitor/workers.ts";
 import { shellWord } from "../../util/command_line.ts";
+import { otherReleaseNeeded } from "./other_release.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
 
 /** Why an owed delivery is not running. If several reasons apply, this is the first in the order of `reason`. */
 export interface Waiting {
-  /** The kind of reason. `undeclared` means that this outbox does not list the receiver, so it cannot tell more. */
+  /**
+   * The kind of reason. `undeclared` means that this outbox does not list the receiver, so it cannot tell more, or that
+   * the event needs another release, as after a rollback. The latter comes before `backingOff` and `behindKey`.
+   */
   readonly reason:
     | "paused"
     | "scheduled"
@@ -40,11 +44,16 @@ interface ReceiverActivity {
   readonly laneActiveAtMs: number;
 }
 
-/** Explains why deliveries wait, by delivery id. Omits those that are settled or claimed. */
+/**
+ * Explains why deliveries wait, by delivery id. Omits those that are settled or claimed.
+ *
+ * @param event the rows' event, unless it was deleted
+ */
 export async function explainWaiting(
   core: Core,
   rows: readonly DeliveryRecord[],
   now: Instant | undefined,
+  event?: EventRecord,
 ): Promise<Map<string, Waiting>> {
   const explained = new Map<string, Waiting>();
   const waiting = rows.filter(({ status }) => status === "pending" || status === "failed");
@@ -55,10 +64,11 @@ export async function explainWaiting(
   for (const [key, own] of Map.groupBy(waiting, ({ receiverKey }) => receiverKey)) {
     let activity: ReceiverActivity | undefined;
     const limited = await limitedTargets(core, key, own.map(({ target }) => target), now);
+    const mismatch = event && otherReleaseNeeded(core, relays, key, event);
     for (const row of own) {
       const pauses = { records: recordsOf(row.target), nowMs };
-      let reason = paused(core, row, pauses) ?? notDue(row, nowMs) ?? await behindKey(core, row) ??
-        undeclared(core, key);
+      let reason = paused(core, row, pauses) ?? forOtherRelease(row, mismatch, nowMs) ?? notDue(row, nowMs) ??
+        await behindKey(core, row) ?? undeclared(core, key);
       if (reason === undefined) {
         activity ??= await readActivity(core, key, now, nowMs);
         if (limited.has(row.target)) reason = { reason: "limited", message: "limited by perTarget" };
@@ -83,12 +93,20 @@ function paused(
   return { reason: "paused", message, ...untilMs < Infinity && { until: new Date(untilMs) } };
 }
 
-function notDue({ status, availableAt }: DeliveryRecord, nowMs: number): Waiting | undefined {
+function forOtherRelease({ dueAt }: DeliveryRecord, mismatch: string | undefined, nowMs: number): Waiting | undefined {
+  if (mismatch === undefined || (dueAt !== null && dateOf(dueAt).getTime() > nowMs)) return undefined;
+  const message = `needs another release: ${mismatch}. Without one, it is dead after orphanAfter`;
+  return { reason: "undeclared", message };
+}
+
+function notDue({ status, availableAt, dueAt, claimedAt }: DeliveryRecord, nowMs: number): Waiting | undefined {
   const until = dateOf(availableAt);
   if (until.getTime() <= nowMs) return undefined;
-  return status === "failed"
-    ? { reason: "backingOff", message: `backing off until ${until.toISOString()}`, until }
-    : { reason: "scheduled", message: `scheduled for ${until.toISOString()}`, until };
+  const time = until.toISOString();
+  if (status === "failed") return { reason: "backingOff", message: `backing off until ${time}`, until };
+  const isPostponed = claimedAt !== null && dueAt !== availableAt;
+  const message = isPostponed ? `postponed until ${time} by a worker that could not run it` : `scheduled for ${time}`;
+  return { reason: "scheduled", message, until };
 }
 
 async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Promise<Waiting | undefined> {
@@ -154,9 +172,14 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
       : relay.heldTargets.find(isOwn)?.hold ?? relay.waits.find(isOwn)?.reason;
     // Ignore a pause in a relay's report. The caller has checked the stored pauses, which are more recent.
     if (reason === undefined || reason === "paused") continue;
-    const message = `${describeWait(reason, relay)} (relay ${relay.worker})`;
+    const outage = reason === "suspended" && relay.outages?.find(({ name }) => name === receiverKey);
+    const message = `${describeWait(reason, relay)}${outage ? `: ${outage.cause}` : ""} (relay ${relay.worker})`;
     const until = suspendedUntil([relay], row, nowMs);
     return { reason: reason === "targetLimit" ? "limited" : "queued", message, ...until && { until } };
+  }
+  if (serving[0] && serving.every(({ databaseError }) => databaseError)) {
+    const { worker, databaseError } = serving[0];
+    return { reason: "queued", message: `relay ${worker} is waiting for the database: ${databaseError}` };
   }
   return serving[0] && { reason: "queued", message: `queued for a running relay, such as ${serving[0].worker}` };
 }

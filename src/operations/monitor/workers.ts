@@ -3,6 +3,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import type { Hold } from "../../delivery/admission/policy.ts";
 import type { Instant } from "../../util/instant.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
+import type { Unhandled } from "../../retry/version_skew.ts";
 
 /** A worker is lost after missing four heartbeats. */
 export const LOST_AFTER_MS = 20_000;
@@ -26,6 +27,9 @@ export interface Outage {
   /** Such as `credentials rejected`. */
   readonly cause: string;
 }
+
+/** A receiver with a task that no worker has taken for `forMs` milliseconds. */
+export type UntakenTask = Pick<ReceiverWait, "receiverKey" | "forMs">;
 
 /** What relays and consumers both report. */
 export interface WorkerReport {
@@ -69,6 +73,9 @@ export interface RelayReport extends WorkerReport {
   readonly suspensions?: readonly ReportedHold[];
   /** Targets that are suspended or at a limit. */
   readonly heldTargets: readonly (ReportedHold & { readonly target: string; readonly hold: Hold })[];
+  /** The events that it has lately postponed for another release. Absent up to 0.5.0, like `untakenTasks`. */
+  readonly unhandled?: readonly Unhandled[];
+  readonly untakenTasks?: readonly UntakenTask[];
   /** Whether a list was cut to bound the report's size. */
   readonly isPartial: boolean;
 }

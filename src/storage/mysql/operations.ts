@@ -32,6 +32,8 @@ import { clock, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { OWN_DATABASE } from "./own_database.ts";
+import type { TableLock } from "../waits.ts";
+import { tableLocks } from "./table_locks.ts";
 
 /** Administrative queries and commands on MySQL. */
 export class MysqlOperations extends SqlOperations implements StorageOperations {
@@ -52,6 +54,10 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
       columns: { serverId: text("@@server_uuid"), name: nullable(text(OWN_DATABASE)) },
     });
     return database && `${database.serverId} ${database.name ?? ""}`;
+  }
+
+  async tableLocks(): Promise<TableLock[]> {
+    return await tableLocks(this.#session("inspect the database"), this.#tables.prefix);
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {

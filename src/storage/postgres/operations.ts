@@ -32,6 +32,8 @@ import { runWrite, withSettings } from "./run_transaction.ts";
 import { ownClaims } from "../shared/claimed.ts";
 import { query, runOn } from "./statements/statement.ts";
 import type { FailureRecord } from "../failures.ts";
+import type { TableLock } from "../waits.ts";
+import { tableLocks } from "./table_locks.ts";
 
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations extends SqlOperations implements StorageOperations {
@@ -68,6 +70,10 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
       : runOn(asPostgres(within).joined, this.#connections.prepare);
     const [database] = await query(run, this.#statements.databaseId, {});
     return database?.id;
+  }
+
+  async tableLocks(): Promise<TableLock[]> {
+    return await tableLocks(this.#runner, this.#schema, migrationsOf(this.#schema));
   }
 
   async requeue(deliveryIds: readonly string[], now?: Instant): Promise<number> {

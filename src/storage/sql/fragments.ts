@@ -32,7 +32,7 @@ export function statusOf(delivery: string, isRunning: Sql): Sql {
 }
 
 /** A column of a delivery's event; null if the event was deleted by hand. */
-export function eventColumnOf(db: Dialect, delivery: string, column: "name" | "key"): Sql {
+export function eventColumnOf(db: Dialect, delivery: string, column: "name" | "key" | "version"): Sql {
   return sql`(
     select event.${raw(column)}
     from ${db.table("events")} event

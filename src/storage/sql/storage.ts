@@ -41,6 +41,8 @@ import type { Runner } from "./runner.ts";
 import { samplesOn } from "./samples.ts";
 import { targetsOn } from "./targets.ts";
 import { type Sql, sql } from "./template.ts";
+import type { StorageWaits } from "../waits.ts";
+import { waitsOn } from "./waits.ts";
 
 /** Rows that one `giveOrder` changes. */
 const ORDERED_ROWS = 1000;
@@ -61,6 +63,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
+  readonly waits: StorageWaits;
   readonly applications: StorageApplications;
   readonly #runner: Runner;
 
@@ -72,6 +75,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     this.heartbeats = heartbeatsOn(runner, (read) => this.ifHeartbeatsReadable(read));
     this.pauses = pausesOn(runner);
     this.backlog = backlogOn(runner);
+    this.waits = waitsOn(runner);
     this.applications = applicationsOn(runner);
     this.targets = {
       ...targetsOn(runner),

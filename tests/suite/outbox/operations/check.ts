@@ -13,6 +13,8 @@ import type { StorageOperations } from "../../../../src/storage/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
+import { namedWaitCases } from "./named_waits.ts";
+import { aboutTime } from "../timing.ts";
 
 const nothing = () => {};
 /** Passing `now` skips the clock skew check. */
@@ -37,6 +39,20 @@ function announce(given: Given, app: string, release: string, receivers: string[
 }
 
 export const checkCases: Cases = {
+  ...namedWaitCases,
+
+  "names a single writer's lock instead of a missing relay": aboutTime(async (given) => {
+    if (!given.oneWriter) return;
+    const unlocked = Promise.withResolvers<never>();
+    await given.fire(given.outbox([onOrder("stock")]), order());
+    const outbox = given.outbox([onOrder("stock")], {
+      storage: given.changed({ transaction: () => unlocked.promise }),
+    });
+    assert.deepEqual(await found(outbox, { now: later({ minutes: 3 }) }), [
+      "D008 warning deliveries wait because the database is locked by another transaction",
+    ]);
+  }),
+
   "reports nothing when healthy": async (given) => {
     const outbox = given.outbox([onOrder("stock"), receiver(anyEvent, "audit", nothing)]);
     await given.fire(outbox, order());

@@ -115,6 +115,24 @@ export const stallCases: Cases = {
     assert.match(await metrics(), /owed_relay_stalled\{receiver="mail"\} 0/);
   },
 
+  "a wait under a table lock is logged as that, and not as a stall": async (given) => {
+    const locks = [{ table: "history", blocksCheck: false, holder: "process 7" }];
+    const operations = { tableLocks: () => Promise.resolve(locks) } as never;
+    await using relay = await manualRelay(given, onOrder("mail"), { storage: given.changed({ operations }) });
+    await relay.beat(8);
+    locks.length = 0;
+    await relay.beat(2);
+    assert.match(given.logs.lines("warning", "relay").join("\n"), /^.* the table history is locked by process 7.*$/);
+    assert.equal(await relay.check(), "");
+  },
+
+  "a relay whose writes fail is not stalled": async (given) => {
+    await using relay = await manualRelay(given, onOrder("mail"));
+    relay.pipeline.outage.report({}, new Error("full"));
+    await relay.beat();
+    assert.deepEqual([await relay.check(), given.logs.lines("warning", "relay")], ["", []]);
+  },
+
   "a leaked slot is a stall, also when the rows are claimed": async (given) => {
     await using relay = await manualRelay(given, onOrder("mail"));
     const { admission } = relay.pipeline;

@@ -1,0 +1,31 @@
+import type { Core } from "../../core.ts";
+import type { DeliveryRecord } from "../../storage/records.ts";
+import type { Instant } from "../../util/instant.ts";
+
+/** What to do about tasks that stay in their queue. */
+export const TASK_WORKER_HINT =
+  "Run a worker that reads this queue and calls deliverTask; if one is running, see its log, or add workers";
+
+/** Whether a delivery was sent to a task queue, and no worker has taken it. Such a row is due when its lease ends. */
+export function isInTaskQueue(
+  { availableAt, leasedUntil }: { readonly availableAt: Instant | Date; readonly leasedUntil: Instant | Date | null },
+): boolean {
+  return availableAt.valueOf() === leasedUntil?.valueOf();
+}
+
+/** The receiver's oldest delivery that waits in a task queue. Sends no query for a receiver that runs in relays. */
+export async function oldestQueuedTask(
+  { storage, registry }: Core,
+  receiverKey: string,
+  now: Instant | undefined,
+): Promise<DeliveryRecord | undefined> {
+  if (registry.receivers.get(receiverKey)?.policy.site !== "task") return undefined;
+  const task = await storage.waits.oldestTask(receiverKey, now);
+  if (task === null) return undefined;
+  return (await storage.findDeliveries({ deliveryId: task.id }, now)).find((row) => isUntaken(row, task.claimedBy));
+}
+
+/** Whether a task that `relay` enqueued is still in its queue, or that relay has claimed it to enqueue it again. */
+export function isUntaken(row: DeliveryRecord, relay: string | null): boolean {
+  return isInTaskQueue(row) || (row.status === "claimed" && row.claimedBy === relay);
+}

@@ -1,0 +1,39 @@
+import type { Core } from "../core.ts";
+import { describeLocks, LOCK_HINT } from "../operations/inspect/table_locks.ts";
+import { CONSUMER_TABLES } from "../storage/waits.ts";
+import { errorType, logger } from "../util/log.ts";
+
+const log = logger(["relay"]);
+
+/** Looks for a lock on a relay's tables when asked, and logs its start and end. */
+export class LockMonitor {
+  readonly #core: Core;
+  #isLocked = false;
+  #looking: Promise<void> | undefined;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** The result of the latest `refresh` that succeeded. */
+  get isLocked(): boolean {
+    return this.#isLocked;
+  }
+
+  /** Never rejects. Concurrent calls share one query. */
+  refresh(): Promise<void> {
+    return this.#looking ??= this.#look()
+      .catch((error) => log.debug("could not check for locks ({error})", { error: errorType(error) }))
+      .finally(() => this.#looking = undefined);
+  }
+
+  async #look(): Promise<void> {
+    const locks = (await this.#core.storage.operations.tableLocks())
+      .filter(({ table }) => !CONSUMER_TABLES.includes(table));
+    const isLocked = locks.length > 0;
+    if (isLocked === this.#isLocked) return;
+    this.#isLocked = isLocked;
+    if (isLocked) log.warn(`deliveries wait because {what}. ${LOCK_HINT}`, { what: describeLocks(locks) });
+    else log.info("the outbox's tables are no longer locked");
+  }
+}

@@ -1,0 +1,88 @@
+import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../waits.ts";
+import { instant, integer, nullable, text } from "./columns.ts";
+import { eventColumnOf } from "./fragments.ts";
+import type { Now } from "./queries/query.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { raw, type Sql, sql } from "./template.ts";
+
+/** Implements `StorageWaits`. */
+export function waitsOn(runner: Runner): StorageWaits {
+  const db = runner.dialect;
+  const reader = (): Reader => new Reader(runner, "find waiting work", "background");
+
+  /** The start of one part of a receiver's queue. Postponed deliveries and enqueued tasks are in the later part. */
+  function firstRows(receiverKey: string, part: "due" | "later", now: Now): Sql {
+    return sql`
+      select delivery.id, delivery.event_id, delivery.available_at, delivery.leased_until, delivery.claimed_by
+      from ${db.owed}
+        and delivery.receiver_key = ${receiverKey}
+        and ${db.queueAt("delivery")} ${raw(part === "due" ? "<=" : ">")} ${db.clock(now)}
+      order by ${db.queueAt("delivery")}, delivery.id
+      limit ${EXAMINED_ROWS}`;
+  }
+
+  function examinedRows(receiverKey: string, now: Now): Sql {
+    return sql`
+      select * from (${firstRows(receiverKey, "due", now)}) due
+      union all
+      select * from (${firstRows(receiverKey, "later", now)}) later`;
+  }
+
+  return {
+    owedVersions: (receiverKey, now) =>
+      reader().rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select ${eventColumnOf(db, "examined", "name")} as event_name,
+                ${eventColumnOf(db, "examined", "version")} as version
+              from (${examinedRows(receiverKey, now)}) examined
+            ) owing
+            where owing.event_name is not null
+            group by owing.event_name, owing.version
+            order by owing.event_name, owing.version`,
+        columns: {
+          eventName: text("owing.event_name"),
+          version: integer("owing.version"),
+          deliveries: integer("count(*)"),
+        },
+      }),
+
+    async oldestTask(receiverKey, now) {
+      const [oldest] = await reader().rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (${examinedRows(receiverKey, now)}) task
+            where task.available_at = task.leased_until
+            order by task.id
+            limit 1`,
+        columns: { id: text("task.id"), claimedBy: text("task.claimed_by") },
+      });
+      return oldest ?? null;
+    },
+
+    parkedMessages() {
+      const isUnhandled = db.likeIgnoringCase("message.last_error", `consumer "%" ${NO_HANDLER} %`);
+      return reader().rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.owedMessages}
+              and message.status = 'parked'
+              and message.leased_until is null
+            group by message.consumer, message.topic, message.version
+            order by message.consumer, message.topic, message.version`,
+        columns: {
+          consumer: text("message.consumer"),
+          topic: nullable(text("message.topic")),
+          version: nullable(integer("message.version")),
+          unhandled: integer(sql`count(case when ${isUnhandled} then 1 end)`),
+          firstDueAt: instant("min(message.available_at)"),
+        },
+      });
+    },
+  };
+}
