@@ -130,6 +130,7 @@ export class StallMonitor {
       ),
       suspensions: bounded(this.#pipeline.suspensions.receivers()),
       outages: bounded([...this.#pipeline.suspensions.outages(), ...taskOutages]),
+      targetOutages: bounded(this.#pipeline.suspensions.targetOutages()),
       heldTargets: bounded(this.#pipeline.heldTargets()),
       unhandled: bounded(deliveryStateOf(this.#core).versionSkew.unhandled),
       untakenTasks: bounded(isMonitoring ? this.#untakenTasks : []),

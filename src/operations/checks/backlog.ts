@@ -7,8 +7,8 @@ import type { PauseSnapshot } from "../../storage/pauses.ts";
 import type { HealthRecord } from "../../storage/records.ts";
 import { dueTargets } from "../inspect/due_targets.ts";
 import { activeIn, describePause, type Pause, pausedUntilMs, resumeCommandFor } from "../pause.ts";
-import { describeWait, type LiveRelay, type LiveWorker, liveWorkers } from "../monitor/workers.ts";
-import { type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
+import { describeWait, type LiveRelay, type LiveWorker, liveWorkers, outagesOf } from "../monitor/workers.ts";
+import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 import { orderedReceiversOf } from "../../delivery/fetcher/ordered_claims.ts";
 import { hiddenWaitFindings } from "./hidden_waits.ts";
@@ -65,16 +65,18 @@ function waitFindings(relays: readonly LiveRelay[]): Finding[] {
  */
 function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRecord): Finding[] {
   const findings = new Map<string, Finding>();
-  for (const { kind, worker, outages = [] } of workers) {
-    for (const { name, cause } of outages) {
+  for (const report of workers) {
+    const { kind, worker } = report;
+    for (const { name, cause, targets } of outagesOf(report)) {
       // A relay notices a recovery only when it next delivers, so with nothing owed its report may be out of date.
       if (kind === "relay" && !receivers.some(({ receiverKey, owed }) => receiverKey === name && owed > 0)) continue;
       const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
       const failed = kind === "relay" ? ` or with \`${owedCommand("failed", ["--receiver", name])}\`` : "";
+      const extent = targets === undefined ? "" : `, for ${countOf(targets, "target")}`;
       findings.set(subject, {
         id: "W008",
         level: kind === "relay" ? "info" : "warning",
-        what: `${subject} is unavailable to ${worker}: ${cause}`,
+        what: `${subject} is unavailable to ${worker}${extent}: ${cause}`,
         hint: `See the error in that process's log${failed}; work resumes by itself after the repair`,
       });
     }

@@ -26,6 +26,8 @@ export interface Outage {
   readonly name: string;
   /** Such as `credentials rejected`. */
   readonly cause: string;
+  /** How many targets are unavailable. Absent if the outage is not one of targets. */
+  readonly targets?: number;
 }
 
 /** A receiver with a task that no worker has taken for `forMs` milliseconds. */
@@ -76,6 +78,8 @@ export interface RelayReport extends WorkerReport {
   /** The events that it has lately postponed for another release. Absent up to 0.5.0, like `untakenTasks`. */
   readonly unhandled?: readonly Unhandled[];
   readonly untakenTasks?: readonly UntakenTask[];
+  /** One entry for each receiver with unavailable targets. Absent up to 0.5.0. */
+  readonly targetOutages?: readonly Outage[];
   /** Whether a list was cut to bound the report's size. */
   readonly isPartial: boolean;
 }
@@ -182,6 +186,11 @@ export async function liveWorkers({ storage }: Core, now: Instant | undefined): 
   return (await storage.heartbeats.read(now) ?? [])
     .filter(({ ageMs }) => ageMs < LOST_AFTER_MS)
     .map(({ worker, ageMs, report }) => ({ ...JSON.parse(report), worker, ageMs }));
+}
+
+/** All outages that a worker reports, including those of targets. */
+export function outagesOf(worker: LiveWorker): Outage[] {
+  return [...worker.outages ?? [], ...worker.kind === "relay" ? worker.targetOutages ?? [] : []];
 }
 
 /** When the last of these relays lets a delivery to the target start again. Undefined if none gives a future time. */

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
-import { liveRelays } from "../monitor/workers.ts";
+import { liveRelays, outagesOf } from "../monitor/workers.ts";
 import type { ReceiverSummary } from "./receivers.ts";
 
 /** Something outside the relays that a receiver's deliveries wait for. */
@@ -15,9 +15,15 @@ export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummar
   const owing = receivers.filter(({ owed }) => owed > 0);
   if (owing.length === 0) return [];
   const reported = new Map<string, string>();
-  for (const { worker, outages = [], untakenTasks = [], unhandled = [] } of await liveRelays(core, core.clock.now())) {
+  for (const relay of await liveRelays(core, core.clock.now())) {
+    const { worker, untakenTasks = [], unhandled = [] } = relay;
     for (const { receiverKey } of untakenTasks) reported.set(receiverKey, "a task worker to take its deliveries");
-    for (const { name, cause } of outages) reported.set(name, `its destination, which is unavailable: ${cause}`);
+    for (const { name, cause, targets } of outagesOf(relay)) {
+      reported.set(
+        name,
+        `${targets === undefined ? "its destination" : `${targets} of its targets`} to recover: ${cause}`,
+      );
+    }
     for (const one of unhandled) {
       reported.set(one.owner, `another release: ${describeUnhandled(one, `relay ${worker}`)}`);
     }

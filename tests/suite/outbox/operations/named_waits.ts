@@ -169,6 +169,22 @@ export const namedWaitCases: Cases = {
     assert.match((await showEvent(outbox, id!))!.deliveries[0]!.waiting!.message, /^postponed/);
   }),
 
+  "another process sees open circuits, and is led to the handlers' errors": aboutTime(async (given) => {
+    const down = () => Promise.reject(new Error("503"));
+    const receivers = [
+      receiver(Added, "mail", down, { circuitBreaker: true, giveUpAfter: { days: 1 } }),
+      receiver(Added, "hooks", down, { circuitBreaker: true, giveUpAfter: { days: 1 }, targets: () => ["a", "b"] }),
+    ];
+    const other = given.outbox(receivers);
+    await given.fire(other, ...upTo(30).map(() => Added({})));
+    await using _relay = await given.relay(given.outbox(receivers));
+    await takeTime(120_000);
+    const [mail, hooks] = (await checkOutbox(other)).filter(({ id }) => id === "W008");
+    assert.match(`${mail!.what} ${mail!.hint}`, /"mail" .*: circuit breaker open .*owed failed .*--receiver mail/);
+    assert.match(hooks!.what, /"hooks" .* for 2 targets: circuit breaker open/);
+    assert.match(await page(other, "overview"), /waits for 2 of its targets to recover: circuit breaker open/);
+  }),
+
   "the log names the handler that has long kept a receiver from starting": aboutTime(async (given) => {
     const outbox = given.outbox([receiver(Old, "slow", () => takeTime(130_000)), receiver(Added, "mail", nothing)]);
     await given.fire(outbox, Old({}), Added({}));
