@@ -29,6 +29,8 @@ import {
   type FailureSettlement,
   mismatched,
 } from "./decide_inbox_settlement.ts";
+import { serverTimeoutOf } from "../storage/shared/driver_errors.ts";
+import { openingError } from "../storage/shared/own_requests.ts";
 
 const log = logger(["consuming"]);
 
@@ -83,14 +85,26 @@ export function serverLimitMs({ policy: { timeoutMs } }: BoundConsumer): number 
   return (timeoutMs ?? UNLIMITED_MS) + SERVER_TIMEOUT_MARGIN_MS;
 }
 
-/** Runs `work` in a transaction on the consumer's database. It can fire events if the consumer has an outbox. */
-export function inTransaction<R>(
-  { core, storage }: BoundConsumer,
+/**
+ * Runs `work` in a transaction on the consumer's database. It can fire events if the consumer has an outbox. For a
+ * running consumer, a failure to connect or begin is an outage. A single call gets the storage's own error.
+ */
+export async function inTransaction<R>(
+  { consumer: { core, storage }, worker }: Pick<InboxAttempt, "consumer" | "worker">,
   work: (scope: TxScope) => Promise<R>,
   onEnded?: () => void,
 ): Promise<R> {
-  // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
-  return ownTransaction(core ?? { storage } as Core, work, undefined, onEnded);
+  let hasBegun = false;
+  const begin = (scope: TxScope): Promise<R> => {
+    hasBegun = true;
+    return work(scope);
+  };
+  try {
+    // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
+    return await ownTransaction(core ?? { storage } as Core, begin, undefined, onEnded);
+  } catch (error) {
+    throw hasBegun || !worker.claims.outage.stop ? error : openingError(storage, error);
+  }
 }
 
 /** The slots that limit how many of the pool's connections this consumer's handlers hold at once. */
@@ -104,17 +118,18 @@ export function transactionSlotsOf(consumer: BoundConsumer): TransactionSlots {
  * @throws {Interrupted} if its worker stops during the wait for a connection
  */
 export async function inHandlerTransaction<R>(
-  { consumer, envelope: { topic }, worker: { stop } }: InboxAttempt,
+  attempt: InboxAttempt,
   work: (scope: TxScope) => Promise<R>,
 ): Promise<R> {
+  const { consumer, envelope: { topic }, worker: { stop } } = attempt;
   const slots = transactionSlotsOf(consumer);
   // Two cases take no slot. If no long-running worker uses the pool, the caller of `receiveMessage` decides how many
   // connections to use. And a call inside a transaction could deadlock, waiting for the slot that its caller holds.
-  if (!slots.hasWorkers || isAnyOpen(ambient()?.transaction)) return await inTransaction(consumer, work);
+  if (!slots.hasWorkers || isAnyOpen(ambient()?.transaction)) return await inTransaction(attempt, work);
   const release = slots.tryAcquire(topic) ?? await slots.wait(topic, stop);
   if (release === undefined) throw Interrupted.by(stop!);
   // Release the slot as soon as the transaction ends, because the eager deliveries that run next may need it.
-  return await inTransaction(consumer, work, release).finally(release);
+  return await inTransaction(attempt, work, release).finally(release);
 }
 
 /**
@@ -143,7 +158,9 @@ export async function isStale(work: PreparedMessage, scope: TxScope): Promise<bo
   }
   if (key === null) return false;
   const row = { consumer: consumer.name, ...columnsOf(envelope) };
-  return !await consumer.storage.inbox.rank(scope.storageTx, row, own, consumer.clock.now());
+  return !await consumer.storage.inbox.rank(scope.storageTx, row, own, consumer.clock.now()).catch((error) => {
+    throw isLockConflict(error) || !serverTimeoutOf(error) ? error : new LockConflict(error);
+  });
 }
 
 function rankOf(consumer: BoundConsumer, what: string, rank: unknown): bigint | undefined {

@@ -6,7 +6,7 @@ import type { Fence } from "../storage/settlement.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
-import { DUE_NOW, runUnderClaim } from "./settle.ts";
+import { decideOrRelease, DUE_NOW, runUnderClaim } from "./settle.ts";
 import {
   classifyFailure,
   inHandlerTransaction,
@@ -22,7 +22,7 @@ import {
   serverLimitMs,
 } from "./execute.ts";
 import { callOnDead, type ConsumeOutcome, type FailureDetails, report, reportUnprocessed } from "./report.ts";
-import { decideInboxSettlement, type FailureSettlement, unreadable } from "./decide_inbox_settlement.ts";
+import { type FailureSettlement, unreadable } from "./decide_inbox_settlement.ts";
 import { startAttempt } from "./inbox_attempt.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readIncoming } from "./stored_message.ts";
@@ -49,8 +49,8 @@ export function receive(
 }
 
 /** Parks a redelivered message. Retries run under a claim, so if it crashes a worker again, that counts as a lapse. */
-export function parkRedelivered(consumer: BoundConsumer, row: KeptMessage): Promise<ConsumeOutcome> {
-  return storeUnprocessed(consumer, row, DUE_NOW, { reason: "redelivered" });
+export function parkRedelivered(consumer: BoundConsumer, row: KeptMessage, worker: Worker): Promise<ConsumeOutcome> {
+  return storeUnprocessed(consumer, worker, row, DUE_NOW, { reason: "redelivered" });
 }
 
 async function processIncoming(
@@ -62,18 +62,19 @@ async function processIncoming(
   const { topic, id, headers } = message;
   if (topic !== "" && !consumer.handlers.has(topic)) return report(consumer, "ignored", { messageId: id ?? "", topic });
   const { read, row } = readIncoming(consumer, message);
-  if (isUnreadable(read)) return await storeUnprocessed(consumer, row, unreadable(read));
+  if (isUnreadable(read)) return await storeUnprocessed(consumer, worker, row, unreadable(read));
   if (!consumer.handlers.has(read.topic)) return report(consumer, "ignored", row);
   // With site "outside", every row is committed before its handler starts.
   if (message.redelivered && !consumer.policy.isOutside) return await onRedelivered(consumer, row, worker);
   const { work, decision, details } = await prepare(startAttempt(consumer, worker, { envelope: read, headers }));
-  if (decision) return await storeUnprocessed(consumer, row, decision, details);
+  if (decision) return await storeUnprocessed(consumer, worker, row, decision, details);
   return consumer.policy.isOutside ? await receiveOutside(work, row) : await receiveInside(work, row);
 }
 
 /** Inserts the inbox row, checks the rank and runs the handler in one transaction. */
 async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandler = false): Promise<ConsumeOutcome> {
-  const { consumer } = work;
+  const { consumer, worker } = work;
+  const { writes } = worker.claims;
   const { storage: { inbox }, clock } = consumer;
   let begun: StorageTransaction | undefined;
   let hasHandlerStarted = false;
@@ -83,7 +84,7 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
   try {
     outcome = await inHandlerTransaction(work, async (scope) => {
       const tx = scope.storageTx;
-      if (!await inbox.begin(tx, row, serverLimitMs(consumer), clock.now())) return "duplicate";
+      if (!await writes.follow(inbox.begin(tx, row, serverLimitMs(consumer), clock.now()))) return "duplicate";
       begun = tx;
       try {
         if (await isStale(work, scope)) {
@@ -106,12 +107,12 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
     // The handler declined the message, which counts as processed. Its throw rolled back the inbox row too, so record
     // the message again without running the handler.
     if (failure && isNoLongerNeeded(error)) return await receiveInside(work, row, true);
-    if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, DUE_NOW, { error });
     // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and is
     // a duplicate if it did commit.
     if (begun === undefined || isInterruption(error) || blame === "outage" || blame === "either") throw error;
-    const decision = hasSessionEnded && blame === undefined ? DUE_NOW : decideInboxSettlement(work, error);
-    return await storeUnprocessed(consumer, row, decision, { error });
+    const decision = hasSessionEnded && blame === undefined ? DUE_NOW : decideOrRelease(work, error);
+    return await storeUnprocessed(consumer, worker, row, decision, { error });
   }
   return report(consumer, outcome, row);
 }
@@ -125,18 +126,18 @@ async function receiveOutside(work: PreparedMessage, row: KeptMessage): Promise<
   let isBegun = false;
   let claimed: { readonly fence: Fence | null; readonly isStale: boolean };
   try {
-    claimed = await inTransaction(consumer, async (scope) => {
+    claimed = await inTransaction(work, async (scope) => {
       const lease = { worker: worker.name, leaseMs, maxAttempts };
-      const fence = await inbox.hold(scope.storageTx, row, lease, clock.now());
+      const fence = await worker.claims.writes.follow(inbox.hold(scope.storageTx, row, lease, clock.now()));
       isBegun = true;
       if (fence === null || !await isStale(work, scope)) return { fence, isStale: false };
       await inbox.outrank(scope.storageTx, row, clock.now());
       return { fence, isStale: true };
     });
   } catch (error) {
-    if (isLockConflict(error)) return await storeUnprocessed(consumer, row, DUE_NOW, { error });
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, DUE_NOW, { error });
     if (!isBegun || isInterruption(error) || isDatabaseUnreachable(error)) throw error;
-    return await storeUnprocessed(consumer, row, decideInboxSettlement(work, error), { error });
+    return await storeUnprocessed(consumer, worker, row, decideOrRelease(work, error), { error });
   }
   if (claimed.fence === null) return report(consumer, "duplicate", row);
   if (claimed.isStale) return report(consumer, "stale", row);
@@ -146,6 +147,7 @@ async function receiveOutside(work: PreparedMessage, row: KeptMessage): Promise<
 /** Stores an unprocessed message as parked or dead. After a crash before this write, the broker redelivers it. */
 async function storeUnprocessed(
   consumer: BoundConsumer,
+  { claims: { writes } }: Worker,
   row: KeptMessage,
   decision: FailureSettlement,
   details: FailureDetails = {},
@@ -154,12 +156,12 @@ async function storeUnprocessed(
   const attempts = decision.counted ? 1 : 0;
   if (decision.kind === "parked") {
     const { wait, error, failure } = decision;
-    const isStored = await inbox.park(row, { attempts, maxAttempts, wait, error, failure }, clock.now());
+    const isStored = await writes.follow(inbox.park(row, { attempts, maxAttempts, wait, error, failure }, clock.now()));
     if (!isStored) return report(consumer, "duplicate", row);
     return reportUnprocessed(consumer, row, decision, details);
   }
   const { reason, error, failure } = decision;
-  if (!await inbox.bury(row, { attempts, maxAttempts, reason, error, failure }, clock.now())) {
+  if (!await writes.follow(inbox.bury(row, { attempts, maxAttempts, reason, error, failure }, clock.now()))) {
     return report(consumer, "duplicate", row);
   }
   reportUnprocessed(consumer, row, decision, details);

@@ -135,7 +135,7 @@ export function claimParked(
 ): ReturnType<BoundConsumer["storage"]["inbox"]["claim"]> {
   const { name, storage, clock, policy: { leaseMs, isOutside } } = consumer;
   const claim = { consumer: name, worker: worker.name, limit, leaseMs, outside: isOutside, exceptTopics };
-  return storage.inbox.claim(claim, clock.now());
+  return worker.claims.polls.follow(storage.inbox.claim(claim, clock.now()));
 }
 
 /** The worker of a single call. Its name is created lazily, because most messages need no lease. */

@@ -22,13 +22,16 @@ export async function runRedelivered(
 ): Promise<ConsumeOutcome> {
   const { storage: { inbox }, policy: { leaseMs, maxAttempts }, clock } = consumer;
   if (worker.stop?.aborted) throw Interrupted.by(worker.stop);
-  if (!canHoldParked(inbox)) return await parkRedelivered(consumer, row);
+  if (!canHoldParked(inbox)) return await parkRedelivered(consumer, row, worker);
   const lease: HoldLease = { worker: worker.name, leaseMs, maxAttempts, parked: true };
   let fence: Fence | null;
   try {
-    fence = await inTransaction(consumer, ({ storageTx }) => inbox.hold(storageTx, row, lease, clock.now()));
+    fence = await inTransaction(
+      { consumer, worker },
+      ({ storageTx }) => worker.claims.writes.follow(inbox.hold(storageTx, row, lease, clock.now())),
+    );
   } catch (error) {
-    if (isLockConflict(error)) return await parkRedelivered(consumer, row);
+    if (isLockConflict(error)) return await parkRedelivered(consumer, row, worker);
     throw error;
   }
   if (fence === null) return report(consumer, "duplicate", row);

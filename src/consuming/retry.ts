@@ -1,6 +1,6 @@
 import { DatabaseUnreachable } from "../errors.ts";
 import { outageWaitMs } from "../retry/backoff.ts";
-import type { ClaimedMessage, InboxSettlement } from "../storage/inbox.ts";
+import { type ClaimedMessage, type InboxSettlement, LockConflict } from "../storage/inbox.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
@@ -26,6 +26,8 @@ import type { IncomingMessage } from "../messaging/subscription.ts";
 import { readStored } from "./stored_message.ts";
 import { isolate } from "../util/async_context.ts";
 import type { Worker } from "./worker.ts";
+import type { TxScope } from "../firing/transaction.ts";
+import { serverTimeoutOf } from "../storage/shared/driver_errors.ts";
 
 /** Retries a claimed, parked message. Follows the steps of `receive`, but locks the row instead of inserting it. */
 export function retry(consumer: BoundConsumer, claimed: ClaimedMessage, worker: Worker): Promise<ConsumeOutcome> {
@@ -87,6 +89,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
   const { consumer, worker } = work;
   const { storage: { inbox }, clock } = consumer;
   const { fence } = claimed;
+  const { writes } = worker.claims;
   let failure: { readonly error: unknown } | undefined;
   // The message stays due unless the handler finishes.
   let settlement: InboxSettlement = DUE_NOW;
@@ -95,7 +98,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
   let hasSessionEnded = false;
   try {
     const isHeld = await inHandlerTransaction(work, async (scope) => {
-      if (!await inbox.open(scope.storageTx, fence, serverLimitMs(consumer))) return false;
+      if (!await writes.follow(inbox.open(scope.storageTx, fence, serverLimitMs(consumer)))) return false;
       opened = scope.storageTx;
       try {
         await scope.savepoint(async (inner) => {
@@ -122,7 +125,9 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
           settlement = decideOrRelease(work, error);
         }
       }
-      return await inbox.settle(fence, settlement, clock.now(), scope.storageTx);
+      return await writes.follow(inbox.settle(fence, settlement, clock.now(), scope.storageTx)).catch((error) => {
+        throw serverTimeoutOf(error) && !isDatabaseUnreachable(error) ? new LockConflict(error) : error;
+      });
     });
     return isHeld
       ? await reportSettlement(consumer, claimed, settlement, failure?.error)
@@ -133,10 +138,7 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
     if (blame === "delivery" && opened) {
       return await record(consumer, worker, claimed, decideOrRelease(work, error), error);
     }
-    if (blame === "outage" && worker.claims.outage.stop) {
-      const ms = outageWaitMs(consumer.policy.backoff, work.ageMs, Math.random(), error);
-      await worker.claims.settle(fence, { ...DUE_NOW, wait: { ms } });
-    }
+    if (blame === "outage" || opened === undefined) await postpone(work, claimed, error);
     // The row was never locked, or the commit's result is unknown. If it did not commit, the lease lapses.
     if (opened === undefined || blame !== undefined) throw error;
     if (hasSessionEnded) throw new DatabaseUnreachable("process a message", consumer.storage.address, error);
@@ -149,13 +151,32 @@ async function retryInside(work: PreparedMessage, claimed: ClaimedMessage): Prom
 /** Checks the rank in a separate transaction, then runs the handler under the claim. */
 async function retryOutside(work: PreparedMessage, claimed: ClaimedMessage): Promise<ConsumeOutcome> {
   const { consumer, worker } = work;
+  let hasBegun = false;
+  const checkRank = (scope: TxScope): Promise<boolean> => {
+    hasBegun = true;
+    return isStale(work, scope);
+  };
   try {
-    if (consumer.policy.rank !== undefined && await inTransaction(consumer, (scope) => isStale(work, scope))) {
+    if (consumer.policy.rank !== undefined && await inTransaction(work, checkRank)) {
       return await record(consumer, worker, claimed, { kind: "stale" });
     }
   } catch (error) {
-    if (isDatabaseUnreachable(error)) throw error;
+    if (isDatabaseUnreachable(error)) {
+      if (!hasBegun) await postpone(work, claimed, error);
+      throw error;
+    }
+    if (!hasBegun) return await record(consumer, worker, claimed, afterOutage(work, error), error);
     return await record(consumer, worker, claimed, decideOrRelease(work, error), error);
   }
   return await runUnderClaim(work, claimed);
+}
+
+/** Gives a claim back, because a lapse would count against the message. A single call does not wait for the database. */
+async function postpone(work: PreparedMessage, { fence }: ClaimedMessage, error: unknown): Promise<void> {
+  const { claims } = work.worker;
+  if (claims.outage.stop) await claims.settle(fence, afterOutage(work, error));
+}
+
+function afterOutage({ consumer, ageMs }: PreparedMessage, error: unknown): InboxSettlement {
+  return { ...DUE_NOW, wait: { ms: outageWaitMs(consumer.policy.backoff, ageMs, Math.random(), error) } };
 }

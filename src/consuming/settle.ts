@@ -10,6 +10,7 @@ import type { InboxAttempt } from "./inbox_attempt.ts";
 import { Interrupted } from "./timeout.ts";
 import { isInterruption, isLockConflict, isNoLongerNeeded, type PreparedMessage, runHandler } from "./execute.ts";
 import type { Worker } from "./worker.ts";
+import { excuseStaleStatement } from "../retry/stale_statements.ts";
 
 const log = logger(["consuming"]);
 
@@ -34,10 +35,12 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
  */
 const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
 
-/** Decides the settlement of a failed attempt. An interruption or an early lock conflict uses no attempt. */
+/** Decides the settlement of a failed attempt. An interruption, early lock conflict or stale statement uses none. */
 export function decideOrRelease(attempt: InboxAttempt, error: unknown): FailureSettlement {
   const isReleased = isInterruption(error) || isLockConflict(error) && attempt.ageMs < LOCK_CONFLICT_GRACE_MS;
-  return isReleased ? DUE_NOW : decideInboxSettlement(attempt, error);
+  const { consumer, envelope } = attempt;
+  const call = { who: `consumer ${consumer.name}`, id: envelope.messageId, call: attempt, error };
+  return isReleased || excuseStaleStatement(consumer, call) ? DUE_NOW : decideInboxSettlement(attempt, error);
 }
 
 /** Runs a `site: "outside"` handler under a committed claim, then records the outcome. */

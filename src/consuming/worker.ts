@@ -1,11 +1,12 @@
 import { NOT_IN_SET } from "../delivery/attempt/attempt.ts";
 import { LeaseRenewer } from "../delivery/attempt/lease_renewer.ts";
-import { DatabaseUnreachable } from "../errors.ts";
 import type { InboxSettlement } from "../storage/inbox.ts";
 import type { Fence } from "../storage/settlement.ts";
 import { latestClaims } from "../storage/shared/settle.ts";
 import { WriteOutage } from "../util/write_outage.ts";
 import type { BoundConsumer } from "./consumer.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
+import { RequestWatch } from "../storage/shared/own_requests.ts";
 
 /** The state of one call to `runConsumer`, `receiveMessage` or `retryParked`. */
 export interface Worker {
@@ -19,6 +20,10 @@ export interface Worker {
 /** The messages that a worker has claimed. */
 export class InboxClaims {
   readonly outage: WriteOutage;
+  /** Follows the statements that take a message or record its outcome. */
+  readonly writes: RequestWatch;
+  /** Follows the claims of parked messages. An empty one succeeds even while writes are blocked. */
+  readonly polls: RequestWatch;
   readonly #consumer: BoundConsumer;
   readonly #renewer: LeaseRenewer;
 
@@ -26,8 +31,11 @@ export class InboxClaims {
   constructor(consumer: BoundConsumer, stop?: AbortSignal) {
     this.outage = new WriteOutage(stop);
     const { storage, clock, policy: { leaseMs } } = this.#consumer = consumer;
+    this.writes = new RequestWatch(storage, this.outage, `write to the inbox of consumer ${consumer.name}`);
+    this.polls = new RequestWatch(storage, this.outage, `claim messages of consumer ${consumer.name}`);
+    const renewals = new RequestWatch(storage, this.outage, "renew leases");
     this.#renewer = new LeaseRenewer(
-      (all) => storage.inbox.renew(latestClaims(all).map(({ fence }) => fence), leaseMs, clock.now()),
+      (all) => renewals.follow(storage.inbox.renew(latestClaims(all).map(({ fence }) => fence), leaseMs, clock.now())),
       this.outage,
     );
   }
@@ -43,11 +51,11 @@ export class InboxClaims {
   /** Records the settlement of a claimed message, and returns whether this worker still held it. */
   settle(fence: Fence, settlement: InboxSettlement): Promise<boolean> {
     const { name, storage: { inbox }, clock } = this.#consumer;
-    const write = (): Promise<boolean> => inbox.settle(fence, settlement, clock.now());
+    const write = (): Promise<boolean> => this.writes.follow(inbox.settle(fence, settlement, clock.now()));
     return write().catch((error) =>
       this.outage.retry(write, error, {
         what: `record an outcome of consumer ${name}`,
-        shouldRetry: (error) => error instanceof DatabaseUnreachable && this.outage.waits,
+        shouldRetry: (error) => rejectionScope(error) === undefined && this.outage.waits,
         sleep: (ms, signal) => clock.sleep(ms, signal),
       })
     );

@@ -22,6 +22,7 @@ import type { Limiter } from "./limits/limiter.ts";
 import type { PauseCache } from "./pauses/pause_cache.ts";
 import type { Runner } from "./scheduler/scheduler.ts";
 import type { DeliveryState } from "./state.ts";
+import { RequestWatch } from "../storage/shared/own_requests.ts";
 
 const log = logger(["delivery"]);
 
@@ -32,8 +33,6 @@ export interface AttemptScheduler {
    * reason if it may not, such as "paused".
    */
   readmit(attempt: Attempt): string | undefined;
-  /** Attempts that are queued, running or being recorded. */
-  unfinished(): readonly Attempt[];
   /** The attempt has an outcome, which is not recorded yet. */
   onExecuted(attempt: Attempt): void;
   freeSlot(attempt: Attempt): void;
@@ -61,7 +60,7 @@ export interface AttemptRunnerDependencies {
 }
 
 /** Options of {@linkcode AttemptRunner}; see `DeliveryPipelineOptions`. */
-export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage" | "onRetry"> {
+export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage"> {
   /** Keeps each attempt's slot until its outcome is recorded. */
   readonly serial: boolean;
   readonly runsTasks?: boolean;
@@ -105,12 +104,13 @@ export class AttemptRunner implements Runner {
     this.#transactions = {
       within: options.within?.storageTx,
       openingOutage,
+      openings: new RequestWatch(core.storage, openingOutage, "open a receiver's transaction"),
+      writeProbe: dependencies.state.writeProbe,
       timeouts: this.#timeouts,
       longTransactions,
     };
     this.batches = new OpenBatches(this.#timeouts, (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs));
-    const onRetry = (): void => this.#renewUnrecorded();
-    this.completer = new Completer(core, { ...options, outage, onRetry }, warnedOfDeferral);
+    this.completer = new Completer(core, { ...options, outage }, warnedOfDeferral);
   }
 
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
@@ -131,8 +131,8 @@ export class AttemptRunner implements Runner {
 
   /** Gives up the claim of an attempt that did not start. The row is claimable again after `delayMs`. */
   async release(attempt: Attempt, delayMs: number): Promise<void> {
-    this.#leases.delete(attempt);
     await this.completer.release(attempt, delayMs);
+    this.#leases.delete(attempt);
     await this.#limiter?.onReleased(attempt.delivery);
     this.#finish(attempt);
     if (delayMs === 0) this.#scheduler.onReleased(attempt);
@@ -170,14 +170,13 @@ export class AttemptRunner implements Runner {
     if (!attempt.outcome) await attempt.ended;
     this.#timeouts.delete(attempt);
     this.#scheduler.onExecuted(attempt);
-    // A renewal would contend with the outcome's write for the row.
-    this.#leases.delete(attempt);
     const committing = commit(this.#core, attempt);
     if (committing) await committing;
     if (!this.#options.serial) this.#scheduler.freeSlot(attempt);
     const handingOver = this.#scheduler.handOver(attempt);
     if (handingOver) await handingOver;
     if (attempt.settlement) attempt.answer ??= await this.completer.record(attempt);
+    this.#leases.delete(attempt);
     this.#scheduler.onSettled(attempt);
     const reporting = this.completer.report(attempt);
     if (reporting) await reporting;
@@ -244,12 +243,6 @@ export class AttemptRunner implements Runner {
         rejectSelfDeadlock(core, "go on to the receiver inside a transaction of aroundDelivery");
       }
     });
-  }
-
-  /** Keeps the claims of outcomes that wait for the database, so that no other relay repeats their work. */
-  #renewUnrecorded(): void {
-    const waiting = this.#scheduler.unfinished().filter(({ settlement, answer }) => settlement && answer === undefined);
-    for (const attempt of waiting) this.#leases.add([attempt], attempt.renewedAt);
   }
 
   #finish(attempt: Attempt): void {

@@ -20,13 +20,18 @@ import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
 import { Suspensions } from "./scheduler/suspensions.ts";
 import { deliveryStateOf } from "./state.ts";
+import { RequestWatch } from "../storage/shared/own_requests.ts";
+import { realSleep } from "../util/clock.ts";
+
+/** A failed renewal is sent again ten times a second, and may need a new connection. */
+const RENEWAL_HEAD_START_MS = 1_000;
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions
   extends
     FetcherOptions,
     Omit<AdmissionOptions, "serial" | "claimsInDueOrder">,
-    Omit<SettlementBatcherOptions, "outage" | "onRetry"> {
+    Omit<SettlementBatcherOptions, "outage"> {
   /** A caller's transaction in which all deliveries are claimed, run and recorded, one at a time. */
   readonly within?: TxScope | undefined;
   /** Claims a receiver's oldest rows first, instead of letting its targets take turns. Default: only with one slot. */
@@ -79,11 +84,14 @@ export class DeliveryPipeline implements Disposable {
   readonly handOver: HandOver;
   /** Outcomes and renewals that are failing. Nothing starts meanwhile. */
   readonly outage: WriteOutage;
-  /** Transactions that cannot be opened. Other deliveries still start, because one row may be the cause. */
+  /** Transactions that cannot be opened, and overdue claims. Other deliveries still start: one row may be the cause. */
   readonly openingOutage: WriteOutage;
   readonly #core: Core;
   readonly #options: DeliveryPipelineOptions;
   readonly #leases: LeaseRenewer;
+  readonly #claims: RequestWatch;
+  /** Monotonic time at which the oldest claim was sent that no successful one has followed. */
+  #claimingSince: number | undefined;
 
   constructor(core: Core, options: DeliveryPipelineOptions) {
     const { clock, storage, registry, fairLanes } = core;
@@ -105,7 +113,9 @@ export class DeliveryPipeline implements Disposable {
     this.#options = options;
     const openingOutage = this.openingOutage = new WriteOutage(options.awaitRepairUntil);
     const outage = this.outage = new WriteOutage(options.awaitRepairUntil);
-    const leases = this.#leases = new LeaseRenewer((renewals) => storage.renew(renewals, clock.now()), outage);
+    this.#claims = new RequestWatch(storage, openingOutage, "claim deliveries");
+    const renewing = new RequestWatch(storage, outage, "renew leases");
+    const leases = this.#leases = new LeaseRenewer((all) => renewing.follow(storage.renew(all, clock.now())), outage);
     // A transaction may see outdated pauses, which must not reach other pipelines.
     const pauses = this.pauses = within ? new PauseCache(core, within) : shared.pauses;
     const admission = this.admission = new Admission(resolved, {
@@ -156,7 +166,6 @@ export class DeliveryPipeline implements Disposable {
         if (batch?.slot) state.targets!.startTiming(batch.slot);
         return releaseReasonOf(admission, state, delivery.target, probes);
       },
-      unfinished: () => this.scheduler.unfinished,
       onExecuted: (attempt) => {
         suspensions.onExecuted(attempt);
         this.scheduler.onExecuted(attempt);
@@ -190,16 +199,28 @@ export class DeliveryPipeline implements Disposable {
     claimsAhead: boolean = false,
   ): Promise<AdmittedClaim & { readonly plan: readonly PlannedClaim[] }> {
     const { admission } = this;
+    const now = performance.now();
+    if (now - (this.#claimingSince ??= now) >= this.#core.settings.leaseMs / 3) await this.#yieldToLeaseHolders();
     const refreshing = this.pauses.refreshForClaim();
-    if (refreshing) await refreshing;
+    if (refreshing) await this.#claims.follow(refreshing);
     const limit = Math.min(size, admission.claimLimitAfterLapse);
     const plan = planClaims(admission, limit, claimsAhead);
-    const fetched = await this.fetcher.fetch(plan, limit);
+    const fetched = await this.#claims.follow(this.fetcher.fetch(plan, limit));
+    this.#claimingSince = undefined;
     const claim = await this.#admit(fetched);
     const backlogged = admission.slots.backlogged.size;
     admission.onClaimed(fetched.asked, claim.rows);
     if (admission.slots.backlogged.size < backlogged) this.scheduler.onSlotAvailable();
     return { ...claim, plan };
+  }
+
+  /**
+   * Whatever has kept this relay from claiming has probably kept the others from renewing. A claim that got through
+   * first would take their lapsed rows and repeat the work. So wait until the database takes writes, and let them renew.
+   */
+  async #yieldToLeaseHolders(): Promise<void> {
+    await this.#claims.follow(deliveryStateOf(this.#core).writeProbe.run());
+    await realSleep(RENEWAL_HEAD_START_MS, this.outage.stop);
   }
 
   /** Claims specific deliveries, or those of specific events, under the same pauses and limits. */

@@ -6,6 +6,7 @@ import { PauseCache } from "./pauses/pause_cache.ts";
 import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
+import { WriteProbe } from "./attempt/write_probe.ts";
 
 const states = new WeakMap<Core, DeliveryState>();
 
@@ -37,6 +38,7 @@ export class DeliveryState {
   readonly pauses: PauseCache;
   /** How long rows have been waiting for another release of the application. */
   readonly versionSkew: VersionSkew;
+  readonly writeProbe: WriteProbe;
   /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string> = new Set();
   /** Receivers already warned about deferring without `giveUpAfter`. */
@@ -48,6 +50,7 @@ export class DeliveryState {
 
   constructor(core: Core) {
     this.#core = core;
+    this.writeProbe = new WriteProbe(core.storage);
     this.pauses = new PauseCache(core);
     this.versionSkew = new VersionSkew(core.clock, core.settings.orphanAfterMs);
   }

@@ -1,5 +1,6 @@
 /** The delays before a failed delivery or consumed message is tried again. Callers supply the random numbers. */
 import { failureCauseOf } from "../util/failure_policy.ts";
+import { isStaleStatement } from "../storage/shared/driver_errors.ts";
 
 /** Exponential backoff parameters, in milliseconds. */
 export interface BackoffPolicy {
@@ -36,5 +37,7 @@ const MAX_OUTAGE_WAIT_MS = 45_000;
 export function outageWaitMs({ baseMs, capMs }: BackoffPolicy, ageMs: number, random: number, error: unknown): number {
   // A lost session is detected by asking a server that works again, and that has already taken most of the minute.
   if (failureCauseOf(error) === "sessionGone") return 0;
+  // Only running the statement again gets it prepared again.
+  if (isStaleStatement(error)) return 0;
   return random * Math.min(Math.max(baseMs, ageMs), capMs, MAX_OUTAGE_WAIT_MS);
 }

@@ -1,5 +1,5 @@
 /** The errors that a handler throws to choose what happens to its delivery. `decide_settlement.ts` interprets them. */
-import { BrokerUnavailable, TopicUnavailable } from "../errors.ts";
+import { BrokerUnavailable, NoLongerNeeded, TopicUnavailable } from "../errors.ts";
 import { type Duration, millisecondsOf } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { shareErrorClasses } from "../util/copies.ts";
@@ -162,3 +162,8 @@ export function isBrokerOutage(error: unknown): boolean {
 }
 
 shareErrorClasses({ PermanentFailure, RetryAfter, NotYet });
+
+/** Whether a handler threw the error to choose what happens next. Safe for any thrown value. */
+export function isControlError(error: unknown): boolean {
+  return [NoLongerNeeded, NotYet, PermanentFailure, RetryAfter].some((as) => isThrown<Error>(error, as));
+}

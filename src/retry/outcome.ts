@@ -11,7 +11,7 @@
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
  * - `enqueued`: the row was sent to the task queue, whose worker records the outcome.
  * - `notEnqueued`: it could not be sent there, and will be claimed again.
- * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
+ * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing, or a statement was stale.
  */
 export type Outcome =
   | { readonly kind: "succeeded" }

@@ -18,8 +18,10 @@ export type FailureCause =
   | "readOnly"
   /** The service is out of disk or memory. */
   | "full"
-  /** Another transaction keeps the database's only write lock. */
+  /** Another transaction keeps a lock that all such requests need: on a table, or on SQLite's whole file. */
   | "locked"
+  /** A request that needs little time has not finished. It probably waits for a lock, but the service does not say. */
+  | "blocked"
   /** The service works, but its setup or the account's permissions allow no request of this kind. */
   | "misconfigured"
   /** The database works again, but has lost a session without closing its connection, as in a failover. */
@@ -54,6 +56,7 @@ const POLICY: Readonly<Record<FailureCause, readonly [Blame, description: string
   readOnly: ["outage", "read-only or offline"],
   full: ["outage", "out of disk or memory"],
   locked: ["outage", "locked"],
+  blocked: ["outage", "no reply in time, probably locked or overloaded"],
   misconfigured: ["outage", "wrong setup or permissions"],
   sessionGone: ["outage", "session lost"],
   gatewayError: ["either", "gateway error"],

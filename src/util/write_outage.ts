@@ -1,4 +1,5 @@
 import { errorType, logger, LogThrottle } from "./log.ts";
+import { failureCauseOf } from "./failure_policy.ts";
 
 const log = logger(["storage"]);
 const FIRST_WAIT_MS = 100;
@@ -22,6 +23,8 @@ export interface WriteRetry {
 export class WriteOutage {
   /** Aborts when the worker is asked to stop. Undefined for a single call, such as `deliverPending`. */
   readonly stop: AbortSignal | undefined;
+  /** The requests that are overdue, but have not failed; see `RequestWatch`. They show in `error`, but not in `over`. */
+  readonly blocked: Map<object, unknown> = new Map();
   /** The latest error of each writer that is failing. */
   readonly #errors = new Map<object, unknown>();
   readonly #logThrottle = new LogThrottle();
@@ -38,7 +41,10 @@ export class WriteOutage {
 
   /** Why a write is failing, or undefined if none is. */
   get error(): unknown {
-    return this.#errors.values().next().value;
+    const failure = this.#errors.values().next().value;
+    // A missing reply says less than an overdue request does.
+    const isVague = failure === undefined || failureCauseOf(failure) === "noReply";
+    return isVague ? this.blocked.values().next().value ?? failure : failure;
   }
 
   /** Resolves once no write is failing or the worker stops. Undefined if there is nothing to wait for. */

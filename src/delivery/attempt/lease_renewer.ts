@@ -13,6 +13,8 @@ export interface HeldLease {
   readonly leaseMs: number;
   /** Whether a transaction has locked the row, which protects the claim and makes renewals skip it. */
   readonly isLocked: boolean;
+  /** Set once the work has ended, and only its outcome remains to be written. */
+  readonly outcome?: unknown;
   /** Monotonic time of the claim or the last renewal. */
   renewedAt: number;
   /** Whether the row is leased for a task queue, where it waits unstarted. */
@@ -32,7 +34,7 @@ export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
  * worker no longer holds.
  *
  * Renewal runs outside handlers' transactions, so a slow handler keeps its row while a crashed process loses it
- * quickly.
+ * quickly. It continues until the outcome is written, however long that write has to wait.
  */
 export class LeaseRenewer {
   readonly #send: Renew;
@@ -127,9 +129,12 @@ export class LeaseRenewer {
 
   async #renewAll(): Promise<boolean> {
     this.#endSuperseded();
-    const leases = [...this.#held];
-    if (leases.length === 0) return true;
     const startedAt = performance.now();
+    // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs one.
+    const leases = [...this.#held].filter(({ outcome, renewedAt, leaseMs }) =>
+      !outcome || startedAt - renewedAt >= leaseMs / 4
+    );
+    if (leases.length === 0) return true;
     let renewed: Set<string>;
     try {
       renewed = await this.#send(leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked })));
@@ -148,9 +153,9 @@ export class LeaseRenewer {
     this.#failing = false;
     this.#outage?.clear(this);
     for (const lease of leases) {
-      // The handler ended meanwhile, so the row may be settled rather than lost.
       if (!this.#held.has(lease)) continue;
-      if (renewed.has(lease.fence.id) || lease.isLocked) lease.renewedAt = startedAt;
+      // The write of an outcome may have locked or settled the row. That write finds out whether the claim was lost.
+      if (renewed.has(lease.fence.id) || lease.isLocked || lease.outcome) lease.renewedAt = startedAt;
       else this.#lost(lease);
     }
     return true;

@@ -6,7 +6,7 @@
 import type { Core } from "../../core.ts";
 import { DatabaseUnreachable, NoLongerNeeded, WorkFailed } from "../../errors.ts";
 import type { TxScope } from "../../firing/transaction.ts";
-import { isThrown, NotYet, PermanentFailure, RetryAfter } from "../../retry/control_errors.ts";
+import { isControlError, isThrown } from "../../retry/control_errors.ts";
 import { decideSettlement, successSettlement } from "../../retry/decide_settlement.ts";
 import type { Answer, Settlement } from "../../storage/settlement.ts";
 import { blameOf } from "../../storage/shared/errors.ts";
@@ -14,6 +14,8 @@ import { withDelayStart } from "../../storage/shared/settle.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { type Attempt, type AttemptTransaction, retryContextOf } from "../attempt/attempt.ts";
 import { withHistoryEntry } from "./attempt_history.ts";
+import { timeoutAsOutage } from "../../storage/shared/own_requests.ts";
+import { excuseStaleStatement } from "../../retry/stale_statements.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -44,8 +46,20 @@ export function commit(core: Core, attempt: Attempt): Promise<void> | void {
 function decide(core: Core, attempt: Attempt): void {
   // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
   if (hasSucceeded(attempt)) return void (attempt.settlement = successSettlement(core.settings));
+  excuseFailure(core, attempt);
   const settlement = decideSettlement(attempt.outcome!, retryContextOf(core, attempt), Math.random());
   attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
+}
+
+/** A handler's failure does not count if the database held up `ctx.acknowledge`, or a prepared statement was stale. */
+function excuseFailure(core: Core, attempt: Attempt): void {
+  const { outcome, delivery, batch } = attempt;
+  if (outcome?.kind !== "failed" || hasChosenSettlement(attempt)) return;
+  const { error } = outcome;
+  const call = { who: `receiver ${delivery.receiverKey}`, id: delivery.fence.id, call: batch ?? attempt, error };
+  if (attempt.isAcknowledgementBlocked || excuseStaleStatement(core, call)) {
+    attempt.outcome = { kind: "databaseOutage", error };
+  }
 }
 
 /** Keeps an unresponsive connection from holding a slot or delaying shutdown forever. */
@@ -135,7 +149,10 @@ function markOutageIfNotOpened(attempt: Attempt, error: unknown): void {
  * Applies the failure policy to a transaction that the database failed. The batcher then writes the new settlement,
  * which the fence rejects if the commit went through after all.
  */
-function onCommitFailed(core: Core, attempt: Attempt, error: unknown): void {
+function onCommitFailed(core: Core, attempt: Attempt, thrown: unknown): void {
+  const error = timeoutAsOutage(core.storage, "record an outcome", thrown);
+  // Only the write timed out. That undoes a success, but changes nothing about a failure.
+  if (error !== thrown && !hasSucceeded(attempt)) return;
   const blame = blameOf(error) ?? "either";
   // The cause may be this delivery or an outage, so the lease is left to lapse. The next claim counts that lapse
   // against the row, and it can do so only when the database is working.
@@ -148,8 +165,7 @@ function onCommitFailed(core: Core, attempt: Attempt, error: unknown): void {
 
 /** Whether the receiver threw a control error. Any other error may merely follow from the database's. */
 function hasChosenSettlement({ outcome }: Attempt): boolean {
-  return outcome?.kind === "failed" &&
-    [NoLongerNeeded, NotYet, PermanentFailure, RetryAfter].some((as) => isThrown<Error>(outcome.error, as));
+  return outcome?.kind === "failed" && isControlError(outcome.error);
 }
 
 /** The commit's result is unknown. If it succeeded the row is settled; otherwise its lease lapses. */

@@ -14,6 +14,8 @@ import {
   type SettlementBatcherOptions,
   type WriteResult,
 } from "./settlement_batcher.ts";
+import { RequestWatch } from "../../storage/shared/own_requests.ts";
+import type { WriteOutage } from "../../util/write_outage.ts";
 
 /** How many attempts ended in each status. Statuses with a count of zero are omitted. */
 export interface DeliveryCounts {
@@ -33,6 +35,7 @@ export interface DeliveryCounts {
 
 /** Options of {@linkcode Completer}; see `DeliveryPipelineOptions`. */
 export interface CompleterOptions extends SettlementBatcherOptions {
+  readonly outage: WriteOutage;
   readonly within?: TxScope | undefined;
   readonly settleNow?: Instant | undefined;
 }
@@ -57,8 +60,9 @@ export class Completer {
     this.#core = core;
     this.#within = within;
     this.#warnedOfDeferral = warnedOfDeferral;
+    const writes = new RequestWatch(core.storage, options.outage, "record outcomes");
     this.batcher = new SettlementBatcher(
-      (group) => this.#write(group, settleNow ?? core.clock.now()),
+      (group) => writes.follow(this.#write(group, settleNow ?? core.clock.now())),
       (ms) => core.clock.sleep(ms),
       options,
     );

@@ -21,8 +21,6 @@ export interface SettlementBatcherOptions {
   readonly awaitRepairUntil?: AbortSignal;
   /** Lasts from a failed write until every waiting outcome is recorded. */
   readonly outage?: WriteOutage;
-  /** Called each time a write has failed for a reason that may pass. */
-  readonly onRetry?: () => void;
 }
 
 /** A class rather than an object literal: see "Memory" in docs/internals/delivery.md. */
@@ -124,7 +122,7 @@ export class SettlementBatcher {
   }
 
   async #sendWithRetry(group: readonly FencedSettlement[], isRetry = false): Promise<WriteResult[]> {
-    const { settleTimeoutMs = Infinity, awaitRepairUntil, outage, onRetry } = this.#options;
+    const { settleTimeoutMs = Infinity, awaitRepairUntil, outage } = this.#options;
     const until = performance.now() + settleTimeoutMs;
     for (let failures = 0;; failures++, isRetry = true) {
       try {
@@ -147,7 +145,6 @@ export class SettlementBatcher {
         });
         if (this.#givenUp) return [];
         outage?.report(this, error);
-        if (scope === undefined) onRetry?.();
         await this.#sleep(retryDelayMs(failures));
       }
     }

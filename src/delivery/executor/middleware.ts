@@ -63,6 +63,7 @@ export async function runMiddleware(
 function errorOf({ outcome, interruption }: Attempt): { readonly thrown: unknown } | undefined {
   switch (outcome?.kind) {
     case "failed":
+    case "databaseOutage":
     case "unrecorded":
       return { thrown: outcome.error };
     case "lost":

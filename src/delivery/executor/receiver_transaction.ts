@@ -13,6 +13,8 @@ import type { WriteOutage } from "../../util/write_outage.ts";
 import type { Attempt, AttemptTransaction } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 import { type Release, transactionSlotsOf } from "./transaction_slots.ts";
+import { openingError, type RequestWatch } from "../../storage/shared/own_requests.ts";
+import type { WriteProbe } from "../attempt/write_probe.ts";
 
 /** Options of {@linkcode ReceiverTransaction}. */
 export interface ReceiverTransactionOptions {
@@ -20,6 +22,8 @@ export interface ReceiverTransactionOptions {
   readonly within: StorageTransaction | undefined;
   /** Retries an opening that fails, and reports that to the relay. */
   readonly openingOutage: WriteOutage;
+  readonly openings: RequestWatch;
+  readonly writeProbe: WriteProbe;
   readonly timeouts: AttemptTimeouts;
   /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string>;
@@ -45,11 +49,12 @@ export class ReceiverTransaction implements AttemptTransaction {
   readonly #core: Core;
   readonly #first: Attempt;
   readonly #options: ReceiverTransactionOptions;
-  readonly #ambient: { open: boolean };
+  readonly #ambient: { open: boolean; held?: StorageTransaction | undefined };
   #acknowledgement: Acknowledgement | null = null;
   #abandoning: Promise<void> | undefined;
   #releaseSlot: Release | undefined;
   #openedAt = 0;
+  #wasUnanswered = false;
 
   constructor(core: Core, attempts: readonly Attempt[], options: ReceiverTransactionOptions) {
     this.attempts = attempts;
@@ -87,15 +92,29 @@ export class ReceiverTransaction implements AttemptTransaction {
         this.#releaseSlot = slots.tryAcquire(receiverKey, target) ??
           await this.#untimed(slots.wait(receiverKey, this.#first.context!.signal, target));
       }
-      this.#acknowledgement = await this.#acknowledge().catch((error) => this.#retryDuringOutage(error));
+      this.#acknowledgement = await this.#tryToOpen().catch((error) => this.#retryDuringOutage(error));
       if (this.#acknowledgement === null) throw this.#interruptAll();
       this.#ambient.open = true;
+      if (!this.#options.within) this.#ambient.held = this.#acknowledgement.tx;
       return this.scope = new TxScope(this.#core, this.#acknowledgement.tx);
     } catch (error) {
       this.#releaseSlot?.();
       throw error;
     } finally {
       this.isOpening = false;
+    }
+  }
+
+  /** None of the receiver's statements has run yet, so a failure is an outage, unless it is in a caller's transaction. */
+  async #tryToOpen(): Promise<Acknowledgement | null> {
+    const { within, openings, writeProbe } = this.#options;
+    try {
+      // An unanswered try may still wait for a lock on the server. More of them would use up its connections.
+      if (this.#wasUnanswered) await openings.follow(writeProbe.run());
+      return await openings.follow(this.#acknowledge());
+    } catch (error) {
+      this.#wasUnanswered ||= failureCauseOf(error) === "noReply";
+      throw within ? error : openingError(this.#core.storage, error);
     }
   }
 
@@ -131,7 +150,7 @@ export class ReceiverTransaction implements AttemptTransaction {
       (openingOutage.waits ? mayBeOutage(error) : failureCauseOf(error) === "connectionLimit");
     const what = `open the transaction of receiver ${first.delivery.receiverKey}`;
     return this.#untimed(
-      openingOutage.retry(() => this.#acknowledge(), error, { what, shouldRetry, sleep: realSleep }),
+      openingOutage.retry(() => this.#tryToOpen(), error, { what, shouldRetry, sleep: realSleep }),
     );
   }
 
@@ -153,6 +172,7 @@ export class ReceiverTransaction implements AttemptTransaction {
   #onEnded(): void {
     const { delivery, leaseMs } = this.#first;
     this.#ambient.open = false;
+    this.#ambient.held = undefined;
     this.#releaseSlot?.();
     if (performance.now() - this.#openedAt >= leaseMs / 2) this.#options.longTransactions.add(delivery.receiverKey);
   }

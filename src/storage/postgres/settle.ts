@@ -5,7 +5,7 @@ import type { Answer, FencedSettlement } from "../settlement.ts";
 import { delayStartOf, isForgotten, oncePerRow } from "../shared/settle.ts";
 import type { Run } from "./drivers/client.ts";
 import { storable } from "./connection/encoding.ts";
-import { isStatementError } from "./drivers/errors.ts";
+import { mayBeRowError } from "./drivers/errors.ts";
 import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
@@ -45,7 +45,7 @@ async function settleOnce(
   try {
     return await together(settlements);
   } catch (error) {
-    if (!isStatementError(error)) throw error;
+    if (!mayBeRowError(error)) throw error;
   }
   const results: Answer[] = [];
   const rejections: unknown[] = [];
@@ -53,7 +53,7 @@ async function settleOnce(
     try {
       results.push(...await together([settlement]));
     } catch (error) {
-      if (!isStatementError(error)) throw error;
+      if (!mayBeRowError(error)) throw error;
       rejections.push(error);
     }
   }

@@ -29,6 +29,9 @@ const STATES: Partial<Record<FailureCause, readonly [state: string, remedy: stri
   ],
   readOnly: ["is read-only", "connect to the primary, or retry after the switchover"],
   full: ["is full", "free disk space or raise its limit"],
+  locked: ["has a locked table", "wait for the maintenance or transaction that holds the lock, or end it"],
+  blocked: ["did not finish the statement in time", "look for a locked table or an overloaded server"],
+  misconfigured: ["rejects the request", "check the role's privileges, and that all migrations are applied"],
   sessionGone: ["has lost the transaction's session", "this is expected after a failover"],
   serverTimeout: ["cancelled the statement", "nothing was changed"],
   sessionTimeout: ["timed out the transaction", "do slow work outside it, or raise the server's timeout"],
@@ -125,8 +128,10 @@ export function rejectionScope(error: unknown): RejectionScope | undefined {
   if (error instanceof MigrationsMissing) return "statement";
   if (error instanceof DatabaseUnreachable) return undefined;
   // Bun.sql puts the SQLSTATE in `errno`, and mysql2 in `sqlState`, which is generic for a CHECK constraint.
-  const { code, errno, sqlState, message } = (error ?? {}) as Partial<Record<string, unknown>>;
+  const { code, errno, sqlState, message, severity } = (error ?? {}) as Partial<Record<string, unknown>>;
   const state = String(typeof errno === "string" ? errno : sqlState ?? code);
-  if (ROW_CODES.test(state) || code === "ER_CHECK_CONSTRAINT_VIOLATED") return "row";
+  const isRowCode = ROW_CODES.test(state) || code === "ER_CHECK_CONSTRAINT_VIOLATED";
+  // A refused login can have any code. Unlike a rejected row, it ends the session.
+  if (isRowCode && severity !== "FATAL") return "row";
   return STATEMENT_CODES.test(state) || STATEMENT_TEXTS.test(String(message)) ? "statement" : undefined;
 }

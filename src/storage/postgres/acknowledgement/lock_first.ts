@@ -1,7 +1,7 @@
 import type { Answer, FencedSettlement } from "../../settlement.ts";
 import { delayStartOf } from "../../shared/settle.ts";
 import type { Joined, Statement } from "../drivers/client.ts";
-import { codeOf } from "../drivers/errors.ts";
+import { causeOf, codeOf } from "../drivers/errors.ts";
 import type { Held } from "../drivers/hold.ts";
 import { settleLocked, settleTogether, storableSettlements } from "../settle.ts";
 import { RESTORE_ROLE, switchRole } from "../statements/fragments/session.ts";
@@ -74,6 +74,10 @@ export class LockFirst<Tx> implements Strategy<Tx> {
     if (recorded.status === "rejected") {
       // A locked row no longer matches its fence, so the handler itself must have changed it.
       if (codeOf(recorded.reason) === DIVISION_BY_ZERO) return allLost(outcomes);
+      // The statement that timed out is ours, so the handler's work has not failed.
+      if (this.context.transaction.owner === "library" && causeOf(recorded.reason) === "serverTimeout") {
+        throw recorded.reason;
+      }
       throw commitError(this.context, recorded.reason);
     }
     if (committed.status === "rejected") throw commitError(this.context, committed.reason);

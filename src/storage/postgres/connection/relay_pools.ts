@@ -13,6 +13,7 @@ import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
   isConnectionBroken,
+  isLockTimeout,
   isPreparedElsewhere,
   isStalePlan,
   isStartupOptionError,
@@ -28,7 +29,7 @@ import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
  */
 const PINNED =
   "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off " +
-  "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000";
+  "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000 -c lock_timeout=1000";
 
 /**
  * Commits without waiting for the WAL flush. A claim undone by a server crash is harmless: the row is still owed. An
@@ -45,6 +46,9 @@ const CHECK_PINNED = statement({
 
 /** How long a pool is bypassed after the server refused its only connection. */
 const REFUSED_MS = 1_000;
+
+/** Keeps a statement from spinning if the application has given its sessions a much shorter lock timeout. */
+const LOCK_RETRY_MS = 20;
 
 /** Whether COMMIT waits for the WAL flush. A server crash may undo an asynchronous commit. */
 export type CommitMode = "synchronous" | "asynchronous";
@@ -101,9 +105,28 @@ export class RelayPools<Tx> {
   /**
    * Runs a statement on the pool of its commit mode. An asynchronous one falls back to the synchronous pool.
    *
+   * A statement that waits for a lock gives up its connection every second, and queues again. Otherwise two writes to a
+   * locked table would fill the pool, and hold up the renewals that keep their leases.
+   *
    * @throws the refusal of the server or its proxy if no suitable pool can get a connection
    */
   async run(statement: Statement, parameters: readonly Parameter[], commit: CommitMode): Promise<readonly Row[]> {
+    const giveUpAt = performance.now() + this.#options.deadlineMs * 3 / 4;
+    while (true) {
+      try {
+        return await this.#runOnAnyPool(statement, parameters, commit);
+      } catch (error) {
+        if (!isLockTimeout(error) || !this.#isPinned || performance.now() >= giveUpAt) throw error;
+      }
+      await realSleep(LOCK_RETRY_MS);
+    }
+  }
+
+  async #runOnAnyPool(
+    statement: Statement,
+    parameters: readonly Parameter[],
+    commit: CommitMode,
+  ): Promise<readonly Row[]> {
     if (!this.#isChecked) await (this.#checking ??= this.#checkPinned().finally(() => this.#checking = undefined));
     if (commit === "asynchronous" && this.#options.sizes.asynchronous > 0) {
       try {

@@ -115,6 +115,17 @@ export function isStatementError(error: unknown): boolean {
   return /^[0-9A-Z]{5}$/.test(codeOf(error)) && !isConnectionLoss(error);
 }
 
+/** Whether one row may have caused a statement's error. A lock, a timeout or a refused login affects all alike. */
+export function mayBeRowError(error: unknown): boolean {
+  return isStatementError(error) && causeOf(error) !== "serverTimeout" &&
+    (error as { readonly severity?: unknown }).severity !== "FATAL";
+}
+
+/** Whether `lock_timeout` ended the statement. */
+export function isLockTimeout(error: unknown): boolean {
+  return codeOf(error) === "55P03";
+}
+
 /** Whether a write was rejected as read-only. Also guesses from the causes and message of an application's error. */
 export function mentionsReadOnly(error: unknown, depth = 5): boolean {
   try {

@@ -19,6 +19,7 @@ import {
   withoutSecret,
 } from "./client.ts";
 import { checkPgClient, checkPgPool } from "./private_members.ts";
+import { isStaleStatement } from "../../shared/driver_errors.ts";
 
 interface PgResult {
   readonly rows: readonly Row[];
@@ -236,9 +237,13 @@ async function evictOne<Tx>(pool: PgPool<Tx>, test: Statement, timeoutMs?: numbe
   }
 }
 
-/** The socket below a connection. */
+/** The protocol handler and the socket below a connection. */
 interface WithSocket {
-  readonly connection?: { readonly stream?: { destroy?(): unknown } };
+  readonly connection?: {
+    readonly stream?: { destroy?(): unknown };
+    on?(event: string, listener: (error: unknown) => void): unknown;
+    off?(event: string, listener: (error: unknown) => void): unknown;
+  };
 }
 
 /** Destroys the socket. An unresponsive connection never closes, and would keep the process alive. */
@@ -311,11 +316,18 @@ function guardCheckout(connection: PgPoolConnection): { end(destroy: boolean): v
   const onError = (): void => {
     broken = true;
   };
+  // `pg` never prepares a named statement again, so one that is stale would fail for the rest of the connection's life.
+  const onServerError = (error: unknown): void => {
+    broken ||= isStaleStatement(error);
+  };
+  const protocol = (connection as WithSocket).connection;
   connection.on("error", onError);
+  protocol?.on?.("errorMessage", onServerError);
   return {
     end(destroy) {
       if (ended) return;
       ended = true;
+      protocol?.off?.("errorMessage", onServerError);
       connection.release(destroy || broken);
       (connection as unknown as { off(event: string, listener: () => void): void }).off("error", onError);
     },

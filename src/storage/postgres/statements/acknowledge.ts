@@ -74,6 +74,10 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     };
   }
 
+  // Inserts nothing, but takes the table lock that the outcome will need. If maintenance has locked `history`, the
+  // transaction then waits before the handler's work. A wait at the commit would time out and undo that work.
+  const historyLock = `history_lock as (insert into ${owed}.history (id) select 0 where false)`;
+
   return {
     /**
      * Records one success before the handler's work. The delete waits for the row's lock, and then holds it. If the row
@@ -129,7 +133,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     openAcknowledgement: cachedIfLarge({
       name: "open_acknowledgement",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
-      sql: (fence, columns) => `select ${columns} from (${lockOne(owed, fence)}) locked`,
+      sql: (fence, columns) => `with locked as (${lockOne(owed, fence)}), ${historyLock} select ${columns} from locked`,
       columns: ({ timeoutMs }) => ({ ...lockColumns("1"), ...sessionColumns(timeoutMs) }),
     }),
 
@@ -137,7 +141,8 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     openBatch: cachedIfLarge({
       name: "open_batch",
       parameters: { ...BATCH_PARAMETERS, timeoutMs: TIMEOUT_MS },
-      sql: ({ fences }, columns) => `select ${columns} from (${lockAll(owed, fences)}) locked`,
+      sql: ({ fences }, columns) =>
+        `with locked as (${lockAll(owed, fences)}), ${historyLock} select ${columns} from locked`,
       columns: ({ count, timeoutMs }) => ({ ...lockColumns(count), ...sessionColumns(timeoutMs) }),
     }),
 

@@ -1,0 +1,78 @@
+import { isStaleStatement } from "../storage/shared/driver_errors.ts";
+import type { Clock } from "../util/clock.ts";
+import { logger } from "../util/log.ts";
+import { isControlError } from "./control_errors.ts";
+import type { Storage } from "../storage/storage.ts";
+
+const log = logger(["delivery"]);
+
+/** A handler may use a pool of its own, whose size is unknown. */
+const MIN_CONNECTIONS = 20;
+const STATEMENTS_PER_CONNECTION = 25;
+/** After this long without a stale statement, the next one is taken to come from another migration. */
+const QUIET_MS = 10 * 60_000;
+
+/** The stale statements that one receiver or consumer has met since a migration. */
+interface Episode {
+  /** The handler calls that were excused. The members of a batch share one. */
+  readonly calls: WeakSet<object>;
+  /** One delivery or message of each of those calls. */
+  readonly ids: Set<string>;
+  reruns: number;
+  failedAt: number;
+}
+
+/** An outbox or a consumer. */
+interface Owner {
+  readonly clock: Clock;
+  readonly storage: Pick<Storage, "capabilities">;
+}
+
+const episodesByOwner = new WeakMap<Owner, Map<string, Episode>>();
+
+/** A failed call of a handler. */
+export interface FailedCall {
+  /** Names the receiver or consumer in the log. */
+  readonly who: string;
+  /** The id of its delivery or message. */
+  readonly id: string;
+  readonly call: object;
+  readonly error: unknown;
+}
+
+/**
+ * Decides whether a handler that met a stale prepared statement runs again without using an attempt.
+ *
+ * After a table is altered, each statement fails once on each connection, whichever delivery sends it. So the reruns
+ * are limited per receiver or consumer. If a driver never prepares the statement again, they run out, and the failures
+ * count.
+ */
+export function excuseStaleStatement(owner: Owner, { who, id, call, error }: FailedCall): boolean {
+  if (isControlError(error) || !isStaleStatement(error)) return false;
+  const episode = episodeOf(owner, who, id);
+  if (episode.calls.has(call)) return true;
+  const connections = Math.max(MIN_CONNECTIONS, owner.storage.capabilities.maxTransactions ?? 0);
+  if (episode.reruns >= connections * STATEMENTS_PER_CONNECTION) return false;
+  episode.reruns++;
+  episode.calls.add(call);
+  episode.ids.add(id);
+  return true;
+}
+
+function episodeOf(owner: Owner, who: string, id: string): Episode {
+  const now = owner.clock.monotonic();
+  const episodes = episodesByOwner.get(owner) ?? new Map<string, Episode>();
+  episodesByOwner.set(owner, episodes);
+  let episode = episodes.get(who);
+  // A delivery that fails again after a long backoff is no sign of another migration.
+  if (episode === undefined || (now - episode.failedAt >= QUIET_MS && !episode.ids.has(id))) {
+    episodes.set(who, episode = { calls: new WeakSet(), ids: new Set(), reruns: 0, failedAt: now });
+    log.warn(
+      "{who} sent a statement that was prepared before its table changed, and runs again without using an attempt. " +
+        "To avoid such reruns, list columns instead of *",
+      { who },
+    );
+  }
+  episode.failedAt = now;
+  return episode;
+}
