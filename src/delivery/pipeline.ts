@@ -22,9 +22,7 @@ import { Suspensions } from "./scheduler/suspensions.ts";
 import { deliveryStateOf } from "./state.ts";
 import { RequestWatch } from "../storage/shared/own_requests.ts";
 import { realSleep } from "../util/clock.ts";
-
-/** A failed renewal is sent again ten times a second, and may need a new connection. */
-const RENEWAL_HEAD_START_MS = 1_000;
+import { RENEWAL_HEAD_START_MS } from "../storage/shared/deadline.ts";
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions

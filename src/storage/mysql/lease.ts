@@ -18,6 +18,7 @@ import type { MysqlSession } from "./session.ts";
 import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
 import { hasNoLiveLease, isHeldByClaim, isParked } from "./statements/fragments/leases.ts";
 import { idsOf, lockRows, updateRows } from "./statements/fragments/rows.ts";
+import { RENEWAL_HEAD_START_MS } from "../shared/deadline.ts";
 
 /** A claim that loses this many races for its candidates returns the rows that it has. */
 const MAX_ROUNDS = 128;
@@ -89,6 +90,12 @@ interface LockedDelivery extends Omit<ClaimedDelivery, "fence" | "event"> {
   readonly payloadBytes: number | null;
 }
 
+/**
+ * Rolls back a claim that took lapsed rows after a wait. A table lock that allows reads lets a claim find such rows
+ * while their holder's renewal waits for the same lock.
+ */
+class OvertookRenewal extends Error {}
+
 /** Finds and leases rows. Candidates that another worker has locked or claimed are replaced in a further round. */
 export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise<Leased> {
   const isClaimable = sql`delivery.completed_at is null
@@ -97,8 +104,16 @@ export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise
   const excludedIds = [...context.acknowledged];
   const rows: ClaimedDelivery[] = [];
   const bytesLeft = (): number => remainingAfter({ limit: 0, maxBytes: plan.maxBytes ?? Infinity }, rows).maxBytes;
-  const lease = (tx: MysqlSession, candidates: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> =>
-    leaseCandidates(tx, context.tables, plan, candidates, isClaimable, bytesLeft());
+  // A caller's transaction cannot be rolled back.
+  let mayYield = context.session === context.pool;
+
+  async function lease(tx: MysqlSession, candidates: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> {
+    const sentAt = performance.now();
+    const leased = await leaseCandidates(tx, context.tables, plan, candidates, isClaimable, bytesLeft());
+    const hasWaited = performance.now() - sentAt >= RENEWAL_HEAD_START_MS;
+    if (mayYield && hasWaited && leased.some(({ lapses }) => lapses > 0)) throw new OvertookRenewal();
+    return leased;
+  }
 
   async function runRound(candidates: readonly LeaseCandidate[]): Promise<Round> {
     if (candidates.length === 0) return { leased: [], missedTurn: false };
@@ -109,7 +124,12 @@ export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const isNotExcluded = excludedIds.length === 0 ? true : sql`delivery.id not in (${integers(excludedIds)})`;
     const candidates = await plan.find(sql`${isClaimable} and ${isNotExcluded}`, rows);
-    const { leased, missedTurn } = await runRound(candidates);
+    const { leased, missedTurn } = await runRound(candidates).catch(async (error) => {
+      if (!(error instanceof OvertookRenewal)) throw error;
+      mayYield = false;
+      await realSleep(RENEWAL_HEAD_START_MS);
+      return await runRound(candidates);
+    });
     rows.push(...leased);
     if (missedTurn || plan.maxBytes !== undefined && bytesLeft() <= 0) break;
     if (leased.length === candidates.length) return { rows: rows.sort(byClaimOrder), isCutShort: false };

@@ -14,6 +14,9 @@ export const SLOW_STATEMENT_FACTOR = 10;
 /** How long the server keeps the locks of a process that freezes or vanishes inside one of our short transactions. */
 export const IDLE_LIMIT_MS = 15_000;
 
+/** How long claims hold back after a lock or an outage. A failed renewal is sent again ten times a second. */
+export const RENEWAL_HEAD_START_MS = 1_000;
+
 /** Timeout for one migration step. Indexing a large table is slow. */
 export const MIGRATION_DEADLINE_MS = 3_600_000;
 

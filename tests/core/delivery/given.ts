@@ -15,6 +15,8 @@ import { Observers } from "../../../src/util/observers.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { Liveness } from "../../../src/util/liveness.ts";
 import { WriteOutage } from "../../../src/util/write_outage.ts";
+import { WriteProbe } from "../../../src/delivery/attempt/write_probe.ts";
+import { RequestWatch } from "../../../src/storage/shared/own_requests.ts";
 
 /** A core for unit tests, with only the given storage methods. */
 export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
@@ -99,6 +101,8 @@ export function contextOf(core: Core, attempt: Attempt): DurableContext {
   const options = {
     within: undefined,
     openingOutage: new WriteOutage(),
+    openings: new RequestWatch(core.storage, new WriteOutage(), "open a transaction"),
+    writeProbe: new WriteProbe(core.storage),
     timeouts: new AttemptTimeouts(),
     longTransactions: new Set<string>(),
   };

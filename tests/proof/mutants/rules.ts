@@ -84,7 +84,25 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", OUTBOX, [
     ["slots are reserved for idle receivers", "this.#free - reserve", "this.#free", "beside hung receivers"],
   ]),
+  ...mutantsOf("src/delivery/pipeline.ts", "tests/core/outbox/virtual_time.test.ts", [
+    ["after an outage, renewals come before claims", "await this.#yieldToLeaseHolders();", "void 0;", "renew first"],
+  ]),
+  ...mutantsOf("src/storage/postgres/statements/acknowledge.ts", "tests/postgres/storage/locked_tables.slow.test.ts", [
+    [
+      "a transaction locks history before its handler's work",
+      "insert into ${owed}.history (id) select 0",
+      "select 0",
+      ".",
+    ],
+  ]),
   ...mutantsOf("src/delivery/attempt_runner.ts", OUTBOX, [
+    [
+      "a lease is renewed until its outcome is written",
+      "const committing = commit(",
+      "this.#leases.delete(attempt);\n    const committing = commit(",
+      "keeps its lease, and is reported",
+      "tests/core/outbox/virtual_time.test.ts",
+    ],
     [
       "running deliveries renew their leases",
       "if (!this.#options.within) this.#leases.add(attempts, claimedAt);",
@@ -218,7 +236,7 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/consuming/receive.ts", CONSUMING, [
     [
       "a message is claimed before its work",
-      'if (!await inbox.begin(tx, row, serverLimitMs(consumer), clock.now())) return "duplicate";',
+      'if (!await writes.follow(inbox.begin(tx, row, serverLimitMs(consumer), clock.now()))) return "duplicate";',
       "await inbox.begin(tx, row, serverLimitMs(consumer), clock.now());",
       "is processed once",
     ],
@@ -238,7 +256,7 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/consuming/retry.ts", CONSUMING, [
     [
       "processing a parked message requires its claim",
-      "      if (!await inbox.open(scope.storageTx, fence, serverLimitMs(consumer))) return false;\n",
+      "      if (!await writes.follow(inbox.open(scope.storageTx, fence, serverLimitMs(consumer)))) return false;\n",
       "      await inbox.open(scope.storageTx, fence, serverLimitMs(consumer));\n",
       "failure handling",
     ],

@@ -17,7 +17,7 @@ import { boundConsumerOf } from "../../../src/consuming/consumer.ts";
 import { claimParked } from "../../../src/consuming/receive_message.ts";
 import { retry } from "../../../src/consuming/retry.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
-import { message, raw } from "./samples.ts";
+import { message, OrderPlaced, raw } from "./samples.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
 import { HANG_LIMIT_MS, turn } from "../../support/wait_for.ts";
 
@@ -26,6 +26,33 @@ const failing = (error: unknown) => () => {
 };
 
 export const failureCases: Cases = {
+  "a stale prepared statement uses no attempt, on arrival or on a retry": async (given) => {
+    const attempts: number[] = [];
+    const one = billing(given, (_, ctx) => {
+      if (attempts.push(ctx.attempt) < 8) throw new Error("cached plan must not change result type");
+    });
+    assert.equal(await receiveMessage(one, message()), "parked");
+    assert.equal((await retryParked(one)).at(-1), "processed");
+    assert.deepEqual(attempts, Array(8).fill(1));
+  },
+
+  "a retry that cannot begin its transaction gives its claim back, and uses no attempt": async (given) => {
+    const storage = given.changed({ transaction: () => Promise.reject(new Error("tenant not found")) });
+    for (const site of ["transaction", "outside"] as const) {
+      const handlers = { "order.placed": handle(OrderPlaced, failing(new NotYet(new Date(Date.now() + 3_600_000)))) };
+      const options = { handlers, site, rank: () => 1 };
+      assert.equal(await receiveMessage(consumer(site, { ...options, storage: given.storage }), message()), "parked");
+      await comeDue(given);
+      const bound = boundConsumerOf(consumer(site, { ...options, storage }), "retry");
+      const worker = { name: "worker", claims: new InboxClaims(bound, new AbortController().signal), stop: undefined };
+      const [claimed] = await claimParked(bound, worker, 1);
+      await assert.rejects(retry(bound, claimed!, worker), { name: "DatabaseUnreachable" });
+      await comeDue(given);
+      const [next] = await claimParked(bound, worker, 1);
+      assert.deepEqual([next?.attempts, next?.lapses], [0, 0]);
+    }
+  },
+
   "a returned control error counts as thrown": async (given) => {
     const returning = (error: Error) => billing(given, async (order, ctx) => (await noting(given)(order, ctx), error));
     assert.equal(await receiveMessage(returning(new RetryAfter({ hours: 1 })), message({ id: "m1" })), "parked");

@@ -278,7 +278,10 @@ export const runningCases: Cases = {
 
   "commits a claim before it handles a redelivered message, so a crash counts as a lapse": async (given) => {
     const { inbox } = given.storage;
-    const crashing = { open: () => Promise.reject(new Error("the process has died")) };
+    const crashing = {
+      open: () => Promise.reject(new Error("the process has died")),
+      settle: () => Promise.resolve(false),
+    };
     const storage = given.changed({ inbox: given.changed(crashing as never, inbox as never) as never });
     const handlers = { "order.placed": handle(OrderPlaced, () => {}) };
     const source = new Source();

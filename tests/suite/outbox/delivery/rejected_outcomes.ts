@@ -6,6 +6,7 @@ import type { OpenDatabase } from "../../storage/harness.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
+import { blameCases } from "./blame.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
@@ -61,6 +62,8 @@ async function relayInOutage(given: Given) {
 }
 
 export const rejectedOutcomeCases: Cases = {
+  ...blameCases,
+
   "a receiver that waits for its transaction fails readiness, but does not hold up the others": async (given) => {
     const storage = given.changed({
       acknowledge: () => Promise.reject(new DatabaseUnreachable("open a transaction", "here", undefined)),

@@ -1,0 +1,104 @@
+/** Failures of the database that must not count against a delivery. */
+import assert from "node:assert/strict";
+import { deliverPending, PermanentFailure, type Storage } from "../../../../mod.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import type { Cases, Given } from "../given.ts";
+import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
+
+const driverError = (fields: object) => Object.assign(new Error("from the driver"), fields);
+const lockTimeout = () => Promise.reject(driverError({ code: "55P03" }));
+const staleStatement = () => new Error("Failed query", { cause: driverError({ routine: "RevalidateCachedQuery" }) });
+const untilDelivered = (given: Given) =>
+  waitFor(async () => (await given.storage.health()).owed === 0, { what: "the deliveries", everyMs: 200 });
+
+export const blameCases: Cases = {
+  "blame: a stale prepared statement is rerun at once without an attempt": async (given) => {
+    const attempts: number[] = [];
+    const outbox = given.outbox([onOrder("ledger", (_, ctx) => {
+      if (attempts.push(ctx.attempt) < 8) throw staleStatement();
+    })]);
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+    assert.deepEqual(attempts, Array(8).fill(1));
+  },
+
+  "blame: a control error stands, although a stale statement caused it": async (given) => {
+    const outbox = given.outbox([onOrder("ledger", () => {
+      throw Object.assign(new PermanentFailure("no"), { cause: staleStatement() });
+    })]);
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+    assert.doesNotMatch(given.logs.everything, /runs again/);
+  },
+
+  "blame: a transaction that cannot begin waits, whatever the error": async (given) => {
+    const errors = [{ code: "XX000" }, { code: "P0001", severity: "FATAL" }, { code: "42501" }, { code: "55P03" }];
+    const storage = given.changed({
+      acknowledge: (...args) =>
+        errors.length > 0 ? Promise.reject(driverError(errors.pop()!)) : given.storage.acknowledge(...args),
+    });
+    let calls = 0;
+    const outbox = given.outbox([onOrder("ledger", async (_, ctx) => void (calls++, await ctx.transaction()))], {
+      storage,
+    });
+    await given.fire(outbox, order());
+    await using _relay = await given.relay(outbox);
+    await untilDelivered(given);
+    assert.deepEqual([calls, (await given.row()).attempts], [1, 1]);
+  },
+
+  "blame: a lock timeout in ctx.acknowledge uses no attempt": async (given) => {
+    const ledger = onOrder("ledger", (_, ctx): Promise<void> => outbox.transaction((tx) => ctx.acknowledge(tx)));
+    const outbox = given.outbox([ledger], { storage: given.changed({ settleWithin: lockTimeout }) });
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox, { limit: 1 }), {});
+    assert.equal((await given.row()).attempts, 0);
+  },
+
+  "blame: an outcome that waits for a lock keeps its lease, and is reported": aboutTime(async (given) => {
+    const unlocked = Promise.withResolvers<void>();
+    const storage = given.changed({
+      capabilities: { ...given.storage.capabilities, singleWriter: false },
+      settle: (...args) => unlocked.promise.then(() => given.storage.settle(...args)),
+    });
+    let mails = 0;
+    const mail = onOrder("mail", () => void mails++);
+    const outbox = given.outbox([mail], { storage });
+    await given.fire(outbox, order());
+    await using _relay = await given.relay(outbox);
+    using _unlock = { [Symbol.dispose]: unlocked.resolve };
+    await takeTime(130_000);
+    assert.deepEqual(await deliverPending(given.outbox([mail])), {});
+    assert.match(await (await patientHealthApp(outbox).request("/readyz")).text(), /unavailable.*locked/);
+    assert.match(given.logs.everything, /still waiting to record outcomes/);
+    unlocked.resolve();
+    await untilDelivered(given);
+    assert.equal(mails, 1);
+  }),
+
+  "blame: after a lock that blocked renewals, another relay lets the holder renew first": aboutTime(async (given) => {
+    const unlocked = Promise.withResolvers<void>();
+    // The lock ends while the other relay's request is first in line.
+    const waitForLock = () => Promise.race([unlocked.promise, takeTime(30_000).then(lockTimeout)]);
+    const renew: Storage["renew"] = (...args) =>
+      unlocked.promise.then(() => takeTime(200)).then(() => given.storage.renew(...args));
+    const other = given.changed({
+      claim: (...args) => waitForLock().then(() => given.storage.claim(...args)),
+      settle: (...args) => waitForLock().then(() => given.storage.settle(...args)),
+    });
+    let mails = 0;
+    const mail = onOrder("mail", () => (mails++, takeTime(100_000)), { timeout: { hours: 1 } });
+    const outbox = given.outbox([mail], { storage: given.changed({ renew }) });
+    await given.fire(outbox, order());
+    await using _holder = await given.relay(outbox);
+    await waitFor(() => mails === 1, { what: "the handler" });
+    await using _other = await given.relay(given.outbox([mail], { storage: other }));
+    await takeTime(80_000);
+    unlocked.resolve();
+    await takeTime(30_000);
+    await untilDelivered(given);
+    assert.equal(mails, 1);
+  }),
+};
