@@ -39,6 +39,8 @@ export interface ClaimContext {
   readonly tables: MysqlTables;
   /** On the relay's pool, or in the caller's transaction. */
   readonly session: MysqlSession;
+  /** Whether `session` is the caller's transaction. */
+  readonly isInTransaction: boolean;
   /** For a write that should commit at once. It is `session` if the caller holds a connection of a full pool. */
   readonly pool: MysqlSession;
   /**
@@ -105,7 +107,7 @@ export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise
   const rows: ClaimedDelivery[] = [];
   const bytesLeft = (): number => remainingAfter({ limit: 0, maxBytes: plan.maxBytes ?? Infinity }, rows).maxBytes;
   // A caller's transaction cannot be rolled back.
-  let mayYield = context.session === context.pool;
+  let mayYield = !context.isInTransaction;
 
   async function lease(tx: MysqlSession, candidates: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> {
     const sentAt = performance.now();

@@ -272,7 +272,13 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     const pool = this.#onRelayPool(what);
     const acknowledged = tx?.acknowledges.map(({ id }) => id) ?? [];
     const session = tx?.sessionFor(what) ?? pool;
-    return { tables: this.#tables, session, pool: tx?.holdsFullPool ? session : pool, acknowledged };
+    return {
+      tables: this.#tables,
+      session,
+      isInTransaction: tx !== undefined,
+      pool: tx?.holdsFullPool ? session : pool,
+      acknowledged,
+    };
   }
 
   async #settleIn(

@@ -74,9 +74,11 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     };
   }
 
-  // Inserts nothing, but takes the table lock that the outcome will need. If maintenance has locked `history`, the
-  // transaction then waits before the handler's work. A wait at the commit would time out and undo that work.
-  const historyLock = `history_lock as (insert into ${owed}.history (id) select 0 where false)`;
+  // These write nothing, but take the table locks that the outcome will need. If maintenance has locked either table,
+  // the transaction then waits before the handler's work. A wait at the commit would time out and undo that work.
+  const tableLocks = `
+    deliveries_lock as (delete from ${owed}.deliveries where false),
+    history_lock as (insert into ${owed}.history (id) select 0 where false)`;
 
   return {
     /**
@@ -133,7 +135,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     openAcknowledgement: cachedIfLarge({
       name: "open_acknowledgement",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
-      sql: (fence, columns) => `with locked as (${lockOne(owed, fence)}), ${historyLock} select ${columns} from locked`,
+      sql: (fence, columns) => `with locked as (${lockOne(owed, fence)}), ${tableLocks} select ${columns} from locked`,
       columns: ({ timeoutMs }) => ({ ...lockColumns("1"), ...sessionColumns(timeoutMs) }),
     }),
 
@@ -142,7 +144,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
       name: "open_batch",
       parameters: { ...BATCH_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: ({ fences }, columns) =>
-        `with locked as (${lockAll(owed, fences)}), ${historyLock} select ${columns} from locked`,
+        `with locked as (${lockAll(owed, fences)}), ${tableLocks} select ${columns} from locked`,
       columns: ({ count, timeoutMs }) => ({ ...lockColumns(count), ...sessionColumns(timeoutMs) }),
     }),
 
