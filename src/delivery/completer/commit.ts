@@ -16,6 +16,7 @@ import { type Attempt, type AttemptTransaction, retryContextOf } from "../attemp
 import { withHistoryEntry } from "./attempt_history.ts";
 import { timeoutAsOutage } from "../../storage/shared/own_requests.ts";
 import { excuseStaleStatement } from "../../retry/stale_statements.ts";
+import { isAcknowledgementBlocked } from "../attempt/blocked_acknowledgements.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -57,7 +58,7 @@ function excuseFailure(core: Core, attempt: Attempt): void {
   if (outcome?.kind !== "failed" || hasChosenSettlement(attempt)) return;
   const { error } = outcome;
   const call = { who: `receiver ${delivery.receiverKey}`, id: delivery.fence.id, call: batch ?? attempt, error };
-  if (attempt.isAcknowledgementBlocked || excuseStaleStatement(core, call)) {
+  if (isAcknowledgementBlocked(attempt) || excuseStaleStatement(core, call)) {
     attempt.outcome = { kind: "databaseOutage", error };
   }
 }

@@ -20,7 +20,7 @@ import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt/att
 import { successSettlement } from "../../retry/decide_settlement.ts";
 import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver_transaction.ts";
-import { serverTimeoutOf } from "../../storage/shared/driver_errors.ts";
+import { followAcknowledgement } from "../attempt/blocked_acknowledgements.ts";
 
 const log = logger(["receiver"]);
 
@@ -210,13 +210,10 @@ export class DurableContext implements AttemptContext, FiringSource {
     const settlement = { fence: this.#attempt.delivery.fence, settlement: successSettlement(this.core.settings) };
     const source = (client as { [inside]?: unknown } | null | undefined)?.[inside];
     const scope = source instanceof TxScope ? source : TxScope.join(this.core, client);
-    const attempt = this.#attempt;
-    attempt.isAcknowledgementBlocked = true;
-    const answer = await this.core.storage.settleWithin(scope.storageTx, settlement).catch((error) => {
-      attempt.isAcknowledgementBlocked = serverTimeoutOf(error) !== undefined;
-      throw error;
-    });
-    attempt.isAcknowledgementBlocked = false;
+    const answer = await followAcknowledgement(
+      this.#attempt,
+      this.core.storage.settleWithin(scope.storageTx, settlement),
+    );
     // Without `keepSettled`, an earlier acknowledgement in this transaction has deleted the row.
     const isOurs = answer === "gone" && this.#acknowledgedIn === scope.storageTx.client;
     if (answer === "applied") this.#acknowledgedIn = scope.storageTx.client;

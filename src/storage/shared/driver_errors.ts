@@ -26,6 +26,11 @@ export function serverTimeoutOf(error: unknown): "locked" | "blocked" | undefine
   return hasCode("57014", "ER_QUERY_TIMEOUT") ? "blocked" : undefined;
 }
 
+/** Whether Postgres or its proxy sent the error to refuse or end a session, and not in reply to a statement. */
+export function isFatal(error: unknown): boolean {
+  return (error as { readonly severity?: unknown } | null | undefined)?.severity === "FATAL";
+}
+
 function hasCause(error: unknown, matches: (error: ErrorFields) => boolean): boolean {
   try {
     for (let depth = 0; depth < MAX_DEPTH && error; depth++) {

@@ -8,6 +8,7 @@ import {
   withFailureCause,
 } from "../../util/failure_policy.ts";
 import { CommitUnanswered } from "./deadline.ts";
+import { isFatal } from "./driver_errors.ts";
 
 /** A failed request, as a backend's error map describes it. */
 export interface DatabaseFailure {
@@ -128,10 +129,10 @@ export function rejectionScope(error: unknown): RejectionScope | undefined {
   if (error instanceof MigrationsMissing) return "statement";
   if (error instanceof DatabaseUnreachable) return undefined;
   // Bun.sql puts the SQLSTATE in `errno`, and mysql2 in `sqlState`, which is generic for a CHECK constraint.
-  const { code, errno, sqlState, message, severity } = (error ?? {}) as Partial<Record<string, unknown>>;
+  const { code, errno, sqlState, message } = (error ?? {}) as Partial<Record<string, unknown>>;
   const state = String(typeof errno === "string" ? errno : sqlState ?? code);
   const isRowCode = ROW_CODES.test(state) || code === "ER_CHECK_CONSTRAINT_VIOLATED";
   // A refused login can have any code. Unlike a rejected row, it ends the session.
-  if (isRowCode && severity !== "FATAL") return "row";
+  if (isRowCode && !isFatal(error)) return "row";
   return STATEMENT_CODES.test(state) || STATEMENT_TEXTS.test(String(message)) ? "statement" : undefined;
 }

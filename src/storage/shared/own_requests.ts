@@ -11,7 +11,7 @@ import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_tim
 import type { WriteOutage } from "../../util/write_outage.ts";
 import { LockConflict } from "../inbox.ts";
 import type { Storage } from "../storage.ts";
-import { serverTimeoutOf } from "./driver_errors.ts";
+import { isFatal, serverTimeoutOf } from "./driver_errors.ts";
 import { databaseError, mayBeOutage, rejectionScope } from "./errors.ts";
 
 const log = logger(["storage"]);
@@ -61,7 +61,7 @@ export class RequestWatch {
     this.#what = what;
   }
 
-  /** Settles like the request. In a relay or consumer, the server's timeout becomes an outage. */
+  /** Settles like the request. In a relay or consumer, the server's timeout or refusal becomes an outage. */
   follow<R>(request: Promise<R>): Promise<R> {
     // With a single writer, it is normal to wait for a handler's transaction, and the storage reports a lock itself.
     return this.#outage.stop && !this.#storage.capabilities.singleWriter ? this.#follow(request) : request;
@@ -72,6 +72,7 @@ export class RequestWatch {
     try {
       return await request;
     } catch (error) {
+      if (isFatal(error) && !rejectionScope(error)) throw outageError(this.#storage, this.#what, "unreachable", error);
       throw timeoutAsOutage(this.#storage, this.#what, error);
     } finally {
       this.#pending--;

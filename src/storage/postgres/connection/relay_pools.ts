@@ -22,6 +22,7 @@ import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
 import { retrySerializationFailure } from "./retry.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
+import { RELAY_LOCK_TIMEOUT } from "../drivers/startup_options.ts";
 
 /**
  * Pins the query plans. Plans made from an empty table or stale statistics, or JIT-compiled on each run, make a claim
@@ -29,7 +30,7 @@ import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
  */
 const PINNED =
   "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off " +
-  "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000 -c lock_timeout=1000";
+  "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000";
 
 /**
  * Commits without waiting for the WAL flush. A claim undone by a server crash is harmless: the row is still owed. An
@@ -41,14 +42,11 @@ const ASYNCHRONOUS = "-c synchronous_commit=off";
 const CHECK_PINNED = statement({
   name: "pinned",
   sql: (_, columns) => `select ${columns}`,
-  columns: { enableSort: text("current_setting('enable_sort')") },
+  columns: { enableSort: text("current_setting('enable_sort')"), lockTimeout: text("current_setting('lock_timeout')") },
 });
 
 /** How long a pool is bypassed after the server refused its only connection. */
 const REFUSED_MS = 1_000;
-
-/** Keeps a statement from spinning if the application has given its sessions a much shorter lock timeout. */
-const LOCK_RETRY_MS = 20;
 
 /** Whether COMMIT waits for the WAL flush. A server crash may undo an asynchronous commit. */
 export type CommitMode = "synchronous" | "asynchronous";
@@ -83,6 +81,8 @@ export class RelayPools<Tx> {
   /** Whether a session has shown if the start-up options took effect. No statement is prepared before that. */
   #isChecked = false;
   #isPinned = true;
+  /** False if the application has set `lock_timeout`, and so wants a statement to fail after it. */
+  #hasOwnLockTimeout = false;
   #isClosed = false;
   /** The suffix of prepared statement names. Raising it makes the statements be prepared again. */
   #generation = 0;
@@ -116,9 +116,8 @@ export class RelayPools<Tx> {
       try {
         return await this.#runOnAnyPool(statement, parameters, commit);
       } catch (error) {
-        if (!isLockTimeout(error) || !this.#isPinned || performance.now() >= giveUpAt) throw error;
+        if (!isLockTimeout(error) || !this.#hasOwnLockTimeout || performance.now() >= giveUpAt) throw error;
       }
-      await realSleep(LOCK_RETRY_MS);
     }
   }
 
@@ -166,6 +165,7 @@ export class RelayPools<Tx> {
     const [row] = await query((check, values) => this.#run(check, values, "synchronous"), CHECK_PINNED, {});
     if (row?.enableSort !== "off") this.#unpin(undefined);
     if (!this.#isPinned) await this.#options.afterUnpinned();
+    this.#hasOwnLockTimeout = row?.lockTimeout === RELAY_LOCK_TIMEOUT;
     this.#isChecked = true;
   }
 

@@ -15,6 +15,7 @@ import {
   withoutSecret,
 } from "./client.ts";
 import { checkTemplateClient } from "./private_members.ts";
+import { withStartupOptions } from "./startup_options.ts";
 
 /** The part of Bun's `SQL` that this library uses. `Tx` is inferred as Bun's `TransactionSQL`. */
 export interface BunSqlClient<Tx> {
@@ -77,9 +78,7 @@ export function configureBunSql(sql: BunSqlClient<unknown>, { startup, prepare }
   if (startup === undefined) return;
   const pairs = [...(options.query ?? "").matchAll(/([^\0]+)\0([^\0]*)\0/g)];
   const parameters = new Map(pairs.map(([, name, value]) => [name, value]));
-  const given = parameters.get("options");
-  if (given?.includes(startup)) return;
-  parameters.set("options", given ? `${given} ${startup}` : startup);
+  parameters.set("options", withStartupOptions(parameters.get("options"), startup));
   options.query = [...parameters].map(([name, value]) => `${name}\0${value}\0`).join("");
 }
 

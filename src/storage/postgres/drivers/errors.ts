@@ -5,6 +5,7 @@ import { isError, isInstance } from "../../../util/realm.ts";
 import { type DatabaseFailure, leavesNoConnection } from "../../shared/errors.ts";
 import { proxyFailureOf } from "./proxy_errors.ts";
 import { SessionGone } from "../../shared/session_watch.ts";
+import { isFatal } from "../../shared/driver_errors.ts";
 
 /**
  * SQLSTATEs from the manual's appendix "PostgreSQL Error Codes", then the codes of sockets, postgres.js and
@@ -67,7 +68,7 @@ export function failureOf(error: unknown): DatabaseFailure | undefined {
   const proxyFailure = proxyFailureOf(error, code);
   if (proxyFailure !== undefined) return proxyFailure;
   // A database that allows no connections has a generic code.
-  if (code === "55000" && (error as { severity?: unknown }).severity === "FATAL") return { cause: "unreachable", code };
+  if (code === "55000" && isFatal(error)) return { cause: "unreachable", code };
   // One statement's temporary files can fill the disk of a healthy server, and end with it.
   if (code === "53100" && error.message.includes("pgsql_tmp")) return { cause: "rejected", code };
   // Only the driver's message says what is wrong with a certificate.
@@ -118,7 +119,7 @@ export function isStatementError(error: unknown): boolean {
 /** Whether one row may have caused a statement's error. A lock, a timeout or a refused login affects all alike. */
 export function mayBeRowError(error: unknown): boolean {
   return isStatementError(error) && causeOf(error) !== "serverTimeout" &&
-    (error as { readonly severity?: unknown }).severity !== "FATAL";
+    !isFatal(error);
 }
 
 /** Whether `lock_timeout` ended the statement. */

@@ -20,6 +20,7 @@ import {
 } from "./client.ts";
 import { checkPgClient, checkPgPool } from "./private_members.ts";
 import { isStaleStatement } from "../../shared/driver_errors.ts";
+import { withStartupOptions } from "./startup_options.ts";
 
 interface PgResult {
   readonly rows: readonly Row[];
@@ -114,8 +115,7 @@ function statusOf(client: PgConnection): unknown {
 export function configurePg(pool: PgPool<never>, startup: string | undefined): void {
   if (startup === undefined) return;
   const options = pool.options as Options;
-  if (options.options?.includes(startup)) return;
-  options.options = options.options ? `${options.options} ${startup}` : startup;
+  options.options = withStartupOptions(options.options, startup);
 }
 
 /** The last queued query of each of the driver's connections; `pg` deprecates queueing inside the client. */

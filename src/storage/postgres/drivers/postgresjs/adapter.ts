@@ -6,6 +6,7 @@ import { PREPARED, run } from "./run.ts";
 import { begin } from "./transaction.ts";
 import type { ParsedOptions, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
 import { isVersion4, versionOf } from "./versions.ts";
+import { withStartupOptions } from "../startup_options.ts";
 
 /** Maximum reconnect delay of factory-made clients. */
 const MAX_BACKOFF_SECONDS = 2;
@@ -44,8 +45,7 @@ export function configurePostgresJs(sql: PostgresJsClient<never>, setup: Setup):
 
 function addStartupOptions(options: ParsedOptions, startup: string): void {
   const given = options.connection?.["options"];
-  if (typeof given === "string" && given.includes(startup)) return;
-  options.connection = { ...options.connection, options: given === undefined ? startup : `${given} ${startup}` };
+  options.connection = { ...options.connection, options: withStartupOptions(given, startup) };
 }
 
 /** Adapts a postgres.js client. */
