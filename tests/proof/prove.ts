@@ -1,8 +1,8 @@
 /**
- * Runs model-based tests, storms of killed and frozen processes, fault injection between statements and the progress
- * checker, under Deno and Bun. It uses Postgres and libSQL, or with `--mysql` MySQL.
+ * Runs model-based tests, storms of killed and frozen processes, fault injection between statements, the progress
+ * checker and the rehearsal, under Deno and Bun. It uses Postgres and libSQL, or with `--mysql` MySQL.
  * A failure prints its seed, which `--seed` reproduces.
- * Usage: prove.ts [--quick] [--mysql] [--seed=N] [--only=model|storm|faults|progress]
+ * Usage: prove.ts [--quick] [--mysql] [--seed=N] [--only=model|storm|faults|progress|rehearsal]
  *                 [--simulated=N] [--scenarios=N] [--database=Postgres|libSQL]
  *
  * `--simulated` and `--scenarios` set how many progress scenarios run in memory and on each database. If only one is
@@ -18,7 +18,7 @@ import type { Runtime } from "../support/processes.ts";
 import type { BackendName } from "./backends.ts";
 import { type Servers, serversForProof } from "./servers.ts";
 
-const PARTS = ["model", "storm", "faults", "progress"] as const;
+const PARTS = ["model", "storm", "faults", "progress", "rehearsal"] as const;
 
 interface Part {
   readonly part: typeof PARTS[number];
@@ -33,6 +33,9 @@ const SIZES = {
   quick: { scripts: 1_000, storms: 1, faults: 20, points: 80, scenarios: 50, simulated: 1_000 },
   whole: { scripts: 10_000, storms: 4, faults: 75, points: 10_000, scenarios: 500, simulated: 10_000 },
 } as const;
+
+/** A rehearsal on a server waits in real time, so its incidents are shared among this many shops. */
+const SHOPS = 6;
 
 type Size = Record<keyof typeof SIZES.quick, number>;
 
@@ -49,6 +52,7 @@ function partsOf(size: Size, seed: number, onMysql: boolean): Part[] {
     // One fault per statement comes first. A full run's limit exceeds the number of points.
     parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
     parts.push({ part: "progress", backend, runtime: "bun", seed, count: size.scenarios });
+    parts.push({ part: "rehearsal", backend, runtime: "bun", seed, count: backend === "libSQL" ? 1 : SHOPS });
   }
   return parts;
 }
@@ -59,13 +63,15 @@ interface Result {
 }
 
 async function run({ part, backend, runtime, seed, count }: Part, servers: Servers | undefined): Promise<Result> {
-  const script = new URL(part === "progress" ? "./progress/phase.ts" : "./phase.ts", import.meta.url).pathname;
+  const folder = part === "progress" || part === "rehearsal" ? part : ".";
+  const script = new URL(`${folder}/phase.ts`, import.meta.url).pathname;
   const [command, before] = runtime === "deno"
     ? [Deno.execPath(), ["run", "--no-check", "--quiet", "-A"]]
     : [bunPath, ["run"]];
   const { stdout, code } = await new Deno.Command(command, {
     args: [...before, script, part, backend, `${seed}`, `${count}`],
-    env: { ...servers?.env },
+    // An hour of virtual time can outlast the usual limit on a busy machine.
+    env: { ...servers?.env, ...part === "rehearsal" && { OWED_TEST_HANG_LIMIT_MS: "600000" } },
     stdin: "null",
     stdout: "piped",
     stderr: "inherit",
@@ -137,7 +143,9 @@ async function main(): Promise<number> {
   const again = `deno task proof ${options.join(" ")}`;
   console.error(`Seed ${seed}; to reproduce: ${again}`);
   installTools();
-  await using servers = parts.some(({ backend }) => backend !== "memory") ? await serversForProof(onMysql) : undefined;
+  // A rehearsal starts its own servers, because it stops them.
+  const sharesServer = parts.some(({ part, backend }) => backend !== "memory" && part !== "rehearsal");
+  await using servers = sharesServer ? await serversForProof(onMysql) : undefined;
   let failed = 0;
   for (const part of parts) {
     const startedAt = performance.now();

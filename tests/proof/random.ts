@@ -20,6 +20,12 @@ export class Random {
     return Math.floor(this.next() * end);
   }
 
+  /** A copy in random order. */
+  shuffle<T>(all: readonly T[]): T[] {
+    const left = [...all];
+    return all.map(() => left.splice(this.below(left.length), 1)[0]!);
+  }
+
   pick<T>(all: readonly T[]): T {
     return all[this.below(all.length)]!;
   }

@@ -1,0 +1,194 @@
+/** The application: a receiver of each kind and a consumer, at default settings. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import {
+  type Broker,
+  BrokerUnavailable,
+  consumer,
+  createOutbox,
+  deliverTask,
+  type Duration,
+  event,
+  fireAll,
+  handle,
+  type Outbox,
+  publish,
+  type Receiver,
+  receiver,
+  runConsumer,
+  runRelay,
+  type Subscription,
+} from "../../../mod.ts";
+import { takeTime } from "../../support/wait_for.ts";
+import type { Link } from "./database.ts";
+import { type Call, type Handler, type Order, RECEIVERS, type World } from "./world.ts";
+
+export const SCHEMA = ["create table prices (cents integer)", "create table entries (order_id integer, handler text)"];
+/** These write a row to `entries` in the transaction that records their success. */
+export const TRANSACTIONAL: readonly Handler[] = ["books", "billing"];
+
+/** What a deploy can change. */
+export interface Release {
+  /** The version of the event that it fires and delivers. */
+  readonly version: number;
+  /** The newest version that its consumer reads. */
+  readonly reads: number;
+  /** A receiver that it no longer lists. */
+  readonly without?: Handler;
+  readonly orphanAfter?: Duration;
+}
+
+export type Role = "relay" | "consumer" | "tasks";
+
+/** The process whose workers run the current code. */
+export const currentShop: AsyncLocalStorage<Shop> = new AsyncLocalStorage();
+
+const placed = (version: number) =>
+  event<Order>("orders.placed", {
+    version,
+    key: ({ customer }) => customer,
+    ...version > 1 && { upgrade: (stored: unknown) => stored as Order },
+  });
+
+/** One process of the shop. It is simulated, so that it can run in virtual time. */
+export class Shop {
+  readonly outbox: Outbox;
+  killedAt: number | undefined;
+  readonly #Placed: ReturnType<typeof placed>;
+  readonly #stopping = new AbortController();
+  readonly #death = Promise.withResolvers<never>();
+  /** The workers and requests that a graceful stop waits for. */
+  readonly #running: Promise<unknown>[];
+
+  constructor(readonly world: World, readonly link: Link, readonly release: Release, roles: readonly Role[]) {
+    const { version, without, orphanAfter } = release;
+    this.#Placed = placed(version);
+    this.#death.promise.catch(() => {});
+    this.outbox = createOutbox({
+      storage: link.storage,
+      receivers: this.#receivers().filter(({ key }) => key !== without),
+      tasks: { enqueue: (task) => Promise.resolve(world.tasks.push(task)) },
+      settings: orphanAfter ? { orphanAfter } : {},
+    });
+    this.#running = roles.map((role) =>
+      currentShop.run(this, () => this.#work(role)).catch((error) => {
+        if (this.killedAt === undefined) world.failures.push({ of: "worker", error });
+      })
+    );
+  }
+
+  /** Fires in one transaction, in which `first` runs too. */
+  async place(orders: readonly Order[], first?: () => Promise<unknown>): Promise<void> {
+    const request = this.outbox.transaction(async (tx) => {
+      await first?.();
+      await fireAll(tx, orders.map((order) => this.#Placed(order)));
+    });
+    this.#running.push(request.catch(() => {}));
+    await request;
+    const listed = RECEIVERS.filter((handler) => handler !== this.release.without);
+    for (const order of orders) for (const handler of listed) this.world.owe(order, handler);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all(this.#running);
+    await this.outbox.close();
+    this.link.sever();
+  }
+
+  /** From now on, nothing that this process does reaches the database, the queues, the record or the log. */
+  kill(): void {
+    if (this.killedAt !== undefined) return;
+    this.killedAt = Date.now();
+    this.world.kills.push(this.killedAt);
+    this.link.sever();
+    this.#death.reject(new Error("The process was killed"));
+    currentShop.run(this, () => this.stop()).catch(() => {});
+  }
+
+  #receivers(): Receiver[] {
+    const Placed = this.#Placed;
+    const broker: Broker = {
+      name: "queue",
+      send: async (message) => {
+        const order: Order = JSON.parse(new TextDecoder().decode(message.body)).payload;
+        await this.#call("publish", [order]);
+        this.world.messages.push(message);
+        this.world.owe(order, "billing");
+      },
+    };
+    return [
+      receiver(Placed, "mail", (order) => this.#call("mail", [order])),
+      receiver(Placed, "books", async (order, ctx) => this.#call("books", [order], (await ctx.transaction()).client)),
+      receiver(Placed, "report", (orders) => this.#call("report", orders), { batch: { max: 100 } }),
+      receiver(Placed, "sync", (order) => this.#call("sync", [order]), { ordered: true, onDead: "block" }),
+      receiver(Placed, "hooks", (order, { target }) => this.#call(`hooks ${target as "a" | "b"}`, [order]), {
+        targets: () => ["a", "b"],
+      }),
+      publish(broker, Placed, { receiverKey: "publish" }),
+      receiver(Placed, "encode", (order) => this.#call("encode", [order]), { site: "task" }),
+      receiver(Placed, "crm", (order) => this.#call("crm", [order]), {
+        circuitBreaker: true,
+        giveUpAfter: { days: 2 },
+      }),
+    ];
+  }
+
+  async #work(role: Role): Promise<unknown> {
+    const { outbox, world } = this;
+    const { signal } = this.#stopping;
+    const options = {
+      signal,
+      grace: { seconds: 30 },
+      workerId: `${role}-${crypto.randomUUID().slice(0, 8)}`,
+      waitForDatabase: true,
+    };
+    if (role === "relay") return await runRelay(outbox, options);
+    if (role === "tasks") return await world.tasks.serve((task) => this.#whileAlive(deliverTask(outbox, task)), signal);
+    const bill = handle(placed(this.release.reads), (order, { client }) => this.#call("billing", [order], client));
+    const subscription: Subscription = {
+      name: "queue",
+      run: (_queues, receive, { onReady, signal }) => {
+        onReady();
+        return world.messages.serve((sent, redelivered) => this.#whileAlive(receive({ ...sent, redelivered })), signal);
+      },
+    };
+    return await runConsumer(
+      consumer("billing", { outbox, handlers: { "orders.placed": bill } }),
+      subscription,
+      options,
+    );
+  }
+
+  /** The body of every handler: records a call of `#act`. */
+  async #call(handler: Handler, orders: readonly Order[], client?: unknown): Promise<void> {
+    if (this.killedAt !== undefined) return await this.#death.promise;
+    const call: Call = { startedAt: Date.now(), process: this, state: "running" };
+    for (const order of orders) this.world.owe(order, handler).calls.push(call);
+    try {
+      await this.#whileAlive(Promise.all(orders.map((order) => this.#act(handler, order, client))));
+      call.state = "returned";
+    } catch (error) {
+      call.state = "threw";
+      throw error;
+    }
+  }
+
+  async #act(handler: Handler, { id, takesMs, fails, crashes }: Order, client: unknown): Promise<void> {
+    const { world, link } = this;
+    if (client) {
+      await link.execute(client, "select * from prices");
+      await link.execute(client, `insert into entries (order_id, handler) values (${id}, '${handler}')`);
+    }
+    await takeTime(takesMs?.[handler] ?? 10);
+    while (world.hung.has(handler)) await takeTime(1_000);
+    if (world.hasBug && crashes === handler) this.kill();
+    if (world.hasBug && fails === handler) throw new RangeError("no such country");
+    if (!world.down.has(handler)) return;
+    if (handler === "publish") throw new BrokerUnavailable("queue", "it is down");
+    throw Object.assign(new Error("the partner answered 503"), { name: "PartnerDown" });
+  }
+
+  #whileAlive<T>(work: Promise<T>): Promise<T> {
+    return Promise.race([this.#death.promise, work]);
+  }
+}

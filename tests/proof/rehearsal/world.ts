@@ -1,0 +1,71 @@
+/** What outlives the shop's processes: its queues, its partners, and the record of what its handlers did. */
+import type { OutgoingMessage, TaskMessage } from "../../../mod.ts";
+import { Queue } from "./queue.ts";
+
+/** What each order is owed to: a receiver's key, and its target if it has one. */
+export const RECEIVERS = ["mail", "books", "report", "sync", "hooks a", "hooks b", "publish", "encode", "crm"] as const;
+/** `billing` is the consumer. */
+export type Handler = typeof RECEIVERS[number] | "billing";
+
+export type Order = {
+  readonly id: number;
+  /** The ordering key. */
+  readonly customer: string;
+  /** How long handlers take, if they are slow. */
+  readonly takesMs?: Partial<Record<Handler, number>>;
+  /** The handler that throws for this order while `hasBug` is set. */
+  readonly fails?: Handler;
+  /** The handler that kills its process for this order while `hasBug` is set. */
+  readonly crashes?: Handler;
+};
+
+export interface Call {
+  readonly startedAt: number;
+  readonly process: { readonly killedAt: number | undefined };
+  state: "running" | "returned" | "threw";
+}
+
+/** What one handler owes for one order. */
+export interface Work {
+  readonly order: Order;
+  readonly handler: Handler;
+  readonly dueAt: number;
+  readonly calls: Call[];
+}
+
+export function isDone({ calls }: Work): boolean {
+  return calls.some(({ state }) => state === "returned");
+}
+
+export class World {
+  readonly messages: Queue<OutgoingMessage> = new Queue();
+  readonly tasks: Queue<TaskMessage> = new Queue();
+  /** The handlers whose partner or broker is down. */
+  readonly down: Set<Handler> = new Set();
+  /** The handlers whose partner does not answer. */
+  readonly hung: Set<Handler> = new Set();
+  hasBug = false;
+  /** When processes were killed. */
+  readonly kills: number[] = [];
+  /** Workers that ended by themselves, and orders that could not be placed. */
+  readonly failures: { readonly of: "worker" | "order"; readonly error: unknown }[] = [];
+  readonly #work = new Map<string, Work>();
+
+  get work(): Work[] {
+    return [...this.#work.values()];
+  }
+
+  /** Finds the record, or starts it. A handler can run before the process that fired learns of its commit. */
+  owe(order: Order, handler: Handler): Work {
+    const key = `${order.id} ${handler}`;
+    if (!this.#work.has(key)) this.#work.set(key, { order, handler, dueAt: Date.now(), calls: [] });
+    return this.#work.get(key)!;
+  }
+
+  /** Clears the record for the next incident. */
+  forget(): void {
+    this.#work.clear();
+    this.failures.length = 0;
+    this.kills.length = 0;
+  }
+}
