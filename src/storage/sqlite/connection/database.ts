@@ -17,7 +17,7 @@ import {
   leavesCommitUnknown,
   mayHaveApplied,
 } from "../drivers/errors.ts";
-import { LeaseTracker } from "./lease_tracker.ts";
+import { LeaseTracker, LONG_TRANSACTION_MS } from "./lease_tracker.ts";
 import { applyMissing, createMigrations, migrationsFor } from "../migrations/migrator.ts";
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
@@ -49,12 +49,6 @@ export interface DatabaseOptions {
 
 /** A migration logs a warning after waiting this long for the lock. */
 const MIGRATION_WARNING_MS = 1_000;
-
-/**
- * No other process can renew a lease while a transaction is open. One that lasts longer than this could make short
- * leases expire, so its commit extends them.
- */
-const LONG_TRANSACTION_MS = 1_000;
 
 /** How long a reader waits for the lock before it concludes that a long transaction holds it. */
 const ORDINARY_WRITE_MS = 250;
@@ -169,10 +163,13 @@ export class Database<Tx> {
     const began = realTimers.now();
     const leave = await shared.queue.enter();
     try {
+      const rest = shared.queue.rests?.restIfDue(began);
+      if (rest) await rest;
       const renewals = this.leases.due(began);
       const all = renewals.length === 0 ? statements : [...statements, this.renewal(renewals)];
       const attempt = async (): Promise<Row[][]> => {
         if (!isClaim) await this.#opener.reopenIfReplaced(opened);
+        shared.queue.rests?.onLocking();
         return await client.batch(all);
       };
       const results = await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
@@ -223,13 +220,21 @@ export class Database<Tx> {
 
   async #begin(opened: OpenedDatabase<Tx>, setUp?: string): Promise<OwnTransaction<Tx>> {
     const { client, shared } = opened;
+    const queuedAt = realTimers.now();
     const leave = await shared.queue.enter();
+    const { rests } = shared.queue;
+    const rest = rests?.restIfDue(queuedAt);
+    if (rest) await rest;
     // Let pending microtasks finish first. Statements on a file resolve in microtasks too, so a transaction that awaits
     // nothing else, such as a migration, then commits before any application code can run into its lock.
     if (opened.location.kind === "file") await new Promise((resolve) => setImmediate(resolve));
     const began = realTimers.now();
     try {
-      const open = await retryWhileBusy(() => client.begin(setUp), this.#errors.timeoutError("write to"));
+      const attempt = (): Promise<OpenTransaction<Tx>> => {
+        rests?.onLocking();
+        return client.begin(setUp);
+      };
+      const open = await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
       return {
         open,
         commit: () => this.#commit(opened, open, began, leave),
@@ -301,6 +306,8 @@ export class Database<Tx> {
     const { client, shared } = await this.ready();
     return await shared.queue.run(async () => {
       const began = realTimers.now();
+      // This counts toward a rest, but takes none: the application's last transaction may have spent its time waiting.
+      shared.queue.rests?.onLocking();
       try {
         return await shared.queue.holding(() => client.joining?.(work) ?? work());
       } finally {

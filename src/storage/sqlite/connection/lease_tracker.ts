@@ -3,6 +3,12 @@ import type { Fence } from "../../settlement.ts";
 import { claimKey } from "../../shared/settle.ts";
 import { realTimers } from "../../../util/clock.ts";
 
+/**
+ * No other process can renew a lease while a transaction is open. One that lasts longer than this could make short
+ * leases expire, so its commit extends them.
+ */
+export const LONG_TRANSACTION_MS = 1_000;
+
 interface TrackedLease {
   readonly fence: Fence;
   readonly leaseMs: number;

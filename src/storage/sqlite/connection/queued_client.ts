@@ -122,14 +122,19 @@ class QueuedClient {
   }
 
   #write<R>(attempt: () => Promise<R>): Promise<R> {
-    return this.#enqueue(() => this.#retry(attempt));
+    return this.#enqueue((queue) =>
+      this.#retry(() => {
+        queue.rests?.onLocking();
+        return attempt();
+      })
+    );
   }
 
   #retry<R>(attempt: () => Promise<R>): Promise<R> {
     return retryWhileBusy(attempt, (waitedMs, cause) => this.#timedOut(waitedMs, cause));
   }
 
-  async #enqueue<R>(work: () => Promise<R>): Promise<R> {
+  async #enqueue<R>(work: (queue: WriteQueue) => Promise<R>): Promise<R> {
     const location = await (this.#locating ??= this.#retry(() => this.#driver.locate()).catch((error) => {
       this.#locating = undefined;
       throw error;
@@ -141,7 +146,7 @@ class QueuedClient {
     try {
       // Inside `joining`, this task already holds the queue.
       if (!queue.isHeldByCaller) leave = await this.#enter(queue);
-      return await work();
+      return await work(queue);
     } finally {
       leave?.();
       file?.release();

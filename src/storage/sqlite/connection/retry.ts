@@ -5,6 +5,7 @@ import { isBusy } from "../drivers/errors.ts";
 const LOCK_TIMEOUT_MS = 10_000;
 
 const FIRST_WAIT_MS = 1;
+/** With its jitter, this must stay below the shortest rest of `LockRests`. */
 const LONGEST_WAIT_MS = 25;
 
 /**

@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { yieldIfDue } from "../../../util/event_loop.ts";
+import { LockRests } from "./lock_rests.ts";
 
 /** Releases the queue. Idempotent. */
 export type Leave = () => void;
@@ -24,6 +25,12 @@ export class WriteQueue {
   readonly #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
   readonly #holder = new AsyncLocalStorage<Holder>();
   #held = false;
+  /** Set for a file, whose lock other processes may be waiting for. */
+  readonly rests: LockRests | undefined;
+
+  constructor(rests?: LockRests) {
+    this.rests = rests;
+  }
 
   /** Whether the current async context holds the queue. */
   get isHeldByCaller(): boolean {
@@ -61,6 +68,7 @@ export class WriteQueue {
     return () => {
       if (hasLeft) return;
       hasLeft = true;
+      this.rests?.onUnlocked();
       // The queue stays held during the handoff, so that a new caller cannot overtake.
       const next = this.#waiting.shift();
       if (next) next.resolve();
@@ -117,7 +125,7 @@ const byClient = new WeakMap<object, SharedState>();
 
 /** Shared by every storage over the same file. `release` is called when a storage closes. */
 export function sharedByFile(path: string): { readonly shared: SharedState; readonly release: () => void } {
-  const entry = byFile.get(path) ?? { shared: newShared(), users: 0 };
+  const entry = byFile.get(path) ?? { shared: newShared(new LockRests()), users: 0 };
   byFile.set(path, entry);
   entry.users += 1;
   let released = false;
@@ -137,6 +145,6 @@ export function sharedByClient(client: object): SharedState {
   return shared;
 }
 
-function newShared(): SharedState {
-  return { queue: new WriteQueue(), listeners: new Set() };
+function newShared(rests?: LockRests): SharedState {
+  return { queue: new WriteQueue(rests), listeners: new Set() };
 }
