@@ -91,7 +91,10 @@ export interface Outbox<Client = unknown> extends AsyncDisposable {
    * Runs work in a transaction: commits when it resolves, rolls back when it throws. Resolves after the on-commit
    * receivers and eager attempts, unless the setting `afterCommit` leaves them in the background.
    *
+   * Inside another transaction, it takes a second connection and commits separately. Pass `tx` on instead.
+   *
    * @throws whatever the work throws, or the veto of an inline receiver even if the work caught it
+   * @throws {Error} inside another transaction, if the database has one writer or such calls have exhausted the pool
    * @throws {OutcomeUnknown} when the connection was lost during the commit, which may have succeeded
    * @throws {DatabaseUnreachable} when the database cannot be reached or does not respond; nothing was committed
    */

@@ -210,8 +210,13 @@ class BoundOutbox<Client> implements Outbox<Client> {
     return this.#core;
   }
 
-  async transaction<R>(work: (tx: Tx<Client>) => Promise<R> | R, options: TransactionOptions = {}): Promise<R> {
-    return await withOutboxName(this.#core.name, () => ownTransaction(this.#open, work, options.signal));
+  // Not async: a nested transaction must see whether the caller awaits it.
+  transaction<R>(work: (tx: Tx<Client>) => Promise<R> | R, options: TransactionOptions = {}): Promise<R> {
+    try {
+      return withOutboxName(this.#core.name, () => ownTransaction(this.#open, work, options.signal));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async joining<R>(work: (join: Join<Client>) => Promise<R>, options: TransactionOptions = {}): Promise<R> {

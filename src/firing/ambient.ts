@@ -3,6 +3,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
+import type { StorageTransaction } from "../storage/storage.ts";
 import { sharedByCopies } from "../util/copies.ts";
 
 /** The event that a receiver is handling, recorded as the cause of any event it fires. */
@@ -55,6 +56,8 @@ export interface AmbientTransaction {
   /** The database, since a process may have several. */
   readonly of: Core["storage"];
   open: boolean;
+  /** Set while user code runs in a transaction for which the library took a connection from the pool. */
+  held?: StorageTransaction | undefined;
   /** Set inside `joining`, where user code begins and ends transactions, so none may be open at the moment. */
   readonly joining?: JoiningCall | undefined;
   /** The next enclosing transaction. */
@@ -98,7 +101,7 @@ export function ambientTransaction(
   open: boolean,
   joining?: JoiningCall,
 ): AmbientTransaction {
-  return { of: core.storage, open, joining, outer: storage.getStore()?.transaction };
+  return { of: core.storage, open, held: undefined, joining, outer: storage.getStore()?.transaction };
 }
 
 /** Returns the current context with a new open transaction. */

@@ -2,14 +2,13 @@ import { type Core, inside, type Outbox } from "../core.ts";
 import type { BatchDelivery } from "../declaration/batch.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { EventInstance } from "../declaration/event.ts";
-import { DatabaseUnreachable, OutcomeUnknown } from "../errors.ts";
-import { failureCauseOf } from "../util/failure_policy.ts";
 import { logger } from "../util/log.ts";
 import { isFirstTime } from "../util/once.ts";
 import { ambient, openTransaction } from "./ambient.ts";
 import { callsBack, fireInto } from "./fire_into.ts";
 import { type FireAllOptions, type FireOptions, validateFireOptions } from "./options.ts";
 import { transactionInJoining } from "./own_transaction.ts";
+import { withTimeoutAdvice } from "./timeout_advice.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
@@ -141,20 +140,7 @@ function fireEvents<R>(
   const work = async (scope: TxScope): Promise<R> => toResult(await fireInto(scope, cause, events, options));
   if (source.outside && openTransaction(source.core) !== undefined) return fireBetween(source.core, events, work);
   const firing = source.fireIn(work, callsBack(source.core, events));
-  return source.outside ? firing.catch(explainTimeout) : firing;
-}
-
-/** A pool that the callers' own transactions have exhausted looks like a database that does not respond. */
-function explainTimeout(error: unknown): never {
-  if (error instanceof DatabaseUnreachable && !(error instanceof OutcomeUnknown)) {
-    // The second form is the `connectionTimeoutMillis` of pg.
-    const isTimeout = failureCauseOf(error) === "noReply" || /timeout exceeded/.test(Object(error.cause).message);
-    if (isTimeout) {
-      const message = `${error.message}. ${JOIN_INSTEAD}`;
-      Object.assign(error, { message, stack: error.stack?.replace(error.message, () => message) });
-    }
-  }
-  throw error;
+  return source.outside ? firing.catch((error) => Promise.reject(withTimeoutAdvice(error, JOIN_INSTEAD))) : firing;
 }
 
 /** Allows `fire(outbox, ...)` between the transactions of `joining`. Inside one, the event would survive a rollback. */

@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
 import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
+import { enclosingHolders, nestedTransaction } from "./nested_transaction.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
 /**
@@ -8,7 +9,24 @@ import { runScope, TxScope } from "./transaction.ts";
  *
  * @param onEnded Called between the two, also after a rollback.
  */
-export async function ownTransaction<R, Client>(
+export function ownTransaction<R, Client>(
+  core: Core<Client>,
+  work: (tx: TxScope<Client>) => Promise<R> | R,
+  signal?: AbortSignal,
+  onEnded?: () => void,
+): Promise<R> {
+  const holders = enclosingHolders(core.storage);
+  if (holders === undefined) return commitAndFollowUp(core, work, signal, onEnded);
+  return nestedTransaction(core.storage, holders, (onBegun) => {
+    const workOnceBegun = (tx: TxScope<Client>): Promise<R> | R => {
+      onBegun();
+      return work(tx);
+    };
+    return commitAndFollowUp(core, workOnceBegun, signal, onEnded);
+  });
+}
+
+async function commitAndFollowUp<R, Client>(
   core: Core<Client>,
   work: (tx: TxScope<Client>) => Promise<R> | R,
   signal?: AbortSignal,
@@ -43,13 +61,16 @@ async function commit<R, Client>(
   try {
     return await core.storage.transaction(async (storageTx) => {
       const scope = new TxScope(core as Core, storageTx);
+      current.transaction.held = storageTx;
       const result = await runWithAmbient(current, runScope, scope, work);
+      current.transaction.held = undefined;
       signal?.throwIfAborted();
       return { result, fired: scope.afterCommit };
     });
   } finally {
     // Tasks that outlive the transaction still see this object.
     current.transaction.open = false;
+    current.transaction.held = undefined;
     onEnded?.();
   }
 }

@@ -9,7 +9,7 @@ export type OpenStorage = Storage & AsyncDisposable;
 
 type Setup = (url: string, schema: string, settings?: { readonly prepare?: boolean }) => OpenStorage;
 
-function closing(storage: Storage, closeClient: () => Promise<unknown> = () => Promise.resolve()): OpenStorage {
+export function closing(storage: Storage, closeClient: () => Promise<unknown> = () => Promise.resolve()): OpenStorage {
   const close = storage.close.bind(storage);
   return Object.assign(storage, { [Symbol.asyncDispose]: async () => void (await close(), await closeClient()) });
 }

@@ -79,7 +79,12 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
         return connections.maxTransactions;
       },
     };
-    registerPool(this.capabilities, connections.identity);
+    registerPool(this.capabilities, {
+      identity: connections.identity,
+      // Transactions that wait for the locks of these need not be counted, because the server ends such waits.
+      isExhaustedBy: (transactions) =>
+        transactions.filter((tx) => MysqlTransaction.of(tx).isIdle).length >= connections.capacity,
+    });
     connections.pendingMigrations = () => this.#migrator.pending();
     registerOrigin(this);
   }

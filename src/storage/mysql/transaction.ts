@@ -126,6 +126,11 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#transaction.isOpen;
   }
 
+  /** Whether this library opened the transaction, and no statement is running in it. */
+  get isIdle(): boolean {
+    return this.#transaction instanceof ManagedTransaction && this.#transaction.isIdle;
+  }
+
   get holdsFullPool(): boolean {
     const held = this.#transaction instanceof JoinedTransaction
       ? this.#transaction.held

@@ -45,6 +45,7 @@ import { listen } from "./connection/listen.ts";
 import { Migrator } from "./migrations/migrator.ts";
 import { PostgresOperations, renewOwnClaims } from "./operations.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, handOver, nextDueInOrder } from "./ordering.ts";
+import { isExhaustedBy } from "./exhausted_pool.ts";
 import { runTransaction, runWrite } from "./run_transaction.ts";
 import { acceptEvents, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
@@ -97,7 +98,10 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
       maxConcurrency: 1_000,
       ...!connections.isSingle && { maxTransactions: connections.maxTransactions },
     };
-    registerPool(this.capabilities, connections.identity);
+    registerPool(this.capabilities, {
+      identity: connections.identity,
+      isExhaustedBy: (transactions) => isExhaustedBy(connections, transactions),
+    });
     registerOrigin(this);
     registerShortcut(this, (request) => handOver(runner.relay("hand over ordering keys"), this.#statements, request));
   }

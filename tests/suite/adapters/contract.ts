@@ -19,6 +19,7 @@ import {
 import { withOrm } from "../../../src/adapters/mod.ts";
 import { startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
 import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 
@@ -217,6 +218,12 @@ export function ormContract(name: OrmName): void {
           });
           assert.deepEqual(await events(), [payload]);
         });
+      });
+    }
+
+    if (!isSqlite && !isPglite) {
+      it("rejects nested transactions that deadlock the pool", async () => {
+        await assertBreaksDeadlock(outbox, () => outbox.transaction(() => {}));
       });
     }
 

@@ -125,6 +125,11 @@ export class Connections {
     return Math.max(1, this.#pools.workLimit - 1);
   }
 
+  /** How many connections the work pool can have. */
+  get capacity(): number {
+    return this.#pools.workLimit;
+  }
+
   /** The same for all storages that share the work pool. */
   get identity(): object {
     return this.#pools.isShared ? this.#pools.work : this;

@@ -66,6 +66,7 @@ export class ManagedTransaction {
   readonly #savepoints = new Map<string, number>();
   #failures: (StatementFailure & { readonly position: number })[] = [];
   #statementCount = 0;
+  #runningOwnStatements = 0;
   #isIdleLimited = false;
   #hasEnded = false;
   #unwatch: (() => void) | undefined;
@@ -107,6 +108,11 @@ export class ManagedTransaction {
   /** True until the server has answered the commit or rollback, or the connection is closed. */
   get isOpen(): boolean {
     return !this.#hasEnded;
+  }
+
+  /** Whether it holds its connection without running a statement. */
+  get isIdle(): boolean {
+    return this.isOpen && this.runningStatements + this.#runningOwnStatements === 0;
   }
 
   /** The first failed statement that has not been rolled back. */
@@ -153,6 +159,7 @@ export class ManagedTransaction {
     if (this.#hasEnded) throw this.lostWith ?? new TypeError("Cannot use this transaction: it has ended");
     const report = this.observe(text);
     const onEnd = (error: unknown): unknown => errnoOf(error) !== DUPLICATE_KEY && report(error);
+    this.#runningOwnStatements++;
     try {
       return await withDeadline(sendStatement(this.connection, text, toleratedErrno, onEnd), deadlineMs);
     } catch (error) {
@@ -162,6 +169,8 @@ export class ManagedTransaction {
       }
       // The deadlock itself is the error that callers know to retry.
       throw errnoOf(error) === ROLLED_BACK_BY_DEADLOCK ? this.failure!.cause : error;
+    } finally {
+      this.#runningOwnStatements--;
     }
   }
 

@@ -156,6 +156,11 @@ export class Connections<Tx> {
     return this.#isFull(this.#work);
   }
 
+  /** How many connections the work pool can have now. At the server's connection limit, that is below its size. */
+  get capacity(): number {
+    return this.isFull ? this.#usageOf(this.#work).open : this.#work.max;
+  }
+
   /** The database address, without the password. */
   get address(): string {
     return this.#address ?? this.#work.address;

@@ -25,6 +25,8 @@ export class StatementTracker implements StatementObserver {
   session: TransactionSession | undefined;
   /** The statements and savepoints that have not settled, including lazy queries that were never started. */
   #unsettled: Set<Query> | undefined;
+  /** Tells the savepoints in `#unsettled` from the statements. */
+  #savepoints: WeakSet<Query> | undefined;
   /** The errors that came from this transaction's connection. */
   #errors: Set<unknown> | undefined;
   /** The errors that savepoint callbacks threw. */
@@ -59,6 +61,7 @@ export class StatementTracker implements StatementObserver {
   }
 
   entered(scope: Promise<unknown>): void {
+    (this.#savepoints ??= new WeakSet()).add(scope);
     // An error thrown by the callback may come from another server, and its statements are tracked separately. Any
     // other error belongs to this connection.
     this.#follow(scope, undefined, (error) => {
@@ -113,6 +116,17 @@ export class StatementTracker implements StatementObserver {
   /** Whether a deferred statement is in flight. */
   get isWaiting(): boolean {
     return this.#deferredInFlight > 0;
+  }
+
+  /** Whether any statement is in flight. */
+  get isRunningStatement(): boolean {
+    return this.isWaiting ||
+      [...this.#unsettled ?? []].some((query) => query.executed !== false && !this.#savepoints?.has(query));
+  }
+
+  /** Whether the work has used the transaction at all. */
+  get hasSentStatements(): boolean {
+    return this.#unsettled !== undefined || this.#deferred !== undefined;
   }
 
   /** @throws the error of a deferred statement that has already failed */
