@@ -15,12 +15,13 @@ import { Cooldown } from "../util/cooldown.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { VERSION } from "../version.ts";
-import { diagnose, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
+import { diagnose, diagnoseTarget, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { isFirstTime } from "../util/once.ts";
 import { LockMonitor } from "./lock_monitor.ts";
 import { TaskMonitor } from "./task_monitor.ts";
+import { UNLISTED_CHECK_MS, warnOfUnlistedReceivers } from "./unlisted_receivers.ts";
 
 const log = logger(["relay"]);
 
@@ -33,6 +34,8 @@ const COOLDOWN_RATIO = 20;
 const MAX_COOLDOWN_MS = 60_000;
 /** An older sample no longer describes the relay. */
 const MAX_SAMPLE_AGE_MS = MAX_COOLDOWN_MS + STALLED_AFTER_MS;
+/** A target is watched once one of its deliveries has run this long. */
+const SLOW_TARGET_MS = 5_000;
 /** A wait that a rule explains is logged after this long. */
 const LONG_WAIT_MS = 90_000;
 /** The waits that no pause or limit has asked for. Running handlers cause them. */
@@ -83,6 +86,7 @@ export class StallMonitor {
   readonly #cooldown: Cooldown;
   #sampling = Promise.resolve();
   #sampledAt = -Infinity;
+  #nextUnlistedCheckAt = -Infinity;
 
   constructor(core: Core, pipeline: DeliveryPipeline, options: StallMonitorOptions) {
     this.#core = core;
@@ -144,7 +148,7 @@ export class StallMonitor {
     try {
       await this.#cooldown.run(async () => {
         this.#publish(await this.#unlessBlocked(await this.#findWaits()));
-        if (!this.#options.signal.aborted && !this.#locks.isLocked) this.#untakenTasks = await this.#tasks.sample();
+        if (!this.#options.signal.aborted && !this.#locks.isLocked) await this.#sampleOtherWaits();
       });
       this.#sampledAt = this.#core.clock.monotonic();
     } catch (error) {
@@ -154,6 +158,15 @@ export class StallMonitor {
       this.#sampledAt = -Infinity;
       log.debug("could not check for stalls ({error})", { error: errorType(error) });
     }
+  }
+
+  /** Looks at the deliveries that wait for another process. */
+  async #sampleOtherWaits(): Promise<void> {
+    this.#untakenTasks = await this.#tasks.sample();
+    const now = this.#core.clock.monotonic();
+    if (now < this.#nextUnlistedCheckAt) return;
+    this.#nextUnlistedCheckAt = now + UNLISTED_CHECK_MS;
+    await warnOfUnlistedReceivers(this.#core);
   }
 
   /** Drops the waits, and restarts their clocks, if the database is their real cause. */
@@ -174,19 +187,29 @@ export class StallMonitor {
   async #findWaits(): Promise<ReceiverWait[]> {
     const { receivers, signal } = this.#options;
     const idle = signal.aborted ? [] : receivers.filter((key) => !this.#hasStarted(key));
+    // A receiver whose other targets keep starting is never idle, although a hung target's deliveries wait.
+    const busy = signal.aborted ? [] : this.#withSlowTarget().filter((key) => !idle.includes(key));
     const watches = new Map<string, Watch>();
     const waits: ReceiverWait[] = [];
-    for (const oldest of await this.#oldestDeliveries(idle)) {
+    for (const oldest of await this.#oldestDeliveries([...idle, ...busy])) {
       if (signal.aborted) break;
       const { receiverKey, id, availableAt } = oldest;
       const watch = this.#watches.get(receiverKey);
       const since = this.#core.clock.monotonic();
       watches.set(receiverKey, watch?.id === id ? watch : { id, since, unheld: { availableAt, since } });
-      const wait = watch?.id === id && await this.#explain(oldest, watch);
+      const wait = watch?.id === id && await this.#explain(oldest, watch, busy.includes(receiverKey));
       if (wait) waits.push(wait);
     }
     this.#watches = watches;
     return waits;
+  }
+
+  /** The receivers with a delivery to a target that has been running for `SLOW_TARGET_MS`. */
+  #withSlowTarget(): string[] {
+    const before = performance.now() - SLOW_TARGET_MS;
+    const slow = this.#pipeline.scheduler.running
+      .filter(({ delivery, startedAt = Infinity }) => delivery.target !== "" && startedAt <= before);
+    return [...new Set(slow.map(({ delivery }) => delivery.receiverKey))];
   }
 
   /** Whether the receiver has started a delivery since the previous call. */
@@ -213,10 +236,10 @@ export class StallMonitor {
   }
 
   /** Returns why the receiver waits: a rule, or "stalled". Undefined if there is nothing to report yet. */
-  async #explain(oldest: OldestDelivery, watch: Watch): Promise<ReceiverWait | undefined> {
+  async #explain(oldest: OldestDelivery, watch: Watch, isBusy: boolean): Promise<ReceiverWait | undefined> {
     const { clock, settings, registry } = this.#core;
     const { receiverKey } = oldest;
-    const found = await diagnose(this.#core, this.#pipeline, oldest);
+    const found = await (isBusy ? diagnoseTarget : diagnose)(this.#core, this.#pipeline, oldest);
     const now = clock.monotonic();
     if (!found || found.reason || await this.#isServedElsewhere(oldest, watch)) {
       watch.unheld = undefined;
@@ -250,10 +273,18 @@ export class StallMonitor {
   #logLongWaits(report: RelayReport): void {
     for (const { receiverKey: receiver, reason, forMs } of report.waits) {
       if (reason === "stalled" || forMs < LONG_WAIT_MS || !isFirstTime(this, `${reason} ${receiver}`)) continue;
-      const message = "receiver {receiver} has started none of its due deliveries for {seconds} seconds: it is {why}";
-      const properties = { receiver, seconds: Math.round(forMs / 1000), why: describeWait(reason, report) };
-      if (!FOR_HANDLERS.includes(reason)) log.info(message, properties);
-      else log.warn(`${message}. Shorten the running handlers' timeout, or add slots or relays`, properties);
+      // A suspension has already been logged with its error.
+      if (reason === "suspended") continue;
+      log.warn(
+        `receiver {receiver} has a due delivery that has not started for {seconds} seconds: it is {why}. ${
+          remedyFor(reason)
+        }`,
+        {
+          receiver,
+          seconds: Math.round(forMs / 1000),
+          why: describeWait(reason, report),
+        },
+      );
     }
   }
 
@@ -278,4 +309,9 @@ export class StallMonitor {
       );
     }
   }
+}
+
+function remedyFor(reason: WaitReason): string {
+  if (FOR_HANDLERS.includes(reason)) return "Shorten the running handlers' timeout, or add slots or relays";
+  return `Unless that is intended, ${reason === "paused" ? "resume it" : "raise the limit"}`;
 }

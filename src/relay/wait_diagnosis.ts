@@ -72,6 +72,17 @@ export async function diagnose(
   return found;
 }
 
+/** Names the rule that holds this delivery's target, if any, without examining the receiver's other targets. */
+export async function diagnoseTarget(
+  { storage, clock }: Core,
+  pipeline: DeliveryPipeline,
+  { receiverKey, id }: OldestDelivery,
+): Promise<Diagnosis | undefined> {
+  const [row] = await storage.findDeliveries({ deliveryId: id }, clock.now());
+  const reason = row && holdsOf(pipeline, receiverKey)(row.target);
+  return reason && { target: row!.target, availableAt: row!.availableAt, reason, mayBeLocked: false };
+}
+
 /**
  * Returns a function from a target to its hold. The policy's report of a lack of slots is believed only if running
  * attempts account for it, so that a leaked slot shows up as a stall.

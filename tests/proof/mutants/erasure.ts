@@ -84,7 +84,7 @@ export const erasureMutants: readonly Mutant[] = [
     ["maintenance records that effects are unreported", "hasEffects ? digests : undefined", "undefined", UNLISTED],
   ]),
   ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
-    ["a claim cancels a row of an erased event", "!isErased(delivery.event)", "true", RUNNING],
+    ["a claim cancels a row of an erased event", "isErased(event)", "false", RUNNING],
   ]),
   ...mutantsOf("src/operations/remove/erasure_run.ts", POSTGRES, [
     ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],

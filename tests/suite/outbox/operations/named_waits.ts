@@ -7,6 +7,7 @@ import {
   event,
   handle,
   type Outbox,
+  pause,
   PermanentFailure,
   receiveMessage,
   receiver,
@@ -185,11 +186,36 @@ export const namedWaitCases: Cases = {
     assert.match(await page(other, "overview"), /waits for 2 of its targets to recover: circuit breaker open/);
   }),
 
+  "the log names a forgotten pause, and a receiver that no process lists": aboutTime(async (given) => {
+    const mail = receiver(Added, "mail", nothing);
+    await given.fire(given.outbox([mail, receiver(Added, "gone", nothing)]), Added({}));
+    const outbox = given.outbox([mail]);
+    await pause(outbox, { receiver: "mail" });
+    await using _relay = await given.relay(outbox);
+    await takeTime(120_000);
+    assert.match(warnings(given), /receiver mail .* it is paused/);
+    assert.match(warnings(given), /receiver gone are waiting, and no running process lists it/);
+  }),
+
+  "names a hung target while the receiver's other targets are served": aboutTime(async (given) => {
+    const Sent = event<{ to: string }>("sent");
+    const send = ({ to }: { to: string }) => to === "hung" ? takeTime(130_000) : undefined;
+    const outbox = given.outbox([receiver(Sent, "hooks", send, { targets: ({ to }) => [to] })]);
+    await given.fire(outbox, ...upTo(30).map(() => Sent({ to: "hung" })));
+    await using _relay = await given.relay(outbox);
+    for (const _ of upTo(40)) {
+      await given.fire(outbox, Sent({ to: "well" }));
+      await takeTime(3_000);
+    }
+    assert.match(warnings(given), /receiver hooks has a due delivery .* slot/);
+    assert.match(await check(outbox), /^W007 info receiver "hooks" \(target "hung"\).*$/);
+  }),
+
   "the log names the handler that has long kept a receiver from starting": aboutTime(async (given) => {
     const outbox = given.outbox([receiver(Old, "slow", () => takeTime(130_000)), receiver(Added, "mail", nothing)]);
     await given.fire(outbox, Old({}), Added({}));
     await using _relay = await given.relay(outbox, { concurrency: 1 });
     await takeTime(120_000);
-    assert.equal(warnings(given).match(/receiver mail has started none .* held by "slow"/g)?.length, 1);
+    assert.equal(warnings(given).match(/receiver mail has a due delivery .* held by "slow"/g)?.length, 1);
   }),
 };

@@ -273,7 +273,8 @@ export const stallCases: Cases = {
     assert.equal(writes, 2);
     await relay.beat(1);
     assert.equal(writes, 3);
-    assert.match(given.logs.lines("warning", "relay").join("\n"), /^could not write a heartbeat .*42501.*grant.*$/);
+    const warnings = given.logs.lines("warning", "relay").filter((line) => !line.includes("paused"));
+    assert.match(warnings.join("\n"), /^could not write a heartbeat .*42501.*grant.*$/);
   },
 
   "a backlog that another relay works on is no stall": async (given) => {

@@ -1,0 +1,31 @@
+import type { Core } from "../core.ts";
+import { foreignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/intake.ts";
+import { logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
+import { roundMsOf } from "../maintenance/tasks.ts";
+
+const log = logger(["relay"]);
+
+/** Longer than the minute between a relay's announcements. */
+const UNLISTED_AFTER_MS = 90_000;
+
+/** How often to call `warnOfUnlistedReceivers`, so that it warns within two minutes. */
+export const UNLISTED_CHECK_MS = 20_000;
+
+/** Warns once about each receiver whose deliveries are on their way to being orphaned, as after a rollback. */
+export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
+  const { storage, registry, clock, identity } = core;
+  // After an outage, other processes need time to announce their receivers again.
+  if (core.announcingForMs() < roundMsOf(core) / 2) return;
+  const unlisted = (await storage.strangers(registry.durableKeys, UNLISTED_AFTER_MS, clock.now()))
+    .filter((key) => isFirstTime(core, `unlisted ${key}`));
+  if (unlisted.length === 0) return;
+  const foreign = foreignReceivers(await storage.applications.lastAnnouncements(), identity.app);
+  for (const receiver of unlisted.filter((key) => !foreign.has(key))) {
+    const advice = receiver === INTAKE_KEY
+      ? INTAKE_ADVICE
+      : "Deploy a release that lists it, or cancel them; otherwise they are orphaned after orphanAfter";
+    log.warn(`deliveries of receiver {receiver} are waiting, and no running process lists it. ${advice}`, { receiver });
+  }
+}
