@@ -25,11 +25,11 @@ export class DatabaseWait {
   }
 
   /**
-   * Repeats `attempt` while the database is down or not migrated.
+   * Repeats `attempt`, by default while the database is down or not migrated.
    *
    * @throws the signal's reason, as soon as it aborts
    */
-  async retry<R>(attempt: () => Promise<R>): Promise<R> {
+  async retry<R>(attempt: () => Promise<R>, shouldRetry: (error: unknown) => boolean = isWorthWaitingFor): Promise<R> {
     const signal = this.#signal;
     signal.throwIfAborted();
     this.#latest = new Startup({
@@ -37,7 +37,7 @@ export class DatabaseWait {
       clock: systemClock,
       pollMs: FIRST_DELAY_MS,
       signal,
-      shouldRetry: isWorthWaitingFor,
+      shouldRetry,
     });
     const result = await this.#latest.run(() => untilAborted(attempt(), signal));
     signal.throwIfAborted();

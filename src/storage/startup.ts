@@ -6,12 +6,16 @@ import { failureCauseOf, withFailureCause } from "../util/failure_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { Backend } from "./backend.ts";
 import type { DatabaseCheck } from "./database_check.ts";
+import { isFatal, serverTimeoutOf } from "./shared/driver_errors.ts";
 
 const log = logger(["storage"]);
 
 /** Client and server disagree about TLS or the login method. Drivers report that like any failure to connect. */
 const SECURITY_MISMATCH =
   /certificate|CERT_|UnknownIssuer|SSL_NOT_SUPPORTED|NO_SSL_SUPPORT|CHANNEL_BINDING|AUTH_METHOD|PUBLIC_KEY_RETRIEVAL/;
+
+/** A login names an invalid or forbidden setting or database: two SQLSTATE classes, and PgBouncer's text. */
+const INVALID_SETTING = /^(22|42)\w{3} |unsupported startup parameter/;
 
 /**
  * @throws {MigrationsMissing} when the schema is not up to date
@@ -34,15 +38,24 @@ export async function requireUsableDatabase(
 }
 
 /**
- * Whether a deployment in progress explains the error: the database is not up yet, or not migrated yet. Anything else,
- * such as a wrong password, needs a person, and waiting would hide it.
+ * Whether a deployment in progress explains the error: the database is not up yet, not migrated yet, or locked by a
+ * migration. Anything else, such as a wrong password, needs a person, and waiting would hide it.
  */
-export function isWorthWaitingFor(error: unknown): error is Error {
-  if (error instanceof MigrationsMissing) return true;
-  if (!(error instanceof DatabaseUnreachable) || failureCauseOf(error) === "credentialsRejected") return false;
-  const { code, message, syscall } = (error.cause ?? {}) as Partial<Record<string, unknown>>;
+export function isWorthWaitingFor(error: unknown): boolean {
+  return isDatabaseDown(error) || error instanceof MigrationsMissing || serverTimeoutOf(error) !== undefined;
+}
+
+/** Whether the database is unavailable, and the connection's own settings are not known to be the reason. */
+export function isDatabaseDown(error: unknown): boolean {
+  const isUnreachable = error instanceof DatabaseUnreachable;
+  if (!(isUnreachable || isFatal(error)) || failureCauseOf(error) === "credentialsRejected") return false;
+  const driverError = isUnreachable ? error.cause ?? {} : error;
+  const { code, errno, message, syscall } = driverError as Partial<Record<string, unknown>>;
   // A system call's message holds the host's name, which could be anything.
-  return syscall !== undefined || !SECURITY_MISMATCH.test(`${code} ${message}`);
+  if (syscall !== undefined) return true;
+  // Bun.sql puts the SQLSTATE in `errno`.
+  const text = `${typeof errno === "string" ? errno : code} ${message}`;
+  return !SECURITY_MISMATCH.test(text) && !INVALID_SETTING.test(text);
 }
 
 /** Options of {@linkcode Startup}. */
@@ -104,12 +117,12 @@ export class Startup {
 
   /** Returns the delay in milliseconds. */
   #recordFailure(error: unknown): number {
-    const isTemporary = isWorthWaitingFor(error);
     // These messages are the library's own. They give the address and the remedy, and hold no secret.
-    if (isTemporary && String(error) !== String(this.#error)) {
+    const isOwn = error instanceof DatabaseUnreachable || error instanceof MigrationsMissing;
+    if (isOwn && String(error) !== String(this.#error)) {
       log.warn("waiting for the database: {reason}", { reason: error.message, error: errorType(error) });
     }
     this.#error = error;
-    return this.#backoff.recordFailure(this.#options.what, error, !isTemporary);
+    return this.#backoff.recordFailure(this.#options.what, error, !isWorthWaitingFor(error));
   }
 }

@@ -3,6 +3,7 @@ import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { onStop } from "../../relay/signals.ts";
+import { isDatabaseDown } from "../../storage/startup.ts";
 import { DatabaseWait } from "../database_wait.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
@@ -87,7 +88,8 @@ async function waitAndApply(app: string | undefined): Promise<number> {
   using _signals = onStop(() => stopping.abort(new Error("Stopped before the migration had finished; run it again")));
   const wait = new DatabaseWait("migrate", stopping.signal);
   const request: AppRequest = { app, fallback: "new tables", beforeOpening: () => wait.untilServerAnswers() };
-  return await reportOnEach(request, null, (one) => wait.retry(() => apply(one)));
+  // A migration that times out is not repeated: each attempt would hold up the application again.
+  return await reportOnEach(request, null, (one) => wait.retry(() => apply(one), isDatabaseDown));
 }
 
 async function apply({ outbox: { storage } }: App): Promise<Report> {
