@@ -69,7 +69,7 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
     const run = { now, signal, unreadable };
     const isRelayReadable = unreadable.every((table) => CONSUMER_TABLES.includes(table));
     const findings = isRelayReadable ? await allFindings(core, run) : await findingsUnderLock(core, run);
-    return sorted(await withLockFinding(core, locks, findings));
+    return sorted(await withLockFinding(core, locks, findings, now));
   });
 }
 

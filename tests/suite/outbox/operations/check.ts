@@ -51,6 +51,8 @@ export const checkCases: Cases = {
     assert.deepEqual(await found(outbox, { now: later({ minutes: 3 }) }), [
       "D008 warning deliveries wait because the database is locked by another transaction",
     ]);
+    await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 600_000 }], limit: 1 });
+    assert.match(String(await found(outbox, { now: later({ minutes: 3 }) })), /^D008 info/);
   }),
 
   "reports nothing when healthy": async (given) => {
