@@ -375,7 +375,14 @@ export class Connections<Tx> {
     if (isPglite(made)) {
       throw new TypeError("Cannot use a factory with PGlite, which has one connection: pass the database itself");
     }
-    configureClient(made, { startup: options.options, prepare: mayPrepare && this.prepare, runsUserStatements });
+    // A factory may return the same client each time, and the application's statements must still wait for their locks.
+    const limitsLockWaits = made !== this.#workDriver;
+    configureClient(made, {
+      startup: options.options,
+      limitsLockWaits,
+      prepare: mayPrepare && this.prepare,
+      runsUserStatements,
+    });
     const adapted = adaptClient<Tx>(made);
     if (adapted === null) {
       throw new TypeError(

@@ -72,13 +72,13 @@ export function isBunSql(value: unknown): value is BunSqlClient<unknown> {
 }
 
 /** Applies startup options and the prepare setting to the connections that a factory's client has yet to open. */
-export function configureBunSql(sql: BunSqlClient<unknown>, { startup, prepare }: Setup): void {
+export function configureBunSql(sql: BunSqlClient<unknown>, { startup, limitsLockWaits, prepare }: Setup): void {
   const options = sql.options as Options;
   if (prepare === false) options.prepare = false;
   if (startup === undefined) return;
   const pairs = [...(options.query ?? "").matchAll(/([^\0]+)\0([^\0]*)\0/g)];
   const parameters = new Map(pairs.map(([, name, value]) => [name, value]));
-  parameters.set("options", withStartupOptions(parameters.get("options"), startup));
+  parameters.set("options", withStartupOptions(parameters.get("options"), startup, limitsLockWaits));
   options.query = [...parameters].map(([name, value]) => `${name}\0${value}\0`).join("");
 }
 

@@ -83,6 +83,8 @@ export interface Begun<Tx> extends Joined<Tx> {
 
 /** How a client that a factory made is set up. */
 export interface Setup {
+  /** Whether to add the relay pools' `lock_timeout` to the start-up options. */
+  readonly limitsLockWaits?: boolean;
   /** Start-up options. They apply only if the client has not connected yet. */
   readonly startup: string | undefined;
   /** Whether statements are prepared: null leaves it to the client. */

@@ -49,7 +49,7 @@ export function rejectNeonHttp(client: unknown): void {
 export function configureClient(client: unknown, setup: Setup): void {
   if (isBunSql(client)) configureBunSql(client, setup);
   else if (isPostgresJsClient(client)) configurePostgresJs(client as unknown as PostgresJsClient<never>, setup);
-  else if (isPgPool(client)) configurePg(client as unknown as PgPool<never>, setup.startup);
+  else if (isPgPool(client)) configurePg(client as unknown as PgPool<never>, setup.startup, setup.limitsLockWaits);
 }
 
 /**

@@ -112,10 +112,10 @@ function statusOf(client: PgConnection): unknown {
 }
 
 /** Adds start-up options to a pool that has not connected yet; its factory may not have passed them on. */
-export function configurePg(pool: PgPool<never>, startup: string | undefined): void {
+export function configurePg(pool: PgPool<never>, startup: string | undefined, limitsLockWaits?: boolean): void {
   if (startup === undefined) return;
   const options = pool.options as Options;
-  options.options = withStartupOptions(options.options, startup);
+  options.options = withStartupOptions(options.options, startup, limitsLockWaits);
 }
 
 /** The last queued query of each of the driver's connections; `pg` deprecates queueing inside the client. */

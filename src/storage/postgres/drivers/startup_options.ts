@@ -2,8 +2,8 @@
 export const RELAY_LOCK_TIMEOUT = "999ms";
 
 /** Adds a relay pool's start-up options to the application's. The last value of a setting wins, so its `lock_timeout` stays. */
-export function withStartupOptions(given: unknown, startup: string): string {
-  const lockTimeout = `-c lock_timeout=${RELAY_LOCK_TIMEOUT}`;
+export function withStartupOptions(given: unknown, startup: string, limitsLockWaits = false): string {
+  const lockTimeout = limitsLockWaits ? `-c lock_timeout=${RELAY_LOCK_TIMEOUT}` : "";
   const options = String(given ?? "");
   // A factory may have passed the options on, or may return the same client again.
   const unlessGiven = (option: string): string => options.includes(option) ? "" : option;

@@ -39,13 +39,13 @@ export function configurePostgresJs(sql: PostgresJsClient<never>, setup: Setup):
   };
   // Covers the driver's own statements: a prepared SAVEPOINT also fails behind a pooler.
   if (prepare === false) options.prepare = false;
-  if (startup !== undefined) addStartupOptions(options, startup);
+  if (startup !== undefined) addStartupOptions(options, startup, setup.limitsLockWaits);
   versionOf(sql).configure(options, setup);
 }
 
-function addStartupOptions(options: ParsedOptions, startup: string): void {
+function addStartupOptions(options: ParsedOptions, startup: string, limitsLockWaits?: boolean): void {
   const given = options.connection?.["options"];
-  options.connection = { ...options.connection, options: withStartupOptions(given, startup) };
+  options.connection = { ...options.connection, options: withStartupOptions(given, startup, limitsLockWaits) };
 }
 
 /** Adapts a postgres.js client. */
