@@ -1,5 +1,5 @@
 import { logger } from "../util/log.ts";
-import { isCrashSuspect } from "../retry/crash_suspect.ts";
+import { isCrashSuspect, SUSPECT_HINT, SUSPECT_WARNING } from "../retry/crash_suspect.ts";
 import type { ClaimedMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { DUE_NOW } from "./settle.ts";
@@ -32,6 +32,8 @@ export class RetryLoop {
   readonly #waiting = new Set<ClaimedMessage>();
   /** Aborts when a retry starts or ends, which may allow another claim, and on shutdown. */
   #wake = new AbortController();
+  /** After a crash suspect, other messages go first for as long as it held the consumer. A monotonic time. */
+  #nextSuspectAt = -Infinity;
 
   constructor(consumer: BoundConsumer, worker: Worker, slots: Slots, onOutcome: (outcome: ConsumeOutcome) => void) {
     this.#consumer = consumer;
@@ -102,20 +104,43 @@ export class RetryLoop {
   }
 
   async #dispatch(claimed: readonly ClaimedMessage[], signal: AbortSignal): Promise<void> {
-    const suspect = claimed.find(({ lapses }) => isCrashSuspect(lapses, this.#consumer.settings.maxLapses));
+    const { settings, clock } = this.#consumer;
+    const { suspects = [], others = [] } = Object.groupBy(
+      claimed,
+      ({ lapses }) => isCrashSuspect(lapses, settings.maxLapses) ? "suspects" : "others",
+    );
+    const [suspect] = suspects;
     if (suspect !== undefined) {
-      // This message's claims keep lapsing, so it may be crashing its workers. Run it alone and release the others,
-      // because another crash would count as a lapse for them too.
-      await Promise.all(claimed.filter((message) => message !== suspect).map((message) => this.#release(message)));
-      return await this.#retry(suspect, "exclusive", signal);
+      const breakMs = others.length > 0 || this.#slots.busy > 0 ? this.#nextSuspectAt - clock.monotonic() : 0;
+      if (breakMs <= 0) return await this.#retryAlone(suspect, claimed, signal);
+      await Promise.all(suspects.map((message) => this.#release(message, Math.min(breakMs, settings.pollMs))));
     }
-    for (const message of claimed) {
+    for (const message of others) {
       const attempt: Promise<void> = this.#retry(message, "shared", signal).finally(() => {
         this.#held.delete(attempt);
         this.#wake.abort();
       });
       this.#held.add(attempt);
     }
+  }
+
+  /**
+   * Runs a message whose claims keep lapsing, and which may therefore be crashing its workers. Releases the rest of its
+   * claim, because another crash would count as a lapse for them too.
+   */
+  async #retryAlone(suspect: ClaimedMessage, claimed: readonly ClaimedMessage[], signal: AbortSignal): Promise<void> {
+    const { clock, name } = this.#consumer;
+    const heldSince = clock.monotonic();
+    await Promise.all(claimed.filter((message) => message !== suspect).map((message) => this.#release(message)));
+    log.warn(`consumer {consumer} ${SUSPECT_WARNING}`, {
+      consumer: name,
+      what: `message ${suspect.messageId}`,
+      lapses: suspect.lapses,
+      hint: SUSPECT_HINT,
+    });
+    await this.#retry(suspect, "exclusive", signal);
+    const now = clock.monotonic();
+    this.#nextSuspectAt = now + (now - heldSince);
   }
 
   async #retry(message: ClaimedMessage, access: "shared" | "exclusive", signal: AbortSignal): Promise<void> {
@@ -139,7 +164,7 @@ export class RetryLoop {
     }
   }
 
-  async #release({ fence }: ClaimedMessage): Promise<void> {
-    await this.#worker.claims.settle(fence, DUE_NOW);
+  async #release({ fence }: ClaimedMessage, delayMs: number = 0): Promise<void> {
+    await this.#worker.claims.settle(fence, { ...DUE_NOW, wait: { ms: Math.ceil(delayMs) } });
   }
 }

@@ -140,6 +140,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   if (!stop?.aborted) await pipeline.pauses.reload();
   let emptyClaims = 0;
   while (!stop?.aborted && !completer.hasFailed) {
+    const holdsSuspects = pipeline.admission.suspectTurns.isHolding;
     const { plan, ...due } = await pipeline.claim(limit);
     let claim: ClaimResult = due;
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
@@ -147,7 +148,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
     await pipeline.deliver(claim, { signal: stop });
     if (once) break;
-    if (claim.rows.length > 0) emptyClaims = 0;
+    if (claim.rows.length > 0 || holdsSuspects) emptyClaims = 0;
     // A claim can miss a row that another worker releases at the same moment.
     else if (
       within || ++emptyClaims > 1 || (await fetcher.nextDue(plan.flatMap(({ receivers }) => receivers)) ?? 1) > 0

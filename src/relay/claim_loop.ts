@@ -236,7 +236,7 @@ export class ClaimLoop {
     const { rows } = claim;
     if (rows.length > 0) this.#pollBackoff.reset();
     this.#claimsAhead = rows.length >= size && previous === "prompt" && rows.every(({ lapses }) => lapses === 0);
-    const hasCrashSuspect = rows.some((row) => pipeline.scheduler.isSuspect(row));
+    const hasCrashSuspect = rows.some((row) => pipeline.scheduler.suspects.includes(row));
     // A row that may have crashed a process waits until nothing else runs, so the loop may be silent for any time.
     if (hasCrashSuspect) this.#watchdog.tick(Infinity);
     const began = this.#core.clock.monotonic();

@@ -3,6 +3,7 @@ import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
 import { FailureStreaks } from "./failure_streaks.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
+import { SuspectTurns } from "./suspect_turns.ts";
 import type { TargetState } from "./target_shares.ts";
 
 /** How long a relay's claimed rows wait for a slot before they are released to other relays. */
@@ -74,6 +75,7 @@ export class Admission {
   readonly streaks: FailureStreaks = new FailureStreaks();
   /** Whether a delivery that may have crashed a process is running alone, or waiting to. */
   hasCrashSuspect = false;
+  readonly suspectTurns: SuspectTurns;
   /**
    * The most rows for the next claim, if the last one returned rows whose lease had lapsed. More such rows usually
    * follow, and the scheduler keeps only a few at a time, so a larger claim would only be released again.
@@ -88,6 +90,7 @@ export class Admission {
     const sharing = receivers.filter((key) => serial || !inputs.receivers.get(key)?.policy.publishes);
     this.options = options;
     this.inputs = inputs;
+    this.suspectTurns = new SuspectTurns(inputs.now);
     this.slots = new SlotPool(concurrency, reservedSlots, sharing.length);
     this.served = receivers.map((key) => this.stateOf(key));
   }
@@ -111,12 +114,12 @@ export class Admission {
 
   /**
    * How many of the receiver's rows may be claimed, ignoring slots and limits. It is 0 if the receiver is paused,
-   * suspended or too slow for the caller's deadline, 1 if a suspension calls for a trial delivery (a probe), and
-   * otherwise Infinity.
+   * suspended, too slow for the caller's deadline or between two crash suspects, 1 if a suspension calls for a trial
+   * delivery (a probe), and otherwise Infinity.
    */
   allowanceOf({ key, circuit, hasTargets, targetBreaker }: ReceiverState): number {
     const { breaker, fitsDeadline } = this.options;
-    if (this.inputs.isPaused(key) || fitsDeadline?.(key) === false) return 0;
+    if (this.inputs.isPaused(key) || fitsDeadline?.(key) === false || this.suspectTurns.heldMs(key, "") > 0) return 0;
     const own = hasTargets ? undefined : targetBreaker?.allowance("");
     return Math.min(breaker?.allowance(circuit!, key) ?? Infinity, own ?? Infinity);
   }

@@ -40,7 +40,7 @@ export type Hold =
   | "suspended"
   /** It would probably not end before the caller's deadline. */
   | "deadline"
-  /** A delivery that may crash the process runs alone. */
+  /** A delivery that may crash the process runs alone, or waits for its turn to. */
   | "crashSuspect"
   /** Its receiver or target has reached its own `concurrency`. */
   | "concurrency"
@@ -329,7 +329,8 @@ function rankOf(state: ReceiverState, target: TargetState | undefined): number {
 
 /** The rule that keeps a delivery from starting now, if any. */
 export function holdOf(admission: Admission, state: ReceiverState, target: string = ""): Hold | undefined {
-  return releaseReasonOf(admission, state, target) ?? (admission.hasCrashSuspect ? "crashSuspect" : undefined) ??
+  const isForSuspect = admission.hasCrashSuspect || admission.suspectTurns.heldMs(state.key, target) > 0;
+  return releaseReasonOf(admission, state, target) ?? (isForSuspect ? "crashSuspect" : undefined) ??
     slotHoldOf(state, state.targets?.peek(target));
 }
 

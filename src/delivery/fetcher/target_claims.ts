@@ -66,7 +66,7 @@ export class TargetClaims {
    * cannot skip a target, so a receiver with a held target is left out altogether.
    */
   async supported<T extends Pick<PlannedClaim, "kind" | "receivers">>(claims: readonly T[]): Promise<readonly T[]> {
-    const { pauses, within } = this.#options;
+    const { admission, pauses, within } = this.#options;
     if (!claims.some(({ kind }) => kind === "targets")) return claims;
     this.#isIndexed ??= await this.#core.storage.targets.isIndexed(within);
     if (this.#isIndexed) return claims;
@@ -75,7 +75,8 @@ export class TargetClaims {
       const finder = this.#finderOf(claim.receivers[0]!);
       const { receiver: { key, isOrdered }, set: { candidates } } = finder;
       for (const target of candidates.keys()) if (this.#waitMs(finder, target) === 0) candidates.delete(target);
-      const isHeld = pauses.hasPausedTarget(key) || (candidates.size > 0 && this.#mayHold(key));
+      const isHeld = pauses.hasPausedTarget(key) || admission.suspectTurns.holdsAny(key) ||
+        (candidates.size > 0 && this.#mayHold(key));
       return isHeld ? [] : [{ ...claim, kind: isOrdered ? "ordered" : "oldest" }];
     });
   }
@@ -264,7 +265,7 @@ export class TargetClaims {
     const cooldownMs = mayCoolDown ? candidate.cooldownUntil - this.#core.clock.monotonic() : 0;
     const state = admission.stateOf(key);
     const heldMs = Math.max(pauses.remainingMs(key, now(), target), cooldownMs) || limiter?.targetWaitMs(key, target) ||
-      state.targetBreaker?.remainingMs(target);
+      state.targetBreaker?.remainingMs(target) || admission.suspectTurns.heldMs(key, target);
     if (heldMs) return heldMs;
     if (hasSlotFor(admission, state, target)) return 0;
     admission.onTargetSkipped(state, target);

@@ -1,7 +1,5 @@
 import type { Core } from "../../core.ts";
-import { isCrashSuspect } from "../../retry/crash_suspect.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { byClaimOrder } from "../../storage/shared/claimed.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Admission } from "../admission/admission.ts";
@@ -11,6 +9,7 @@ import { AttemptSet } from "../attempt/attempt_set.ts";
 import type { OpenBatches } from "../executor/open_batches.ts";
 import type { Limiter } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
+import { CrashSuspects } from "./crash_suspects.ts";
 import type { OrderingKeyGuard } from "./ordering_key_guard.ts";
 import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 
@@ -37,7 +36,7 @@ export interface SchedulerDependencies {
   readonly orderingKeys: OrderingKeyGuard;
   readonly limiter: Limiter | undefined;
   readonly runner: Runner;
-  /** Called when a target that was left out of claims may have a slot. */
+  /** Called when a receiver or target that was left out of claims may be able to start. */
   onClaimable(): void;
 }
 
@@ -61,6 +60,7 @@ export interface WaitLimits {
  * so that another crash counts against no other row.
  */
 export class Scheduler {
+  readonly suspects: CrashSuspects;
   readonly #core: Core;
   readonly #admission: Admission;
   readonly #runner: Runner;
@@ -74,6 +74,7 @@ export class Scheduler {
   #isDispatching = false;
 
   constructor(core: Core, dependencies: SchedulerDependencies) {
+    this.suspects = new CrashSuspects(core, dependencies.admission);
     this.#core = core;
     this.#admission = dependencies.admission;
     this.#runner = dependencies.runner;
@@ -95,13 +96,6 @@ export class Scheduler {
     });
   }
 
-  /** Whether the delivery may have crashed a process before, and must therefore run alone. */
-  isSuspect({ lapses, receiverKey }: ClaimedDelivery): boolean {
-    const { settings: { maxLapses }, registry } = this.#core;
-    // Without a receiver, no handler runs.
-    return isCrashSuspect(lapses, maxLapses) && registry.receivers.has(receiverKey);
-  }
-
   /**
    * Starts each attempt as soon as it has a slot. Resolves once all have started or been released, and after a suspect
    * only when it has finished.
@@ -109,40 +103,44 @@ export class Scheduler {
    * @returns how many got a slot within the limits
    */
   async schedule(attempts: readonly Attempt[], limits: WaitLimits): Promise<number> {
+    const { suspectTurns } = this.#admission;
+    if (attempts.length === 0 && this.#unfinished.size === 0 && suspectTurns.isHolding) {
+      suspectTurns.onIdle();
+      this.#dependencies.onClaimable();
+      return 0;
+    }
     this.#admission.claimLimitAfterLapse = Infinity;
     if (!attempts.some(({ delivery, receiver }) => delivery.lapses > 0 && receiver)) {
       return await this.#enqueue(attempts, limits);
     }
-    // Some of these rows have lapsed before. If one crashes the process again, every claim held here lapses with it. So
-    // keep only as many rows as can run at once, or a suspect by itself, and release the rest.
-    const { concurrency } = this.#admission.options;
-    const suspect = attempts.find(({ delivery }) => this.isSuspect(delivery));
-    // A claim is made of several queries, so younger rows may precede the suspect. They must not take its turn.
-    const ahead = suspect === undefined
-      ? attempts
-      : attempts.slice(0, attempts.indexOf(suspect)).filter(({ delivery }) =>
-        byClaimOrder(delivery, suspect.delivery) < 0
-      );
-    const kept = ahead.length > 0 ? ahead.slice(0, concurrency) : [suspect!];
-    this.#admission.claimLimitAfterLapse = suspect ? 1 : concurrency;
+    const { kept, runsAlone } = this.suspects.select(attempts);
     // Count the kept rows as unfinished now, so that a shutdown during the release below waits for them. A suspect
     // needs no such care, because the relay awaits this call for it.
-    if (ahead.length > 0) kept.forEach((attempt) => this.#unfinished.add(attempt));
+    if (!runsAlone) kept.forEach((attempt) => this.#unfinished.add(attempt));
     await this.#releaseAll(attempts.filter((attempt) => !kept.includes(attempt)));
-    if (ahead.length > 0) return await this.#enqueue(kept, limits);
+    return await (runsAlone ? this.#runAlone(kept, limits.signal) : this.#enqueue(kept, limits));
+  }
 
-    // The suspect is next. Wait until nothing else runs, start it, and wait until it has finished.
-    const { signal } = limits;
-    const { rate, perTarget } = suspect!.receiver?.policy.limits ?? {};
+  /** Waits until nothing else runs, starts a suspect or a batch of them, and waits until that has finished. */
+  async #runAlone(suspects: readonly Attempt[], signal: AbortSignal | undefined): Promise<number> {
+    const admission = this.#admission;
+    const { key, policy } = suspects[0]!.receiver!;
+    const { rate, perTarget } = policy.limits ?? {};
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
     const renewalMs = Math.min(Math.max(periodMs / 2, RATE_RENEWAL_MS.min), RATE_RENEWAL_MS.max);
-    this.#admission.hasCrashSuspect = true;
-    // The suspect keeps its place in a rate limit, as it keeps a global slot, or others would use it during the wait.
+    const heldSince = admission.inputs.now();
+    admission.hasCrashSuspect = true;
+    if (!signal?.aborted) this.suspects.announce(suspects);
+    // A suspect keeps its place in a rate limit, as it keeps a global slot, or others would use it during the wait.
     const drained = this.idle(signal);
-    while (!await completesWithin(drained, renewalMs)) this.#dependencies.limiter?.onStarted(suspect!.delivery);
-    const started = await this.#enqueue(kept, { signal });
+    while (!await completesWithin(drained, renewalMs)) {
+      for (const { delivery } of suspects) this.#dependencies.limiter?.onStarted(delivery);
+    }
+    const started = await this.#enqueue(suspects, { signal });
     await this.idle(signal);
-    this.#admission.hasCrashSuspect = false;
+    admission.hasCrashSuspect = false;
+    // With one slot every delivery runs alone, and strictly in order.
+    if (admission.options.concurrency > 1) admission.suspectTurns.onFinished(key, heldSince);
     return started;
   }
 
@@ -315,6 +313,8 @@ export class Scheduler {
   onFinished(attempt: Attempt): void {
     this.freeSlot(attempt);
     this.#unfinished.delete(attempt);
+    // An empty claim now ends the break of crash suspects.
+    if (this.#unfinished.size === 0 && this.#admission.suspectTurns.isHolding) this.#dependencies.onClaimable();
     this.notify();
   }
 

@@ -77,7 +77,7 @@ export const progressMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/executor/open_batches.ts", TEST, [
     ["linger ends within the rate period", "periodMs / 2", "Infinity", "a linger longer than"],
   ]),
-  ...mutantsOf("src/delivery/scheduler/scheduler.ts", TEST, [
+  ...mutantsOf("src/delivery/scheduler/crash_suspects.ts", TEST, [
     [
       "a crash suspect keeps its turn",
       "byClaimOrder(delivery, suspect.delivery) < 0",
@@ -85,6 +85,8 @@ export const progressMutants: readonly Mutant[] = [
       "a crash suspect runs before",
       "tests/core/outbox/virtual_time.test.ts",
     ],
+  ]),
+  ...mutantsOf("src/delivery/scheduler/scheduler.ts", TEST, [
     ["a crash suspect keeps its place in a rate limit", "periodMs / 2", "Infinity", "a crash suspect"],
   ]),
   ...mutantsOf("src/delivery/attempt_runner.ts", TEST, [

@@ -77,7 +77,7 @@ function* forbiddenStarts(history: History, after: Moments): Generator<Violation
         "relay concurrency": inSlots.length > (worker.relay?.slots ?? 0),
         "batch size": call.deliveries.length > (receiver.batch?.max ?? 1),
         "ordering key": moment.isBehindKey(delivery),
-        "crash suspect": inSlots.some(isSuspect) && inSlots.flatMap(({ deliveries }) => deliveries).length > 1,
+        "crash suspect": inSlots.some(isSuspect) && !isIsolated(inSlots, start),
         "deferral": !isEager && deferred.some((one) => suspends(one, delivery, worker)),
         "pause": pauses.some((one) =>
           one.start + POLL_MS + SLACK_MS < start && start < one.end && isPausedBy(one, delivery)
@@ -93,6 +93,14 @@ function* forbiddenStarts(history: History, after: Moments): Generator<Violation
       }
     }
   }
+}
+
+/** Whether the calls hold one delivery, or at most half a batch of one receiver's suspects. */
+function isIsolated(calls: readonly Call[], at: number): boolean {
+  const { receiver } = calls[0]!;
+  const deliveries = calls.flatMap((call) => call.deliveries);
+  return deliveries.length <= Math.ceil((receiver.batch?.max ?? 1) / 2) &&
+    deliveries.every((one) => one.receiver === receiver && one.suspectedAt <= at);
 }
 
 /** Deliveries that no rule held, while nothing started for their receiver and target. */

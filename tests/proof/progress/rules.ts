@@ -167,13 +167,25 @@ export class Moment {
       );
       if (trial && running.includes(trial)) return "trial delivery";
     }
-    if (running.some(isSuspect)) return "crash suspect";
+    if (running.some(isSuspect) || this.#isBetweenSuspects(delivery, relay)) return "crash suspect";
     if (running.length > 0 && deliveries.some((one) => one.suspectedAt <= this.at && this.isWaiting(one))) {
       // A relay may stop for a suspect only if that is what it runs next, or would have but for a deferral.
       const next = calls.find((call) => isHere(call) && call.start > this.at);
       const isDeferredFirst = deferrals.some(({ call, pauses }) => pauses && running.includes(call));
       if (next === undefined || isSuspect(next) || isDeferredFirst) return "crash suspect";
     }
+  }
+
+  /** Whether a suspect in the delivery's queue lets other work go first, after an earlier one has held the relay. */
+  #isBetweenSuspects(delivery: Delivery, relay: Worker): boolean {
+    const { calls, deliveries } = this.#history;
+    const isNext = (one: Delivery): boolean =>
+      one.suspectedAt <= this.at && sameQueue(one, delivery) && this.isWaiting(one);
+    if (!deliveries.some(isNext)) return false;
+    const earlier = calls.filter((call) => call.worker === relay && call.end <= this.at && isSuspect(call));
+    const own = earlier.findLast(({ receiver }) => receiver === delivery.receiver);
+    // The relay was held for at most the time since the suspect's first claim. Other suspects extend the break.
+    return own !== undefined && this.at < earlier.at(-1)!.end + own.end - own.deliveries[0]!.suspectedAt;
   }
 
   /** The limits that the delivery's receiver or target has reached, or exceeded by `excess`. */

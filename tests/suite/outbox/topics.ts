@@ -8,6 +8,7 @@ import { stallCases } from "./relay/stalls.ts";
 import { checkCases } from "./operations/check.ts";
 import { consumersSeenCases } from "./operations/consumers_seen.ts";
 import { contextCases } from "./delivery/context.ts";
+import { crashSuspectCases } from "./delivery/crash_suspects.ts";
 import { deadCases, failedCases, notifyRelayCases } from "./operations/dead.ts";
 import { decodingCases } from "./delivery/decoding.ts";
 import { dedupeCases } from "./firing/dedupe.ts";
@@ -179,6 +180,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "claims by target": targetClaimCases,
   admission: admissionCases,
   isolation: isolationCases,
+  "crash suspects": crashSuspectCases,
   starvation: starvationCases,
   "receiver limits": limitCases,
   pausing: pausingCases,
