@@ -111,6 +111,7 @@ export class ClaimLoop {
       receivers: this.#receivers,
       signal: options.signal,
       stalled: watchdog.stalled,
+      claimError: () => this.#claimError,
     });
   }
 

@@ -76,10 +76,10 @@ export async function reportFailure(
   }
   const why = NOT_RUN[outcome!.kind];
   if (why !== undefined) {
-    const next = status === null ? "will be tried again" : status === "dead" ? IS_DEAD : "is {status}";
+    const next = status === null ? "will be tried again" : status === "dead" ? describeDeath(attempt) : "is {status}";
     log[status === "dead" ? "error" : status === null ? "debug" : "info"](
       `receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery} ${next}`,
-      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, attempt) } },
+      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, names.delivery) } },
     );
     return status === "dead" ? await callOnFailure(attempt, status, stored!) : undefined;
   }
@@ -89,7 +89,9 @@ export async function reportFailure(
   warnOfWait(attempt, retry, warnedOfDeferral);
   const settlement = attempt.settlement!;
   const isUncounted = settlement.kind === "deferredUntil";
-  const next = status === "dead" ? IS_DEAD : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
+  const next = status === "dead"
+    ? describeDeath(attempt)
+    : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
   // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may as well be a bug.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !retry.mayBeOutage;
   logFailure(log, core.settings.logErrorDetails, {
@@ -103,23 +105,24 @@ export async function reportFailure(
       error: errorType(thrownBy(outcome!)),
       status,
       ..."delayMs" in settlement && { retrySeconds: roundedSeconds(settlement.delayMs) },
-      hint: hintFor(status, attempt),
+      hint: hintFor(status, names.delivery),
     },
     thrown: "failure" in settlement ? settlement.failure?.error : undefined,
   });
   await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
 }
 
-function hintFor(
-  status: "failed" | "dead",
-  { fence: { id: delivery }, receiver, delivery: { event } }: Attempt,
-): string {
+/** Says that the delivery is dead, and whether later ones now wait behind it. */
+function describeDeath({ receiver, delivery }: Attempt): string {
+  const isBlocking = receiver?.policy.onDead === "block" && delivery.event.key !== null;
+  return isBlocking ? `${IS_DEAD}, which blocks its ordering key` : IS_DEAD;
+}
+
+function hintFor(status: "failed" | "dead", delivery: string): string {
   const show = `See the full error with "${owedCommand("show", delivery)}"`;
   if (status === "failed") return show;
-  const isBlocking = receiver?.policy.onDead === "block" && event.key !== null;
   // Repeats are not all printed, so this line may stand for many dead deliveries.
   return `${show}. After a fix, run "${owedCommand("requeue", ["--delivery-id", delivery])}". ` +
-    (isBlocking ? "Its ordering key is blocked until then. " : "") +
     `List all dead deliveries with "${owedCommand("dead")}"`;
 }
 
