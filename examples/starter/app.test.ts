@@ -21,7 +21,7 @@ test("valid orders earn points", { timeout: 600_000 }, async () => {
   await using outbox = testOutbox({ storage: postgresStorage(sql), receivers: [awardPoints] });
   await outbox.storage.migrate();
   await sql.file(`${import.meta.dirname}/schema.sql`);
-  const app = createApp(outbox);
+  const app = createApp(outbox, sql);
 
   for (const [cents, status] of [[4200, 201], [-1, 400], [800, 201]]) {
     const body = JSON.stringify({ email: "ada@example.com", cents });

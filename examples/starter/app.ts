@@ -1,13 +1,13 @@
 import { fire, type Outbox } from "@owed/outbox";
 import { createHealthApp } from "@owed/outbox/http";
 import { Hono } from "hono";
-import type { TransactionSql } from "postgres";
+import type { Sql, TransactionSql } from "postgres";
 import { z } from "zod";
 import { OrderPlaced } from "./events.ts";
 
 const NewOrder = z.object({ email: z.email().max(254), cents: z.int32().positive() });
 
-export function createApp(outbox: Outbox<TransactionSql>): Hono {
+export function createApp(outbox: Outbox<TransactionSql>, sql: Sql): Hono {
   const app = new Hono();
 
   app.post("/orders", async (c) => {
@@ -27,7 +27,8 @@ export function createApp(outbox: Outbox<TransactionSql>): Hono {
 
   app.get("/points/:email", async (c) => {
     const email = c.req.param("email");
-    const [account] = await outbox.transaction((tx) => tx.client`select points from loyalty where email = ${email}`);
+    // A read needs no transaction. Inside one, read through its tx.client instead.
+    const [account] = await sql`select points from loyalty where email = ${email}`;
     return c.json({ points: Number(account?.points ?? 0) });
   });
 

@@ -20,4 +20,9 @@ export const sendReceipt = receiver(OrderPlaced, "email.receipt", async ({ id, e
   const message = `The mail service answered ${response.status}`;
   const isTemporary = response.status >= 500 || response.status === 408 || response.status === 429;
   throw isTemporary ? new Error(message) : new PermanentFailure(message);
-}, { timeout: { seconds: 20 } });
+}, {
+  timeout: { seconds: 20 },
+  // While the mail service is down, receipts wait for up to two days without using their attempts.
+  circuitBreaker: true,
+  giveUpAfter: { days: 2 },
+});

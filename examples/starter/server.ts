@@ -1,15 +1,22 @@
 import process from "node:process";
 import { serve } from "@hono/node-server";
+import postgres from "postgres";
 import { createApp } from "./app.ts";
 import { outbox } from "./outbox.ts";
 
 if (process.argv.length > 2) throw new Error("server.ts takes no arguments; put --env-file before its name");
 
+// The outbox has its own connections. These are for queries outside its transactions.
+const sql = postgres(process.env.DATABASE_URL!, { max: 5 });
+const app = createApp(outbox, sql);
+
 // Hono's node:http adapter runs under both Deno and Bun.
 const server = serve(
-  { fetch: createApp(outbox).fetch, hostname: process.env.HOST ?? "127.0.0.1", port: Number(process.env.PORT ?? 3000) },
+  { fetch: app.fetch, hostname: process.env.HOST ?? "127.0.0.1", port: Number(process.env.PORT ?? 3000) },
   ({ address, port }) => console.log(`Listening on http://${address}:${port}`),
 );
 
 // Finish the requests in progress, then close the pools. Nothing is left open, so the process ends.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => server.close(() => outbox.close()));
+for (const signal of ["SIGINT", "SIGTERM"] as const) {
+  process.once(signal, () => server.close(() => Promise.all([outbox.close(), sql.end()])));
+}
