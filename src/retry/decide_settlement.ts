@@ -8,7 +8,7 @@
  * - An ambiguous one, such as a broker's timeout or any ordinary error under `circuitBreaker`. It is treated as an
  *   outage until the destination accepts other deliveries.
  */
-import { NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
+import { BrokerUnavailable, NoLongerNeeded, ReceiverTimeout, TopicUnavailable } from "../errors.ts";
 import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import type { Settlement } from "../storage/settlement.ts";
@@ -16,7 +16,7 @@ import { backoffMs, type BackoffPolicy, ceilingMs, outageWaitMs } from "./backof
 import { errorText, storable } from "./error_text.ts";
 import { VERSION_SKEW_RETRY_MS } from "./version_skew.ts";
 import type { Outcome } from "./outcome.ts";
-import { isBrokerOutage, isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
+import { isBrokerOutage, isControlError, isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
 /** The row's state and the receiver's policy, as inputs to the retry decision. */
 export interface RetryContext {
@@ -170,8 +170,7 @@ export function unavailabilityOf(error: unknown, { publishes, mayBeOutage }: Ret
 
 /** Whether the error has no meaning of its own for the retry policy, so that `circuitBreaker` applies to it. */
 export function isOrdinaryError(error: unknown): boolean {
-  const classes = [NotYet, NoLongerNeeded, PermanentFailure, RetryAfter, TopicUnavailable];
-  return !isConflict(error) && !isBrokerOutage(error) && !classes.some((as) => isThrown<Error>(error, as));
+  return !isControlError(error) && !isConflict(error) && !isThrown(error, BrokerUnavailable);
 }
 
 /** Who the error of a handler counts against. */

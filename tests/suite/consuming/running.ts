@@ -10,7 +10,8 @@ import {
   type RunConsumerOptions,
   type Storage,
 } from "../../../mod.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { aboutTime } from "../outbox/timing.ts";
 import { billing, type Cases, comeDue, inbox as inboxRows, noting, rejection, states, upTo } from "./given.ts";
 import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
@@ -108,6 +109,23 @@ export const runningCases: Cases = {
     await waitFor(() => claims.length === 3, { what: "every handler" });
     assert.deepEqual(claims, [1, 1, 1]);
   },
+
+  "retries other messages between crash suspects, and logs each suspect": aboutTime(async (given) => {
+    const messages = upTo(4).map((order_id) => message({ payload: { order_id } }));
+    await park(given.storage, messages.slice(0, 3));
+    await given.database.query(`update ${given.database.table("inbox")} set lapses = 2`);
+    await park(given.storage, messages.slice(3));
+    const begun: number[] = [];
+    const one = billing(given, async ({ order_id }) => {
+      begun.push(order_id);
+      await takeTime(1000);
+    }, { site: "outside" });
+    await using _ = await start(one, new Source(), { concurrency: 4 });
+    await waitFor(() => begun.length === 4, { what: "every handler", everyMs: 100 });
+    // A single slot keeps the order of the queue.
+    assert.equal(begun.indexOf(4), given.storage.capabilities.maxConcurrency > 1 ? 1 : 3);
+    assert.equal(given.logs.problems().filter((line) => /billing runs message .* alone/.test(line)).length, 3);
+  }),
 
   "four consumers with two workers each all get every event once": async (given) => {
     const source = new Source();
