@@ -18,6 +18,7 @@ import { VERSION } from "../version.ts";
 import { diagnose, diagnoseTarget, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
+import { SUSPECT_HINT } from "../retry/crash_suspect.ts";
 import { isFirstTime } from "../util/once.ts";
 import { LockMonitor } from "./lock_monitor.ts";
 import { TaskMonitor } from "./task_monitor.ts";
@@ -312,6 +313,7 @@ export class StallMonitor {
 }
 
 function remedyFor(reason: WaitReason): string {
+  if (reason === "crashSuspect") return SUSPECT_HINT;
   if (FOR_HANDLERS.includes(reason)) return "Shorten the running handlers' timeout, or add slots or relays";
   return `Unless that is intended, ${reason === "paused" ? "resume it" : "raise the limit"}`;
 }

@@ -109,6 +109,8 @@ function holdsOf(
     const rule = releaseReasonOf(admission, state, target) ?? held.get(target) ??
       (isLimited ? "targetLimit" : undefined);
     if (rule) return rule;
+    // A break between suspects ends by the clock, so no running attempt has to account for it.
+    if (admission.suspectTurns.heldMs(key, target) > 0) return "crashSuspect";
     const hold = holdOf(admission, state, target);
     return hold && isAccountedFor(hold) ? hold : undefined;
   };

@@ -11,6 +11,7 @@ import { describeWait, type LiveRelay, type LiveWorker, liveWorkers, outagesOf }
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 import { orderedReceiversOf } from "../../delivery/fetcher/ordered_claims.ts";
+import { suspectFinding, suspectFindings } from "./crash_suspects.ts";
 import { hiddenWaitFindings } from "./hidden_waits.ts";
 import { undeliveredFindings } from "./undelivered.ts";
 
@@ -28,9 +29,10 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
   // A relay that is not monitoring, as while it drains, counts as absent unless it reports a database error.
   const relays = workers.filter((worker) => worker.kind === "relay")
     .filter(({ isMonitoring, databaseError }) => isMonitoring || databaseError);
+  const working = relays.filter(({ databaseError }) => !databaseError);
   return [
     ...await overdueFindings(core, now, health, pauses, relays),
-    ...waitFindings(relays.filter(({ databaseError }) => !databaseError)),
+    ...waitFindings(working, await suspectFindings(core, health, working, now, pauses)),
     ...await hiddenWaitFindings(core, health, relays, now, pauses.nowMs),
     ...outageFindings(workers, health),
     ...blockedWorkerFindings(workers),
@@ -40,9 +42,9 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
 }
 
 /** Reports every stall, and one long wait per receiver. Pauses and suspended receivers have their own findings. */
-function waitFindings(relays: readonly LiveRelay[]): Finding[] {
+function waitFindings(relays: readonly LiveRelay[], suspects: ReadonlyMap<string, Finding>): Finding[] {
   const stalls: Finding[] = [];
-  const held = new Map<string, Finding>();
+  const held = new Map(suspects);
   for (const relay of relays) {
     for (const { receiverKey, target, reason, forMs } of relay.waits) {
       const what = `receiver "${receiverKey}"${target && ` (target ${JSON.stringify(target)})`} has waited ` +
@@ -52,7 +54,7 @@ function waitFindings(relays: readonly LiveRelay[]): Finding[] {
           "otherwise restart it and report a bug";
         stalls.push({ id: "W006", level: "warning", what, hint });
       } else if (forMs >= OVERDUE_MS && reason !== "paused" && !relay.suspended.includes(receiverKey)) {
-        held.set(receiverKey, heldFinding(what));
+        held.set(receiverKey, reason === "crashSuspect" ? suspectFinding(what) : heldFinding(what));
       }
     }
   }

@@ -222,7 +222,7 @@ export function describeWait(reason: WaitReason, { slots, running }: RelayReport
     case "reserved":
       return `waiting for handlers of ${holders}; the free slots are reserved for others`;
     case "crashSuspect":
-      return "waiting while a delivery that may crash the process runs alone";
+      return "waiting while deliveries that may crash the process take turns to run alone";
     default:
       return `limited by ${reason === "targetLimit" ? "perTarget" : reason}`;
   }

@@ -198,7 +198,7 @@ export const decodingCases: Cases = {
     const { outbox: old, clock } = laterOn(given, [audit]);
     assert.deepEqual(await meeting(old, clock, { minutes: 14 }), {});
     assert.deepEqual(await given.outcomes(), ["audit pending 0"]);
-    assert.deepEqual(given.logs.lines("warning"), []);
+    assert.match(given.logs.lines("warning").join("\n"), /^deliveries of receiver audit .* another release.*$/);
     const newer = given.outbox([audit], { events: [V2] });
     assert.deepEqual(await deliverPending(newer, { now: later({ hours: 1 }) }), { succeeded: 1 });
   },

@@ -45,7 +45,42 @@ function warnings({ logs }: Given): string {
   return ["relay", "delivery", "consuming"].flatMap((category) => logs.lines("warning", category)).join("\n");
 }
 
+/** Lets two leases lapse on each delivery of the receiver. */
+async function makeSuspects({ storage }: Given, key: string): Promise<void> {
+  for (const _ of upTo(2)) {
+    await storage.claim({ worker: "killed", receivers: [{ key, leaseMs: 1 }], limit: 100 });
+    await takeTime(5);
+  }
+}
+
 export const namedWaitCases: Cases = {
+  "check names a queue of crash suspects, although one starts every few seconds": aboutTime(async (given) => {
+    const outbox = given.outbox([receiver(Added, "report", () => takeTime(8000))]);
+    await given.fire(outbox, ...upTo(20).map(() => Added({})));
+    await makeSuspects(given, "report");
+    await using _ = await given.relay(outbox);
+    await takeTime(20_000);
+    assert.equal(await check(outbox), "");
+    await takeTime(105_000);
+    assert.match(await check(outbox), /^W007 info receiver "report" .* crash .*$/);
+    await pause(outbox, { receiver: "report" });
+    await takeTime(20_000);
+    assert.doesNotMatch(await check(outbox), /crash/);
+  }),
+
+  "crash suspects that wait their turn behind quick handlers are not stalled": aboutTime(async (given) => {
+    const storage = given.changed({ claim: (...args) => takeTime(700).then(() => given.storage.claim(...args)) });
+    const receivers = [receiver(Added, "report", () => takeTime(100_000)), receiver(New, "mail", nothing)];
+    const outbox = given.outbox(receivers, { storage, settings: { batchSize: 2 } });
+    await given.fire(outbox, Added({}), Added({}));
+    await makeSuspects(given, "report");
+    await given.fire(outbox, ...upTo(400).map(() => New({})));
+    await using _ = await given.relay(outbox);
+    await takeTime(170_000);
+    assert.match(await check(outbox), /^W007 info receiver "report" .* crash .*$/);
+    assert.doesNotMatch(warnings(given), /stalled/);
+  }),
+
   "after a rollback, show and check name the events that need the other release": async (given) => {
     const ids = await given.fire(given.outbox([receiver([New, Added], "sync", nothing)]), New({}), Added({}));
     const old = given.outbox([receiver(Old, "sync", nothing), receiver(Added, "other", nothing)]);
