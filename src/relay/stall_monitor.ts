@@ -178,7 +178,8 @@ export class StallMonitor {
     const mayBeLocked = waits.some(({ reason, forMs }) =>
       forMs >= STALLED_AFTER_MS && (reason === "stalled" || FOR_HANDLERS.includes(reason))
     );
-    if (isFailing || wasLocked || mayBeLocked) await this.#locks.refresh();
+    // The query needs a connection of the work pool, which the very handlers that cause a wait may have filled.
+    if (isFailing || wasLocked || mayBeLocked) await completesWithin(this.#locks.refresh(), SAMPLE_TIMEOUT_MS);
     if (!isFailing && !wasLocked && !this.#locks.isLocked) return waits;
     this.#watches.clear();
     return [];

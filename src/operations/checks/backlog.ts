@@ -89,7 +89,7 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
 /**
  * Reports a database error from a worker's heartbeat. The check may not meet it: a full database still allows reads.
  */
-export function blockedWorkerFindings(workers: readonly LiveWorker[]): Finding[] {
+function blockedWorkerFindings(workers: readonly LiveWorker[]): Finding[] {
   const blocked = workers.find(({ databaseError }) => databaseError);
   if (!blocked) return [];
   const what = `${blocked.worker} is waiting for the database: ${blocked.databaseError}`;

@@ -7,14 +7,11 @@ import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
 import { sharedReceiverFindings } from "./shared_receivers.ts";
-import { backlogFindings, blockedWorkerFindings } from "./backlog.ts";
+import { backlogFindings } from "./backlog.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { LOST_GUARD_HINT, lostGuards } from "../../util/lost_guards.ts";
-import { MIGRATION_TABLES } from "../../storage/shared/migrations.ts";
-import { CONSUMER_TABLES } from "../../storage/waits.ts";
-import { liveWorkers } from "../monitor/workers.ts";
-import { lastingLocks, withLockFinding } from "./locks.ts";
+import { isInboxLocked, lastingLocks, namingLocks, withLockFinding } from "./locks.ts";
 import { messageFindings } from "./messages.ts";
 
 /** Options of {@linkcode checkOutbox}. */
@@ -65,11 +62,10 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
   return await withOutboxName(core.name, async () => {
     const locks = await lastingLocks(core, signal);
     signal?.throwIfAborted();
-    const unreadable = locks.filter(({ blocksCheck }) => blocksCheck).map(({ table }) => table);
-    const run = { now, signal, unreadable };
-    const isRelayReadable = unreadable.every((table) => CONSUMER_TABLES.includes(table));
-    const findings = isRelayReadable ? await allFindings(core, run) : await findingsUnderLock(core, run);
-    return sorted(await withLockFinding(core, locks, findings, now));
+    const wasLocked = locks.length > 0;
+    const findings = await namingLocks(core, locks, () => allFindings(core, { now, signal, wasLocked }));
+    const remaining = wasLocked ? await core.storage.operations.tableLocks() : [];
+    return sorted(await withLockFinding(core, remaining, findings, now));
   });
 }
 
@@ -77,16 +73,8 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
 interface CheckRun {
   readonly now: Instant | undefined;
   readonly signal: AbortSignal | undefined;
-  /** The tables whose queries would wait for a lock. */
-  readonly unreadable: readonly string[];
-}
-
-/** The checks that need only their own tables. */
-async function findingsUnderLock(core: Core, { now, unreadable }: CheckRun): Promise<Finding[]> {
-  return [
-    ...MIGRATION_TABLES.some((table) => unreadable.includes(table)) ? [] : await missingMigrations(core.storage),
-    ...unreadable.includes("heartbeats") ? [] : blockedWorkerFindings(await liveWorkers(core, now)),
-  ];
+  /** Whether any table was locked when it began. */
+  readonly wasLocked: boolean;
 }
 
 async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
@@ -113,9 +101,8 @@ async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
 }
 
 /** The checks that read the outbox's tables. */
-async function stateFindings(core: Core, { now, signal, unreadable }: CheckRun): Promise<Finding[]> {
+async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): Promise<Finding[]> {
   const { storage, settings } = core;
-  const mayReadInbox = unreadable.length === 0;
   const startedAt = Date.now();
   const inspection = await storage.operations.inspect(now);
   const finishedAt = Date.now();
@@ -123,12 +110,13 @@ async function stateFindings(core: Core, { now, signal, unreadable }: CheckRun):
   const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
   signal?.throwIfAborted();
   return [
-    ...mayReadInbox ? faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))) : [],
+    ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
     ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection),
     ...await backlogFindings(core, now),
-    ...mayReadInbox ? await messageFindings(core, inspection.now) : [],
+    // These are only `info`, so the verdict need not wait for them.
+    ...wasLocked && await isInboxLocked(core) ? [] : await messageFindings(core, inspection.now),
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),
   ];

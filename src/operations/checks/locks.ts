@@ -6,6 +6,11 @@ import { describeLocks, LOCK_HINT } from "../inspect/table_locks.ts";
 import { type Finding, OVERDUE_MS } from "./finding.ts";
 import type { Instant } from "../../util/instant.ts";
 import { currentTime } from "../monitor/monitoring.ts";
+import { DatabaseUnreachable } from "../../errors.ts";
+import { rejectionScope } from "../../storage/shared/errors.ts";
+import { logger } from "../../util/log.ts";
+
+const log = logger(["storage"]);
 
 /** A lock that ends within this time, as that of most migrations does, is waited for and not reported. */
 const BRIEF_LOCK_MS = 5_000;
@@ -18,11 +23,46 @@ const SYMPTOMS: readonly string[] = ["W003", "W006"];
 export async function lastingLocks({ storage }: Core, signal: AbortSignal | undefined): Promise<TableLock[]> {
   const until = performance.now() + BRIEF_LOCK_MS;
   while (true) {
-    const locks = await storage.operations.tableLocks();
+    const locks = await storage.operations.tableLocks().catch((error) => {
+      // A hardened server may deny access to its list of locks.
+      if (rejectionScope(error) !== undefined) return [];
+      throw error;
+    });
     if (locks.length === 0 || performance.now() >= until) return locks;
     await realSleep(POLL_MS, signal);
     signal?.throwIfAborted();
   }
+}
+
+/**
+ * Runs the checks, which wait for locks: a verdict without them could let a bad deployment pass. Says why they wait,
+ * and names the locks in the error if they time out.
+ */
+export async function namingLocks(
+  { storage }: Core,
+  locks: readonly TableLock[],
+  check: () => Promise<Finding[]>,
+): Promise<Finding[]> {
+  if (!locks.some(({ blocksCheck }) => blocksCheck)) return await check();
+  log.warn(`the check may have to wait, because {what}. ${LOCK_HINT}`, { what: describeLocks(locks) });
+  try {
+    return await check();
+  } catch (error) {
+    if (!(error instanceof DatabaseUnreachable)) throw error;
+    const remaining = await storage.operations.tableLocks().catch(() => []);
+    // The same error is thrown, because callers test its class and code.
+    if (remaining.length > 0) error.message = `Cannot check the outbox: ${describeLocks(remaining)}. ${LOCK_HINT}`;
+    throw error;
+  }
+}
+
+/** Whether reading the consumers' tables could wait for a lock. */
+export async function isInboxLocked({ storage }: Core): Promise<boolean> {
+  return (await storage.operations.tableLocks()).some(blocksMessages);
+}
+
+function blocksMessages({ table, blocksCheck }: TableLock): boolean {
+  return blocksCheck && CONSUMER_TABLES.includes(table);
 }
 
 /** Reports the locks in place of their symptoms. The finding is a warning only if one of those was. */
@@ -39,7 +79,7 @@ export async function withLockFinding(
   ];
   if (locks.length > 0) {
     const stopsRelays = locks.some(({ table }) => !CONSUMER_TABLES.includes(table));
-    const skipped = locks.some(({ blocksCheck }) => blocksCheck) ? ", so some checks were not run" : "";
+    const skipped = locks.some(blocksMessages) ? ", so messages were not checked" : "";
     return replacing(stopsRelays ? symptoms : [], describeLocks(locks) + skipped);
   }
   // After an error, such as a missing migration, the deliveries may not be readable.

@@ -51,7 +51,8 @@ export function waitsOn(runner: Runner): StorageWaits {
       }),
 
     async oldestTask(receiverKey, now) {
-      const [oldest] = await reader().rows({
+      // A relay's monitor sends this, and must not wait for the connections that handlers hold.
+      const [oldest] = await new Reader(runner, "find waiting tasks", "relay").rows({
         sql: (columns) =>
           sql`
             select ${columns}

@@ -6,15 +6,15 @@ import { checkUnderLock } from "../../suite/storage/check_under_lock.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 
 const LOCKS = [
-  ["writes to deliveries", "owed_deliveries read", /^D008 info the table deliveries is locked .* not run$/],
-  ["the inbox", "owed_inbox write", /^W003 .*\nD008 info the table inbox .*$/],
-  ["every table", TABLE_NAMES.map((name) => `owed_${name} write`).join(), /^D008 info the tables events, .*$/],
+  ["waits", "writes to deliveries", "owed_deliveries read", /the table deliveries is locked .*\nW003 .*$/],
+  ["answers", "the inbox", "owed_inbox read", /\nW003 .*\nD008 info the table inbox .* not checked$/],
+  ["waits", "every table", TABLE_NAMES.map((name) => `owed_${name} write`).join(), /tables events, .*\nW003 .*$/],
 ] as const;
 
-for (const [what, tables, expected] of LOCKS) {
-  it(`check answers under a lock on ${what}`, async () => {
+for (const [behaviour, what, tables, expected] of LOCKS) {
+  it(`check ${behaviour} under a lock on ${what}`, async () => {
     await using database = await freshMysqlDatabase();
-    const found = await checkUnderLock(mysqlStorage(database.pool), async () => {
+    const found = await checkUnderLock(mysqlStorage(database.pool), behaviour, async () => {
       const session = await database.pool.getConnection();
       await session.query(`lock tables ${tables}`);
       return () => session.query("unlock tables").finally(() => session.release());

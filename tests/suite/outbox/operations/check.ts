@@ -3,12 +3,15 @@ import {
   anyEvent,
   checkOutbox,
   type CheckOutboxOptions,
+  DatabaseUnreachable,
   event,
   type Finding,
   type Outbox,
   outboxHealth,
   receiver,
 } from "../../../../mod.ts";
+import type { Backend } from "../../../../src/storage/backend.ts";
+import { takeTime } from "../../../support/wait_for.ts";
 import type { StorageOperations } from "../../../../src/storage/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
@@ -53,6 +56,32 @@ export const checkCases: Cases = {
     ]);
     await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 600_000 }], limit: 1 });
     assert.match(String(await found(outbox, { now: later({ minutes: 3 }) })), /^D008 info/);
+  }),
+
+  "rejects, and names the table, if a lock outlasts its queries": aboutTime(async (given) => {
+    const timeout = new DatabaseUnreachable("inspect the database", "db", undefined);
+    const operations = changed(given.storage.operations, {
+      tableLocks: () => Promise.resolve([{ table: "history", blocksCheck: true, holder: null }]),
+      inspect: () => Promise.reject(timeout),
+    });
+    assert.equal(await rejection(found(given.outbox([], { storage: given.changed({ operations }) }))), timeout);
+    assert.match(timeout.message, /the table history is locked/);
+  }),
+
+  "works for a role that may not list locks": async (given) => {
+    const denied = Object.assign(new Error("permission denied for view pg_locks"), { code: "42501" });
+    const operations = changed(given.storage.operations, { tableLocks: () => Promise.reject(denied) });
+    assert.deepEqual(await found(given.outbox([onOrder("stock")], { storage: given.changed({ operations }) })), []);
+  },
+
+  "names a wait for a slot although the relay has no connection to look for locks": aboutTime(async (given) => {
+    const operations = changed(given.storage.operations, { tableLocks: () => takeTime(200_000).then(() => []) });
+    const receivers = [onOrder("stock", () => takeTime(200_000))];
+    const outbox = given.outbox(receivers, { storage: given.changed({ operations }) });
+    await given.fire(outbox, order(), order());
+    await using _ = await given.relay(outbox, { concurrency: 1 });
+    await takeTime(150_000);
+    assert.match(String(await found(given.outbox(receivers))), /^W007 info .* waiting for a slot/);
   }),
 
   "reports nothing when healthy": async (given) => {
@@ -235,7 +264,7 @@ export const checkCases: Cases = {
   },
 };
 
-function changed(operations: StorageOperations, verbs: Partial<StorageOperations>): StorageOperations {
+function changed(operations: StorageOperations, verbs: Partial<Backend["operations"]>): StorageOperations {
   return new Proxy(operations, {
     get: (target, verb) => {
       const value = Reflect.get(verbs, verb) ?? Reflect.get(target, verb, target);
