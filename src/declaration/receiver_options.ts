@@ -106,7 +106,10 @@ export interface ReceiverOptions<Payload = any> {
   /**
    * Waits out an outage of the service that the handler calls. A failure then uses an attempt only if other deliveries
    * succeed meanwhile. After five failed calls in a row, a relay suspends the receiver (with `targets`, that target),
-   * and tries one delivery at least every 30 seconds until one succeeds.
+   * and tries one delivery every few seconds until one succeeds.
+   *
+   * A success must mean that the service answered. To skip an event, throw `NoLongerNeeded` instead of returning, or
+   * the other deliveries use their attempts during an outage.
    *
    * Requires `giveUpAfter`, as in `{ circuitBreaker: true, giveUpAfter: { days: 2 } }`. Not with `site: "task"`.
    * `drainOutbox` ignores it. Default false.

@@ -242,8 +242,10 @@ function isOverdue({ owedForMs, giveUpAfterMs = Infinity }: RetryContext): boole
 }
 
 /** Ambiguous failures back off for at most 25 seconds before jitter; counted attempts follow the full backoff. */
-function ambiguousWaitMs({ backoff, attempt, ambiguousFailures = 1 }: RetryContext): number {
-  return Math.max(ceilingMs(backoff, attempt), Math.min(ceilingMs(backoff, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS));
+function ambiguousWaitMs({ backoff, attempt, ambiguousFailures = 1, mayBeOutage }: RetryContext): number {
+  const waitMs = Math.min(ceilingMs(backoff, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS);
+  // `circuitBreaker` promises a prompt recovery, however long the receiver's `backoff.base` is.
+  return mayBeOutage && attempt === 1 ? waitMs : Math.max(ceilingMs(backoff, attempt), waitMs);
 }
 
 /**

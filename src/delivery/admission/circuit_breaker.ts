@@ -4,6 +4,8 @@ import { MAX_TARGETS } from "./target_shares.ts";
 
 const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;
+/** A streak of ordinary errors may be a run of bad events, and the good ones behind it wait for a probe of each. */
+const MAX_STREAK_WAIT_MS = 5_000;
 /**
  * Each outage doubles the wait. An ambiguous failure, such as a timeout, may instead be due to one bad event. It takes
  * eight of those to double the wait, so that a series of bad events does not hold up the next good one for long.
@@ -47,6 +49,8 @@ export interface Unavailability {
   readonly cause?: FailureCause | undefined;
   /** Whether the delivery has failed before. */
   readonly isRetry?: boolean;
+  /** Whether it is the latest of a streak of a handler's ordinary errors, which opens a circuit even for a retry. */
+  readonly isStreak?: boolean;
 }
 
 /** Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver. */
@@ -98,14 +102,17 @@ export class CircuitBreaker {
    *
    * @returns the length in milliseconds, or undefined if no new wait began
    */
-  trip(circuit: string, { receiverKey, cause, isRetry = false }: Unavailability = {}): number | undefined {
+  trip(circuit: string, { receiverKey, cause, isRetry, isStreak }: Unavailability = {}): number | undefined {
     const isAmbiguous = cause !== undefined && blameFor(cause) === "either";
     const isInconclusive = isAmbiguous && isRetry;
-    if (isInconclusive && !this.#suspensions.has(circuit)) return undefined;
+    if (isInconclusive && !isStreak && !this.#suspensions.has(circuit)) return undefined;
     const suspension = this.#open(circuit, receiverKey);
     suspension.outage = cause ?? "unknown";
     if (suspension.until > this.#now()) return undefined;
-    const ms = outageWaitMs(isInconclusive ? 0 : suspension.doublings);
+    const ms = outageWaitMs(
+      isInconclusive ? 0 : suspension.doublings,
+      isStreak ? MAX_STREAK_WAIT_MS : MAX_OUTAGE_WAIT_MS,
+    );
     if (!isInconclusive) suspension.doublings += isAmbiguous ? AMBIGUOUS_WEIGHT : 1;
     suspension.until = this.#now() + ms;
     return ms;
@@ -212,6 +219,6 @@ export class CircuitBreaker {
 }
 
 /** Doubles with each outage, with jitter so that relays do not probe together. */
-function outageWaitMs(doublings: number): number {
-  return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** doublings, MAX_OUTAGE_WAIT_MS) * (0.75 + Math.random() / 4);
+function outageWaitMs(doublings: number, maxMs: number): number {
+  return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** doublings, maxMs) * (0.75 + Math.random() / 4);
 }

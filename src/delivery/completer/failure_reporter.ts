@@ -6,6 +6,7 @@ import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
+import { isFirstTry } from "../admission/failure_streaks.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { errorClass, withCause } from "../../retry/error_text.ts";
 import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
@@ -92,8 +93,9 @@ export async function reportFailure(
   const next = status === "dead"
     ? describeDeath(attempt)
     : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
-  // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may as well be a bug.
-  const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !retry.mayBeOutage;
+  // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
+  // each delivery's first failure is logged too.
+  const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.mayBeOutage && isFirstTry(delivery));
   logFailure(log, core.settings.logErrorDetails, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +

@@ -19,6 +19,11 @@ export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
   readonly #onClosed: OnClosed;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
+  /**
+   * The current batch size of each receiver with `circuitBreaker`. It drops to 1 after a failed batch, and doubles with
+   * each successful one. Otherwise a bad event in every batch would look like an outage, and never be found.
+   */
+  readonly #slowStart = new Map<string, number>();
 
   constructor(timeouts: AttemptTimeouts, onClosed: OnClosed) {
     this.#timeouts = timeouts;
@@ -27,7 +32,7 @@ export class OpenBatches {
 
   /** Whether the attempt would join an open batch. */
   hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
-    return this.#open.size > 0 && !runsAlone(attempt) && this.#open.has(keyOf(attempt, group));
+    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -41,10 +46,11 @@ export class OpenBatches {
   join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
-    const isAlone = runsAlone(attempt);
+    const isAlone = isLastRetry(attempt);
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
-    const max = isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity);
+    const max = this.#open.get(key)?.max ??
+      (isAlone ? 1 : Math.min(policy.batch.max, rate?.max ?? Infinity, this.#slowStartSize(attempt)));
     // A rate limit counts a row for one period from its claim. Both waits below are capped at a fraction of that
     // period, so that the handler starts while the row is still counted.
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
@@ -57,6 +63,24 @@ export class OpenBatches {
     batch.join(attempt);
     if (batch.size === max) batch.close();
     return open !== undefined;
+  }
+
+  #slowStartSize({ receiver, delivery }: Attempt): number {
+    const { key, policy } = receiver!;
+    // A retry shows that a batch has failed in another pipeline.
+    if (policy.circuitBreaker && !this.#slowStart.has(key) && !isFirstTry(delivery)) this.#slowStart.set(key, 1);
+    return this.#slowStart.get(key) ?? Infinity;
+  }
+
+  /** Adjusts the size of the receiver's next batches to an attempt's outcome. */
+  onExecuted({ receiver, batch, outcome }: Attempt): void {
+    if (batch === undefined || !receiver!.policy.circuitBreaker) return;
+    const { key } = receiver!;
+    const size = this.#slowStart.get(key);
+    if (outcome?.kind === "succeeded" && size !== undefined) this.#slowStart.set(key, size + 1);
+    if (outcome?.kind === "failed" && batch.running.every((member) => member.outcome?.kind === "failed")) {
+      this.#slowStart.set(key, 1);
+    }
   }
 
   /** Starts each batch's `linger` timer. Called when no more attempts are queued. */
@@ -80,12 +104,8 @@ function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undef
   return typeof group === "string" ? `${receiverKey}\0${group}` : group ?? receiverKey;
 }
 
-/**
- * A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. With `circuitBreaker`
- * every retry does, because a batch that kept failing for one bad event would look like an outage.
- */
-function runsAlone({ number, delivery, receiver }: Attempt): boolean {
-  if (receiver?.policy.circuitBreaker && !isFirstTry(delivery)) return true;
+/** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */
+function isLastRetry({ number, delivery }: Attempt): boolean {
   return number > 1 && number >= delivery.maxAttempts;
 }
 

@@ -26,6 +26,8 @@ export interface Selection {
 export class CrashSuspects {
   readonly #core: Core;
   readonly #admission: Admission;
+  /** The lapses of each row that `onSurvived` has cleared, by id. A further lapse makes it a suspect again. */
+  readonly #cleared = new Map<string, number>();
 
   constructor(core: Core, admission: Admission) {
     this.#core = core;
@@ -33,10 +35,21 @@ export class CrashSuspects {
   }
 
   /** Whether the delivery may have crashed a process before, and must therefore run alone. */
-  includes({ lapses, receiverKey }: ClaimedDelivery): boolean {
+  includes({ lapses, receiverKey, fence }: ClaimedDelivery): boolean {
     const { settings: { maxLapses }, registry } = this.#core;
     // Without a receiver, no handler runs.
-    return isCrashSuspect(lapses, maxLapses) && registry.receivers.has(receiverKey);
+    return isCrashSuspect(lapses, maxLapses) && registry.receivers.has(receiverKey) &&
+      this.#cleared.get(fence.id) !== lapses;
+  }
+
+  /**
+   * Clears the suspects that ran alone and met a possible outage. They may be retried for days, and each timeout would
+   * stop the relay again. A row on its last chance stays isolated.
+   */
+  onSurvived(suspects: readonly Attempt[]): void {
+    for (const { ambiguousFailures, delivery: { fence, lapses } } of suspects) {
+      if (ambiguousFailures && lapses < this.#core.settings.maxLapses) this.#cleared.set(fence.id, lapses);
+    }
   }
 
   /** Selects from a claim, and limits the size of the next one. */

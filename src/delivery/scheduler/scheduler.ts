@@ -139,6 +139,7 @@ export class Scheduler {
     const started = await this.#enqueue(suspects, { signal });
     await this.idle(signal);
     admission.hasCrashSuspect = false;
+    this.suspects.onSurvived(suspects);
     // With one slot every delivery runs alone, and strictly in order.
     if (admission.options.concurrency > 1) admission.suspectTurns.onFinished(key, heldSince);
     return started;
@@ -286,7 +287,9 @@ export class Scheduler {
   }
 
   /** Called when the attempt has an outcome. An interrupted handler keeps its ordering key while it still runs. */
-  onExecuted({ delivery, running, interruption, receiver, timeoutMs, leaseMs }: Attempt): void {
+  onExecuted(attempt: Attempt): void {
+    const { delivery, running, interruption, receiver, timeoutMs, leaseMs } = attempt;
+    this.#runner.batches.onExecuted(attempt);
     if (!running || !interruption || !receiver?.policy.ordered) return;
     this.#dependencies.orderingKeys.block(delivery, running, timeoutMs ?? leaseMs);
   }

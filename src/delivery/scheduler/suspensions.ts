@@ -124,7 +124,9 @@ export class Suspensions {
     const isConclusive = attempt.wasRecorded && attempt.context !== undefined;
     const circuit = suspending.get(attempt);
     if (circuit && isConclusive) this.#suspend(attempt, ...circuit);
-    for (const probe of probes ?? []) probe.breaker.endProbe(probe, isConclusive);
+    // Only a success ends a streak. A handler that cancels its delivery, for example, may not have called anything.
+    const hasRecovered = isConclusive && !this.#admission.streaks.seemsDown(attempt.delivery);
+    for (const probe of probes ?? []) probe.breaker.endProbe(probe, hasRecovered);
     attempt.probes = undefined;
     return suspending.delete(attempt) || probes !== undefined;
   }
@@ -141,11 +143,9 @@ export class Suspensions {
     }
     const cause = unavailabilityOf(outcome.error, retry);
     const wasOpen = breaker.outageOf(circuit, receiverKey) !== undefined;
-    // One retry opens no circuit, but a streak of them does.
-    const isRetry = !isFirstTry(attempt.delivery) && (wasOpen || !attempt.mayBeOutage);
-    const ms = breaker.trip(circuit, { receiverKey, cause, isRetry });
+    const isRetry = !isFirstTry(attempt.delivery);
+    const ms = breaker.trip(circuit, { receiverKey, cause, isRetry, isStreak: attempt.mayBeOutage });
     if (ms === undefined) return;
-    // Each failed probe is logged as a failure, with the handler's own error.
     if (attempt.mayBeOutage) return wasOpen ? undefined : this.#logOpened(attempt, outcome.error);
     const properties = {
       receiver: receiverKey,

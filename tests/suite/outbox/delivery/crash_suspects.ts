@@ -114,6 +114,19 @@ export const crashSuspectCases: Cases = each(aboutTime, {
     assert.equal(await suspectsAhead(16), 1);
   },
 
+  "a suspect that meets an outage runs alone only once": async (given) => {
+    let calls = 0;
+    const down = () => Promise.reject(new Error(`503 on call ${++calls}`));
+    const outbox = given.outbox([
+      receiver(Requested, "report", down, { circuitBreaker: true, giveUpAfter: { days: 1 } }),
+    ]);
+    await given.fire(outbox, ...reports(1));
+    await kill(given, 2, "report");
+    await using _ = await given.relay(outbox);
+    await waitFor(() => calls === 2, { what: "a retry", everyMs: 1000, extraMs: 60_000 });
+    assert.equal(given.logs.problems().filter((line) => line.includes("alone")).length, 1);
+  },
+
   "a suspect batch is halved": async (given) => {
     assert.deepEqual(await batchSizesAfter(given, 2), [8, 4, 2, 1, 1]);
   },

@@ -162,8 +162,41 @@ export const partnerOutageCases: Cases = each(aboutTime, {
     const outbox = given.outbox([partner.batchReceiver()]);
     await given.fire(outbox, ...events(10, 95));
     assert.deepEqual(await deliverPending(outbox), { failed: 10 });
+    for (const _ of upTo(4)) {
+      await takeTime(MINUTE);
+      await deliverPending(given.outbox([partner.batchReceiver()]));
+    }
+    assert.equal(partner.accepted.length, 9);
+  },
+
+  "batches grow again after an outage": async (given) => {
+    const partner = Object.assign(new Partner(), { isDown: true });
+    const outbox = given.outbox([partner.batchReceiver()]);
+    await given.fire(outbox, ...events(7));
+    await deliverPending(outbox);
+    Object.assign(partner, { isDown: false, calls: 0 });
     await takeTime(MINUTE);
-    assert.deepEqual(await deliverPending(outbox), { failed: 1, succeeded: 9 });
+    assert.deepEqual([await deliverPending(outbox), partner.calls], [{ succeeded: 7 }, 3]);
+  },
+
+  "a bad event in every batch opens no circuit": async (given) => {
+    const outbox = given.outbox([new Partner().batchReceiver()]);
+    await given.fire(outbox, ...upTo(8).flatMap(() => events(10, 90)));
+    const { failed, succeeded } = await deliverPending(outbox);
+    assert.deepEqual([failed! + succeeded!, openings(given)], [80, []]);
+  },
+
+  "a long backoff does not delay the recovery": async (given) => {
+    await assertSurvivesOutage(given, (partner) => partner.receiver({ backoff: { base: { minutes: 5 } } }));
+  },
+
+  "a cancelled probe does not close the circuit": async (given) => {
+    const fail = ({ n }: { n: number }) => Promise.reject(n % 2 ? new PartnerError("503") : new NoLongerNeeded("paid"));
+    const outbox = given.outbox([receiver(Synced, "crm", fail, BREAKER)]);
+    await given.fire(outbox, ...events(99));
+    await using _ = await given.relay(outbox);
+    await takeTime(10_000);
+    assert.equal(openings(given).length, 1);
   },
 
   "operators see the open circuit and the handler's own error": async (given) => {
