@@ -5,6 +5,7 @@
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
+import { isFirstTime } from "../../util/once.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import { isFirstTry } from "../admission/failure_streaks.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
@@ -74,6 +75,13 @@ export async function reportFailure(
       ...names,
       until: dateOf(attempt.settlement.until).toISOString(),
     });
+  }
+  if (status === "orphaned" && isFirstTime(core, `orphans of ${names.receiver}`)) {
+    log.warn(
+      "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
+        "list it again and replay them",
+      names,
+    );
   }
   const why = NOT_RUN[outcome!.kind];
   if (why !== undefined) {

@@ -27,9 +27,11 @@ function deliveryOf(options: ReceiverOptions): CataloguedDelivery {
   return one!.delivery!;
 }
 
-/** A non-default value for each option of a durable receiver. `perTarget` needs `targets`, and is tested below. */
+/** A non-default value for each option of a durable receiver. Those that need another option are tested below. */
 const samples: {
-  readonly [Option in Exclude<keyof ReceiverOptions, "mode" | "perTarget">]-?: NonNullable<ReceiverOptions[Option]>;
+  readonly [Option in Exclude<keyof ReceiverOptions, "mode" | "perTarget" | "circuitBreaker">]-?: NonNullable<
+    ReceiverOptions[Option]
+  >;
 } = {
   maxAttempts: 9,
   backoff: { base: { seconds: 5 }, cap: { minutes: 2 } },
@@ -297,6 +299,11 @@ describe("the catalogue as Markdown", () => {
       text,
       /^`rich`: its lease is 3 minutes; its timeout is 4 minutes; .* a deferral ends it after 2 days; it is due after 1 hour; each key is delivered in order, and stops at a dead one; it fans out to what `partnersOf` gives; it runs at most 2 .* 100 in 1 minute; `tellSomebody` is told of failures\.$/m,
     );
+  });
+
+  it("names a circuit breaker", () => {
+    const sync = receiver(Order, "sync", nothing, { circuitBreaker: true, giveUpAfter: { days: 2 } });
+    assert.match(page([sync]), /^`sync`: it has a circuit breaker; /m);
   });
 
   it("reports an empty catalogue", () => {
