@@ -217,7 +217,9 @@ export class DurableContext implements AttemptContext, FiringSource {
     // Without `keepSettled`, an earlier acknowledgement in this transaction has deleted the row.
     const isOurs = answer === "gone" && this.#acknowledgedIn === scope.storageTx.client;
     if (answer === "applied") this.#acknowledgedIn = scope.storageTx.client;
-    if (answer === "applied" || answer === "already" || isOurs) return;
+    // If the attempt was interrupted while this write waited, the outcome that is already recorded may be its failure.
+    const isRepeated = answer === "already" && !this.#attempt.interruption;
+    if (answer === "applied" || isRepeated || isOurs) return;
     const reason = new LeaseLost(this.receiverKey, this.deliveryId);
     this.#attempt.interrupt({ kind: "lost", reason });
     // Force a rollback even if the receiver catches the error; otherwise the row's new owner would repeat the work.
