@@ -170,7 +170,7 @@ export class AttemptRunner implements Runner {
     if (!attempt.outcome) await attempt.ended;
     this.#timeouts.delete(attempt);
     this.#scheduler.onExecuted(attempt);
-    const committing = commit(this.#core, attempt);
+    const committing = commit(this.#core, attempt, this.#transactions.writeProbe);
     if (committing) await committing;
     if (!this.#options.serial) this.#scheduler.freeSlot(attempt);
     const handingOver = this.#scheduler.handOver(attempt);

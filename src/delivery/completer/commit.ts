@@ -16,7 +16,8 @@ import { type Attempt, type AttemptTransaction, retryContextOf } from "../attemp
 import { withHistoryEntry } from "./attempt_history.ts";
 import { timeoutAsOutage } from "../../storage/shared/own_requests.ts";
 import { excuseStaleStatement } from "../../retry/stale_statements.ts";
-import { isAcknowledgementBlocked } from "../attempt/blocked_acknowledgements.ts";
+import { confirmBlocked, isAcknowledgementBlocked } from "../attempt/blocked_acknowledgements.ts";
+import type { WriteProbe } from "../attempt/write_probe.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -26,7 +27,7 @@ const COMMIT_TIMEOUT_MS = 40_000;
  * recorded under the same lock after the work is rolled back. Sets `attempt.answer` if the settlement was written.
  * Returns a promise only if the receiver used the database through `ctx`.
  */
-export function commit(core: Core, attempt: Attempt): Promise<void> | void {
+export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Promise<void> | void {
   const { context, transaction, interruption } = attempt;
   if (interruption) {
     // The handler may be in the middle of a statement, so its connection is dropped and the batcher records the outcome.
@@ -34,6 +35,9 @@ export function commit(core: Core, attempt: Attempt): Promise<void> | void {
     // Time spent waiting for the outbox's database is not the receiver's failure.
     const { kind, reason } = interruption;
     if (kind === "timeout" && transaction?.isOpening) attempt.outcome = { kind: "databaseOutage", error: reason };
+    if (kind === "timeout" && isAcknowledgementBlocked(attempt)) {
+      return confirmBlocked(attempt, writeProbe).then(() => decide(core, attempt));
+    }
   } else if (transaction) {
     // The first attempt of a batch commits for all.
     return transaction.committing ??= commitInTime(core, transaction.attempts, transaction);

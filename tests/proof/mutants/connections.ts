@@ -16,7 +16,12 @@ export const connectionMutants: readonly Mutant[] = [
     ["Connections: receivers wait outside the write queue", "singleWriter ? 1 : Infinity", "Infinity", "on libSQL"],
   ]),
   ...mutantsOf("src/storage/shared/pool_identity.ts", "tests/postgres/storage/shared_pool.slow.test.ts", [
-    ["Connections: the budget belongs to the pool", "pools.get(storage.capabilities) ?? ", "", "share a pool"],
+    [
+      "Connections: the budget belongs to the pool",
+      "pools.get(storage.capabilities)?.identity ?? ",
+      "",
+      "share a pool",
+    ],
   ]),
   ...mutantsOf("src/delivery/executor/attempt_timeouts.ts", SLOTS, [
     [

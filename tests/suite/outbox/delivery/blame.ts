@@ -1,6 +1,6 @@
 /** Failures of the database that must not count against a delivery. */
 import assert from "node:assert/strict";
-import { deliverPending, PermanentFailure, type Storage } from "../../../../mod.ts";
+import { deliverPending, drainOutbox, PermanentFailure, type Storage } from "../../../../mod.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import type { Cases, Given } from "../given.ts";
@@ -56,6 +56,39 @@ export const blameCases: Cases = {
     assert.deepEqual(await deliverPending(outbox, { limit: 1 }), {});
     assert.equal((await given.row()).attempts, 0);
   },
+
+  "blame: a single pass ends although a transaction never begins": async (given) => {
+    let calls = 0;
+    const ledger = onOrder("ledger", async (_, ctx) => {
+      // `drainOutbox` skips the delay only of a delivery that has failed.
+      if (++calls === 1 || calls > 20) throw new Error("no");
+      await ctx.transaction();
+    });
+    const mail = onOrder("mail", (_, ctx) => assert.equal(ctx.attempt, 10), { maxAttempts: 10 });
+    const outbox = given.outbox([ledger, mail], { storage: given.changed({ acknowledge: lockTimeout }) });
+    await given.fire(outbox, order());
+    await drainOutbox(outbox);
+    assert.deepEqual([calls, ...await given.outcomes()], [6, "ledger failed 1", "mail succeeded 10"]);
+  },
+
+  "blame: a timeout in ctx.acknowledge counts unless other writes wait too": aboutTime(async (given) => {
+    let lockMs = 10_000;
+    const storage = given.changed({
+      settle: (...args) => takeTime(lockMs).then(() => given.storage.settle(...args)),
+      settleWithin: () => new Promise(() => {}),
+    });
+    const ledger = onOrder("ledger", async (_, ctx): Promise<void> => {
+      // Ends the transaction, which would hold up every write of a database with a single writer.
+      const [acknowledging] = await outbox.transaction((tx) => [ctx.acknowledge(tx)]);
+      await acknowledging;
+    }, { timeout: { seconds: 1 } });
+    const outbox = given.outbox([ledger], { storage });
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox, { limit: 1 }), {});
+    lockMs = 0;
+    await takeTime(60_000);
+    assert.deepEqual(await deliverPending(outbox, { limit: 1 }), { failed: 1 });
+  }),
 
   "blame: an outcome that waits for a lock keeps its lease, and is reported": aboutTime(async (given) => {
     const unlocked = Promise.withResolvers<void>();
