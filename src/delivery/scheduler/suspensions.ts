@@ -22,6 +22,9 @@ import { DeferralWatcher } from "./deferral_watcher.ts";
 
 const log = logger(["delivery"]);
 
+/** The cause that a relay reports while a receiver's ordinary errors keep its circuit open. */
+export const CIRCUIT_OPEN = "circuit breaker open";
+
 /**
  * Updates the circuit breakers from attempts' outcomes. A lane, receiver or target is suspended when a handler defers
  * its delivery (`RetryAfter` with `counts: false`) or finds its destination unavailable. It resumes when a trial
@@ -225,5 +228,5 @@ export class Suspensions {
 }
 
 function describeOutage({ receiver }: ReceiverState, cause: FailureCause): string {
-  return receiver!.policy.circuitBreaker && cause === "unknown" ? "circuit breaker open" : describeCause(cause);
+  return receiver!.policy.circuitBreaker && cause === "unknown" ? CIRCUIT_OPEN : describeCause(cause);
 }

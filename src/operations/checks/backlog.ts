@@ -1,3 +1,4 @@
+import { CIRCUIT_OPEN } from "../../delivery/scheduler/suspensions.ts";
 import type { Core } from "../../core.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
 import { isGlobal } from "../../declaration/receiver_limits.ts";
@@ -75,11 +76,12 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
       const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
       const failed = kind === "relay" ? ` or with \`${owedCommand("failed", ["--receiver", name])}\`` : "";
       const extent = targets === undefined ? "" : `, for ${countOf(targets, "target")}`;
+      const doubt = cause === CIRCUIT_OPEN ? ". A bad event or a bug in the handler can also open the circuit" : "";
       findings.set(subject, {
         id: "W008",
         level: kind === "relay" ? "info" : "warning",
         what: `${subject} is unavailable to ${worker}${extent}: ${cause}`,
-        hint: `See the error in that process's log${failed}; work resumes by itself after the repair`,
+        hint: `See the error in that process's log${failed}; work resumes by itself after the repair${doubt}`,
       });
     }
   }
