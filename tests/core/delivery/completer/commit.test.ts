@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { DurableContext } from "../../../../src/delivery/executor/context.ts";
+import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import type { Acknowledgement, Storage } from "../../../../src/storage/storage.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
@@ -41,7 +42,7 @@ describe("the end of an attempt", () => {
     await opened;
     attempt.end({ kind: "succeeded" });
     let concluded = false;
-    void commit(core, attempt)!.then(() => concluded = true);
+    void commit(core, attempt, new WriteProbe(core.storage))!.then(() => concluded = true);
     await time.pass(39_000);
     assert.equal(concluded, false);
     await time.pass(1000);
@@ -57,7 +58,7 @@ describe("the end of an attempt", () => {
     await opened;
     void (attempt.context as DurableContext).fireIn(silence);
     attempt.end({ kind: "succeeded" });
-    const concluding = commit(core, attempt);
+    const concluding = commit(core, attempt, new WriteProbe(core.storage));
     await time.pass(40_000);
     await concluding;
     assert.equal(attempt.outcome!.kind, "unrecorded");
@@ -69,7 +70,7 @@ describe("the end of an attempt", () => {
     await turn();
     const reason = new Error("timeout");
     attempt.interrupt({ kind: "timeout", reason });
-    await commit(core, attempt);
+    await commit(core, attempt, new WriteProbe(core.storage));
     assert.equal(attempt.outcome!.kind, "databaseOutage");
     assert.equal(attempt.settlement?.kind, "postponed");
   });
@@ -80,7 +81,7 @@ describe("the end of an attempt", () => {
     await opened;
     const reason = new Error("timeout");
     attempt.interrupt({ kind: "timeout", reason });
-    await commit(core, attempt);
+    await commit(core, attempt, new WriteProbe(core.storage));
     assert.equal(attempt.settlement?.kind, "retryAt");
   });
 });

@@ -5,6 +5,7 @@ import type { Attempt } from "../../../../src/delivery/attempt/attempt.ts";
 import { OpenBatches } from "../../../../src/delivery/executor/open_batches.ts";
 import { AttemptTimeouts } from "../../../../src/delivery/executor/attempt_timeouts.ts";
 import { callHandler } from "../../../../src/delivery/executor/call_handler.ts";
+import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
 import type { Acknowledgement } from "../../../../src/storage/storage.ts";
@@ -72,7 +73,7 @@ describe("a batch", () => {
     const attempts = [1, 2, 3].map(start);
     batches.close();
     await Promise.all(attempts.map(follow));
-    const concluding = Promise.all(attempts.map((attempt) => commit(core, attempt)));
+    const concluding = Promise.all(attempts.map((attempt) => commit(core, attempt, new WriteProbe(core.storage))));
     await time.pass(40_000);
     await concluding;
     assert.deepEqual(attempts.map(({ outcome }) => outcome!.kind), Array(3).fill("unrecorded"));
