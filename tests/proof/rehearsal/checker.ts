@@ -8,7 +8,7 @@
  */
 import type { Production } from "./production.ts";
 import { TRANSACTIONAL } from "./shop.ts";
-import { type Call, isDone, type Order, type Work } from "./world.ts";
+import { type Call, isBad, isDone, type Order, type Work } from "./world.ts";
 
 const LEASE_MS = 60_000;
 /** Work starts within this time, once nothing stands in its way. */
@@ -24,6 +24,8 @@ export interface Truth {
   readonly stops?: (work: Work) => boolean;
   /** Whether the database may reject new orders. */
   readonly stopsOrders?: boolean;
+  /** Whether `deliverTask` rejects instead of waiting to record an outcome. That task then runs again. */
+  readonly rejectsTasks?: boolean;
   /** What one warning or error in the log, and one finding, must say of a long wait. */
   readonly cause?: RegExp;
 }
@@ -100,11 +102,13 @@ export class Checker {
       await database.query("select * from entries"),
       (row) => `${row.order_id} ${row.handler}`,
     );
+    const isFinal = ({ process, isRejectedTask }: Call): boolean =>
+      process.killedAt === undefined && !(isRejectedTask && this.truth.rejectsTasks);
     for (const work of world.work.filter(isDone)) {
       // A transaction that rolled back has done nothing, and a crash can lose the record of any other success.
       const times = TRANSACTIONAL.includes(work.handler)
         ? entries.get(`${work.order.id} ${work.handler}`)?.length ?? 0
-        : work.calls.filter(({ state }) => state === "returned").slice(0, -1).filter(survived).length + 1;
+        : work.calls.filter(({ state }) => state === "returned").slice(0, -1).filter(isFinal).length + 1;
       if (times !== 1) this.report("1. work did not happen once", `${nameOf(work)}, ${times} times`);
     }
   }
@@ -143,13 +147,11 @@ export class Checker {
   }
 }
 
-/** Work that was running in a killed process is not due again until its lease lapses. */
-function claimableAt({ dueAt, calls }: Work): number {
-  return Math.max(dueAt, ...calls.map(({ process }) => (process.killedAt ?? -Infinity) + LEASE_MS));
-}
-
-function survived({ process }: Call): boolean {
-  return process.killedAt === undefined;
+/** Work is not due while a killed process has its lease, or between retries that are its own fault. */
+function claimableAt(work: Work): number {
+  const { dueAt, calls } = work;
+  const retries = isBad(work) ? calls.map(({ startedAt }) => startedAt) : [];
+  return Math.max(dueAt, ...retries, ...calls.map(({ process }) => (process.killedAt ?? -Infinity) + LEASE_MS));
 }
 
 function isSuccess({ status }: Stored): boolean {

@@ -5,7 +5,7 @@ import { takeTime } from "../../support/wait_for.ts";
 import type { Truth } from "./checker.ts";
 import { type Database, REFUSAL } from "./database.ts";
 import type { Production } from "./production.ts";
-import { type Handler, isDone, type Order, type Work, type World } from "./world.ts";
+import { type Handler, isBad, isDone, type Order, type Work, type World } from "./world.ts";
 
 /** What an incident works with. The checker watches during `until` and `endure`. */
 export interface Stage {
@@ -28,8 +28,6 @@ export interface Incident extends Truth {
 const everything = (): boolean => true;
 const only = (name: Handler) => ({ handler }: Work): boolean => handler === name;
 const isSlow = ({ order, handler }: Work): boolean => order.takesMs?.[handler] !== undefined;
-const isBad = ({ order, handler }: Work): boolean => handler === (order.fails ?? order.crashes);
-const isRunning = ({ calls }: Work): boolean => calls.at(-1)?.state === "running";
 const UNREACHABLE = /unreachable|cannot reach|connection (lost|refused|closed)/i;
 const LOCKED = /\block(ed|s)?\b/i;
 
@@ -63,7 +61,7 @@ function twoKillsDuring(handler: Handler, orders: number, ms: number): Incident 
     async play({ production, place, until }) {
       const work = (await place(orders, { takesMs: { [handler]: ms } })).filter(isSlow);
       for (let kills = 0; kills < 2; kills++) {
-        await until("the slow work to start", () => work.some(isRunning));
+        await until("the slow work to start", () => work.some(({ calls }) => calls.length > kills));
         await takeTime(ms / 2);
         await production.killAndRestart();
       }
@@ -206,6 +204,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   "revoked privilege": {
     needs: "a server",
     stops: everything,
+    rejectsTasks: true,
     cause: /privilege|denied|may not update/i,
     async play(stage) {
       await getBusy(stage);

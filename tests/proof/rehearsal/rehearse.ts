@@ -12,8 +12,8 @@ import { Production } from "./production.ts";
 import { currentShop } from "./shop.ts";
 
 const OPENERS = { Postgres: openPostgres, MySQL: openMysql, libSQL: openLibsqlFile };
-/** Long enough for an order to arrive, and then wait for two minutes. */
-const BRIEF_MS = LONG_WAIT_MS + 30_000;
+/** Long enough for an order to arrive or use up its attempts, and then wait for two minutes. */
+const BRIEF_MS = LONG_WAIT_MS + 40_000;
 /** When an incident stops waiting for its next step. Six lapsed leases fit. */
 const STEP_LIMIT_MS = 480_000;
 const RECOVERY_LIMIT_MS = 130_000;

@@ -17,6 +17,7 @@ import {
   runConsumer,
   runRelay,
   type Subscription,
+  type TaskMessage,
 } from "../../../mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Link } from "./database.ts";
@@ -41,6 +42,9 @@ export type Role = "relay" | "consumer" | "tasks";
 
 /** The process whose workers run the current code. */
 export const currentShop: AsyncLocalStorage<Shop> = new AsyncLocalStorage();
+
+/** The calls that the current task has made. */
+const taskCalls = new AsyncLocalStorage<Call[]>();
 
 const placed = (version: number) =>
   event<Order>("orders.placed", {
@@ -143,7 +147,7 @@ export class Shop {
       waitForDatabase: true,
     };
     if (role === "relay") return await runRelay(outbox, options);
-    if (role === "tasks") return await world.tasks.serve((task) => this.#whileAlive(deliverTask(outbox, task)), signal);
+    if (role === "tasks") return await world.tasks.serve((task) => this.#runTask(task), signal);
     const bill = handle(placed(this.release.reads), (order, { client }) => this.#call("billing", [order], client));
     const subscription: Subscription = {
       name: "queue",
@@ -159,11 +163,22 @@ export class Shop {
     );
   }
 
+  async #runTask(task: TaskMessage): Promise<void> {
+    const calls: Call[] = [];
+    try {
+      await this.#whileAlive(taskCalls.run(calls, () => deliverTask(this.outbox, task)));
+    } catch (error) {
+      for (const call of calls) call.isRejectedTask = true;
+      throw error;
+    }
+  }
+
   /** The body of every handler: records a call of `#act`. */
   async #call(handler: Handler, orders: readonly Order[], client?: unknown): Promise<void> {
     if (this.killedAt !== undefined) return await this.#death.promise;
     const call: Call = { startedAt: Date.now(), process: this, state: "running" };
     for (const order of orders) this.world.owe(order, handler).calls.push(call);
+    taskCalls.getStore()?.push(call);
     try {
       await this.#whileAlive(Promise.all(orders.map((order) => this.#act(handler, order, client))));
       call.state = "returned";

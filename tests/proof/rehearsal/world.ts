@@ -23,6 +23,8 @@ export interface Call {
   readonly startedAt: number;
   readonly process: { readonly killedAt: number | undefined };
   state: "running" | "returned" | "threw";
+  /** Whether it ran in a call of `deliverTask` that rejected. */
+  isRejectedTask?: boolean;
 }
 
 /** What one handler owes for one order. */
@@ -35,6 +37,11 @@ export interface Work {
 
 export function isDone({ calls }: Work): boolean {
   return calls.some(({ state }) => state === "returned");
+}
+
+/** Whether the work fails through its own fault. */
+export function isBad({ order, handler }: Work): boolean {
+  return handler === (order.fails ?? order.crashes);
 }
 
 export class World {
