@@ -66,6 +66,8 @@ function twoKillsDuring(handler: Handler, orders: number, ms: number): Incident 
         await production.killAndRestart();
       }
       await until("the slow work to end", () => work.every(isDone));
+      const finished = new Set(work.map(({ calls }) => calls.at(-1)));
+      if (handler === "report") assert.ok(finished.size <= orders / 2, `The batch became ${finished.size} calls`);
     },
   };
 }
@@ -236,7 +238,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     },
   },
 
-  "partner outage": outageOf("crm", 60, /crm.*(circuit|PartnerDown)|circuit.*crm/),
+  "partner outage": outageOf("crm", 60, /crm.*circuit|circuit.*crm/),
   "broker outage": outageOf("publish", 5, /publish.*unavailable|unavailable.*publish/i),
   "hung target": {
     stops: only("hooks a"),
@@ -250,7 +252,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "bad event behind a circuit breaker": {
     stops: isBad,
-    cause: /crm/,
+    cause: /crm.*dead|dead.*crm/,
     async play({ production, world, place, endure }) {
       world.hasBug = true;
       await place(1, { fails: "crm" });
