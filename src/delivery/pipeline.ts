@@ -23,10 +23,6 @@ import { deliveryStateOf } from "./state.ts";
 import { RequestWatch } from "../storage/shared/own_requests.ts";
 import { realSleep } from "../util/clock.ts";
 import { RENEWAL_HEAD_START_MS } from "../storage/shared/deadline.ts";
-import { isStaleStatement } from "../storage/shared/driver_errors.ts";
-
-/** How often a single pass runs a delivery that the database keeps failing. */
-const MAX_OUTAGES_PER_PASS = 5;
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions
@@ -92,8 +88,6 @@ export class DeliveryPipeline implements Disposable {
   readonly #options: DeliveryPipelineOptions;
   readonly #leases: LeaseRenewer;
   readonly #claims: RequestWatch;
-  /** How often the database has failed each delivery. Kept only in a single pass. */
-  readonly #outagesById = new Map<string, number>();
   /** Monotonic time at which the oldest claim was sent that no successful one has followed. */
   #claimingSince: number | undefined;
 
@@ -177,7 +171,7 @@ export class DeliveryPipeline implements Disposable {
       freeSlot: (attempt) => this.scheduler.freeSlot(attempt),
       handOver: (attempt) => this.#options.handOver && this.handOver.pass(attempt),
       onSettled: (attempt) => {
-        if (this.#options.isSinglePass) this.#limitOutages(attempt);
+        if (this.#options.isSinglePass) suspensions.limitDatabaseOutages(attempt);
         settle(attempt);
         deliveryStateOf(this.#core).settledAttempts++;
         if (fetcher.onSettled(attempt)) onClaimable();
@@ -192,20 +186,6 @@ export class DeliveryPipeline implements Disposable {
         this.scheduler.onFinished(attempt);
       },
     };
-  }
-
-  /**
-   * An outage uses no attempt, so its deliveries keep coming due, and a single pass might never end. This leaves the
-   * receiver, or its target, to the next pass. Stale statements have their own limit.
-   */
-  #limitOutages({ outcome, delivery }: Attempt): void {
-    if (outcome?.kind !== "databaseOutage" || isStaleStatement(outcome.error)) return;
-    const outages = (this.#outagesById.get(delivery.fence.id) ?? 0) + 1;
-    this.#outagesById.set(delivery.fence.id, outages);
-    if (outages < MAX_OUTAGES_PER_PASS) return;
-    const state = this.admission.stateOf(delivery.receiverKey);
-    state.targetBreaker ??= this.#options.breaker?.sibling();
-    state.targetBreaker?.trip(state.targetOf(delivery), { receiverKey: delivery.receiverKey });
   }
 
   /**

@@ -9,6 +9,7 @@ import {
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
+import { isStaleStatement } from "../../storage/shared/driver_errors.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
@@ -21,6 +22,9 @@ import type { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
 
 const log = logger(["delivery"]);
+
+/** How often a single pass runs a delivery that the database keeps failing. */
+const MAX_OUTAGES_PER_PASS = 5;
 
 /** The cause that a relay reports while a receiver's ordinary errors keep its circuit open. */
 export const CIRCUIT_OPEN = "circuit breaker open";
@@ -39,6 +43,8 @@ export class Suspensions {
   readonly #admission: Admission;
   readonly #breaker: CircuitBreaker | undefined;
   readonly #ambiguous: AmbiguousFailures;
+  /** How often the database has failed each delivery. Kept only in a single pass. */
+  readonly #outagesById = new Map<string, number>();
   readonly #logThrottle = new LogThrottle();
 
   /** `onEndedEarly` is called when an operator's retry allows a probe. */
@@ -132,6 +138,20 @@ export class Suspensions {
     for (const probe of probes ?? []) probe.breaker.endProbe(probe, hasRecovered);
     attempt.probes = undefined;
     return suspending.delete(attempt) || probes !== undefined;
+  }
+
+  /**
+   * An outage uses no attempt, so its deliveries keep coming due, and a single pass might never end. This leaves the
+   * receiver, or its target, to the next pass. Stale statements have their own limit.
+   */
+  limitDatabaseOutages({ outcome, delivery }: Attempt): void {
+    if (outcome?.kind !== "databaseOutage" || isStaleStatement(outcome.error)) return;
+    const outages = (this.#outagesById.get(delivery.fence.id) ?? 0) + 1;
+    this.#outagesById.set(delivery.fence.id, outages);
+    if (outages < MAX_OUTAGES_PER_PASS) return;
+    const state = this.#admission.stateOf(delivery.receiverKey);
+    state.targetBreaker ??= this.#breaker?.sibling();
+    state.targetBreaker?.trip(state.targetOf(delivery), { receiverKey: delivery.receiverKey });
   }
 
   #suspend(attempt: Attempt, breaker: CircuitBreaker, circuit: string): void {
