@@ -76,7 +76,8 @@ export async function reportFailure(
       until: dateOf(attempt.settlement.until).toISOString(),
     });
   }
-  if (status === "orphaned" && isFirstTime(core, `orphans of ${names.receiver}`)) {
+  // `drainOutbox` orphans at once, and a test often lists only some receivers.
+  if (status === "orphaned" && attempt.orphanAfterMs > 0 && isFirstTime(core, `orphans of ${names.receiver}`)) {
     log.warn(
       "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
         "list it again and replay them",

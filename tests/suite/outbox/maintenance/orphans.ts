@@ -32,6 +32,7 @@ export const orphanCases: Cases = {
     assert.deepEqual(await living(process, 3), { orphaned: 1 });
     assert.deepEqual(await given.outcomes(), ["stays succeeded 1", "gone orphaned 0"]);
     assert.match((await given.row("gone")).lastError!, /No process has listed receiver "gone" lately/);
+    assert.match(given.logs.problems().join("\n"), /^warning: deliveries of receiver gone are orphaned[^\n]*$/);
   },
 
   "each row's grace period starts at its due time": async (given) => {
