@@ -66,7 +66,7 @@ export class LockRests {
 
 /**
  * Bun's fake timers stop even `realSleep`, as do any that were installed before this library was loaded. None stops the
- * timeout of `waitAsync`, but that alone would not keep the process alive.
+ * timeout of `waitAsync`, but that does not keep the process alive, so a port listens meanwhile.
  */
 async function sleepDespiteFakeTimers(ms: number): Promise<void> {
   const elapsed = new AbortController();
@@ -74,5 +74,9 @@ async function sleepDespiteFakeTimers(ms: number): Promise<void> {
     const { value } = Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
     void Promise.resolve(value).then(() => elapsed.abort());
   }
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = () => {};
   await realSleep(ms, elapsed.signal);
+  port1.close();
+  port2.close();
 }

@@ -35,7 +35,7 @@ class RecordedRests extends StoppedClock {
         if (ms > 200) return this.#setTimeout(run, ms);
         this.rests.push(Math.round(ms));
         this.advance(ms);
-        return this.#setTimeout(() => {}, 60_000);
+        return this.#setTimeout(() => {}, 0);
       },
     });
   }
