@@ -153,7 +153,11 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
   gate.resolve();
   inside.source.publish(message());
   for (
-    const line of ["could not record 1 outcomes", `of receiver ${name}.ledger`, `of consumer ${name}.outside`]
+    const line of [
+      `\\[${name}] could not record 1 outcomes`,
+      `of receiver ${name}.ledger`,
+      `of consumer ${name}.outside`,
+    ]
   ) {
     await workers.until(`the log line "${line}"`, () => workers.hasLogged(line));
   }
@@ -309,7 +313,7 @@ class Workers<S extends Site> implements AsyncDisposable {
 
   #open(receivers: Parameters<typeof createOutbox>[0]["receivers"]): Outbox {
     const settings = { poll: { milliseconds: 100 }, backoff: RETRY_LATER };
-    const outbox = createOutbox({ storage: this.site.open(), receivers, settings });
+    const outbox = createOutbox({ name: this.name, storage: this.site.open(), receivers, settings });
     this.#outboxes.push(outbox);
     return outbox;
   }
