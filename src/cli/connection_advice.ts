@@ -26,7 +26,11 @@ const MYSQL_ADVICE: AdviceTable = [
     /^HANDSHAKE_SSL_ERROR .*(self.signed|unable to (verify|get)|UnknownIssuer)/i,
     "set ssl-ca to the file of the server's CA",
   ],
-  [/^HANDSHAKE_SSL_ERROR/, "TLS failed; check ssl-mode and the certificates"],
+  // A server that stops during the handshake is unreachable, which no setting fixes.
+  [
+    /^HANDSHAKE_SSL_ERROR(?!.*(socket disconnected|ECONNRESET|EPIPE))/,
+    "TLS failed; check ssl-mode and the certificates",
+  ],
   [/^HANDSHAKE_NO_SSL_SUPPORT/, "enable TLS on the server, or change ssl-mode"],
   [/^ER_SECURE_TRANSPORT_REQUIRED/, "the server requires TLS; set ssl-mode=REQUIRED or stricter"],
   [
