@@ -123,7 +123,9 @@ export const blameCases: Cases = {
     });
     let mails = 0;
     const mail = onOrder("mail", () => (mails++, takeTime(100_000)), { timeout: { hours: 1 } });
-    const outbox = given.outbox([mail], { storage: given.changed({ renew }) });
+    // From the handler's start, the lock holds up the holder's own claims too.
+    const claim: Storage["claim"] = (...args) => (mails > 0 ? other : given.storage).claim(...args);
+    const outbox = given.outbox([mail], { storage: given.changed({ renew, claim }, other) });
     await given.fire(outbox, order());
     await using _holder = await given.relay(outbox);
     await waitFor(() => mails === 1, { what: "the handler" });
