@@ -67,6 +67,7 @@ export async function surviveLock(
     waitFor(async () => body.test(await (await createHealthApp(outbox).request("/readyz")).text()), {
       what: `${name}: readiness to match ${body}`,
       everyMs: 1000,
+      extraMs: LOCK_MS,
     });
   await whileLocked(async () => {
     locked.resolve();
@@ -76,7 +77,11 @@ export async function surviveLock(
       ...[first, consuming].map((outbox) => readiness(outbox, /waiting for the database.*locked/)),
     ]);
   });
-  await waitFor(async () => source.left + (await first.storage.health()).owed === 0, { what: name, everyMs: 500 });
+  await waitFor(async () => source.left + (await first.storage.health()).owed === 0, {
+    what: name,
+    everyMs: 500,
+    extraMs: LOCK_MS,
+  });
   for (const outbox of [first, second, consuming]) await readiness(outbox, /"ready"/);
   assert.deepEqual(calls.toSorted(), ["billing", ...receivers.map(({ key }) => key)].toSorted(), name);
   assert.deepEqual((await first.storage.findDeliveries({})).map(({ attempts }) => attempts), [1, 1, 1, 1, 1], name);
