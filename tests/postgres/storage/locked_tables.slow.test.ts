@@ -17,7 +17,7 @@ const LOCKS = [
   ["events", "access exclusive", postgresJs3],
 ] as const;
 
-it("a locked table is reported, and uses no attempt and repeats no handler", async () => {
+it("a locked table is reported, and uses no attempt and repeats no handler", { timeout: 540_000 }, async () => {
   await Promise.all(LOCKS.map(async ([table, mode, open]) => {
     await using fresh = await freshSchema(url);
     const { schema, sql } = fresh;

@@ -84,7 +84,7 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/admission/slot_pool.ts", OUTBOX, [
     ["slots are reserved for idle receivers", "this.#free - reserve", "this.#free", "beside hung receivers"],
   ]),
-  ...mutantsOf("src/delivery/pipeline.ts", "tests/core/outbox/virtual_time.test.ts", [
+  ...mutantsOf("src/delivery/pipeline.ts", "tests/core/outbox/pglite.slow.test.ts", [
     ["after an outage, renewals come before claims", "await this.#yieldToLeaseHolders();", "void 0;", "renew first"],
   ]),
   ...mutantsOf("src/storage/postgres/statements/acknowledge.ts", "tests/postgres/storage/locked_tables.slow.test.ts", [
