@@ -42,6 +42,7 @@ const toldByChecks: Skip = {
   reason: `${unheard}each check says so, after seconds`,
   tests: [
     "checking the outbox: reports nothing when healthy",
+    "checking the outbox: works for a role that may not list locks",
     "checking the outbox: reports a dropped index",
     "checking the outbox: reports long-overdue deliveries by lane",
     "checking the outbox: reports only owed deliveries of unregistered receivers",
