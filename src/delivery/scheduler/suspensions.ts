@@ -101,7 +101,7 @@ export class Suspensions {
     attempt.outcome = { kind: "failed", error: resolveAmbiguity(outcome.error, retry, evidence, setsMaxAttempts) };
   }
 
-  /** Under `circuitBreaker`, an ordinary error is ambiguous too. It stays the attempt's error, whoever is blamed. */
+  /** Decides whether an ordinary error may be an outage. Logs and hooks get the original error in either case. */
   #weighOrdinaryError(attempt: Attempt): void {
     const { delivery } = attempt;
     const { streaks, options: { isSinglePass } } = this.#admission;
