@@ -28,7 +28,10 @@ export interface RetryOptions {
   readonly maxAttempts?: number;
   /** The delay between attempts. Default: the setting `backoff`, 2 seconds doubling up to 1 hour, with full jitter. */
   readonly backoff?: Backoff;
-  /** How long an uncounted `RetryAfter` may defer a message. If unset, every such deferral uses an attempt. */
+  /**
+   * How long an uncounted `RetryAfter` may defer a message. If unset, every such deferral uses an attempt. A deferral
+   * delays only its own message.
+   */
   readonly giveUpAfter?: Duration;
 }
 

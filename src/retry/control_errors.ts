@@ -9,13 +9,13 @@ export interface RetryAfterOptions {
   /** Stored in `last_error`. Default: a message stating the delay. */
   readonly reason?: string;
   /**
-   * Whether the attempt counts towards `maxAttempts`. `false` makes it a deferral, which suspends the lane and requires
-   * the receiver's `giveUpAfter`. Default true.
+   * Whether the attempt counts towards `maxAttempts`. `false` makes it a deferral, which requires `giveUpAfter`
+   * and, in a receiver, suspends what `pauses` names. Default true.
    */
   readonly counts?: boolean;
   /**
    * What a deferral suspends for the same time: the lane (`true`), this delivery's target (`"target"`; the receiver, if
-   * it has no targets), or nothing (`false`). Default true.
+   * it has no targets), or nothing (`false`). Default true. Consumers ignore this option.
    */
   readonly pauses?: boolean | "target";
 }
@@ -45,6 +45,9 @@ export class PermanentFailure extends Error {
 /**
  * Throw from a durable receiver to retry after a given delay instead of the usual backoff. The attempt counts unless
  * `counts` is false.
+ *
+ * In a consumer, it delays only its own message. To stop calling a throttled service, have the consumer fire a local
+ * event, and call the service from that event's receiver.
  *
  * @example A rate limit that spends no attempt
  * ```ts

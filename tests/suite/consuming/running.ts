@@ -4,8 +4,13 @@ import {
   type Consumer,
   consumer,
   DatabaseUnreachable,
+  event,
+  fire,
   handle,
   type IncomingMessage,
+  receiveMessage,
+  receiver,
+  RetryAfter,
   runConsumer,
   type RunConsumerOptions,
   type Storage,
@@ -47,6 +52,33 @@ async function park({ inbox }: Storage, messages: readonly IncomingMessage[]): P
 }
 
 export const runningCases: Cases = {
+  "a deferral delays only its own message, whatever it asks to pause": async (given) => {
+    const scopes = [true, "target", false] as const;
+    const source = new Source();
+    const one = billing(given, ({ order_id }) => {
+      const pauses = scopes[order_id];
+      if (pauses !== undefined) throw new RetryAfter({ hours: 1 }, { counts: false, pauses });
+    }, { retry: { giveUpAfter: { days: 2 } } });
+    await using _running = await start(one, source, { concurrency: 1 });
+    source.publish(...[0, 1, 2, 3].map((order_id) => message({ payload: { order_id } })));
+    await done(source);
+    assert.deepEqual(await states(given), ["parked 0", "parked 0", "parked 0", "processed 1"]);
+  },
+
+  "a deferral delays every message's call if a local event's receiver makes it": aboutTime(async (given) => {
+    const ReceiptQueued = event<null>("receipts.queued");
+    let calls = 0;
+    const outbox = given.outbox([receiver(ReceiptQueued, "receipts.send", () => {
+      calls++;
+      throw new RetryAfter({ hours: 1 }, { counts: false, pauses: "target" });
+    }, { giveUpAfter: { days: 2 } })]);
+    const one = billing(given, (_order, ctx) => fire(ctx, ReceiptQueued(null)), { outbox });
+    for (const _ of upTo(5)) assert.equal(await receiveMessage(one, message()), "processed");
+    await using _relay = await given.relay(outbox, { concurrency: 1 });
+    await takeTime(30_000);
+    assert.deepEqual({ calls, deliveries: (await given.rows()).length }, { calls: 1, deliveries: 5 });
+  }),
+
   "a hung topic delays neither the messages nor the retries of another topic": async (given) => {
     const concurrency = Math.min(4, given.storage.capabilities.maxConcurrency);
     const source = new Source();
