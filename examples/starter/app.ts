@@ -32,7 +32,7 @@ export function createApp(outbox: Outbox<TransactionSql>, sql: Sql): Hono {
     return c.json({ points: Number(account?.points ?? 0) });
   });
 
-  // This port is public, so it gets only the probes. The relay serves /metrics on a private port.
+  // This port is public, so it gets only the probes. server.ts serves /metrics on a private port.
   const health = createHealthApp(outbox);
   app.on("GET", ["/livez", "/readyz"], (c) => health.fetch(c.req.raw));
 

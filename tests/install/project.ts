@@ -48,21 +48,16 @@ export async function freshClone(): Promise<string> {
   for (const file of files.split("\0")) {
     if (file && existsSync(join(root, file))) cpSync(join(root, file), join(clone, file), { recursive: true });
   }
-  await run(clone, "git", "init");
-  await run(clone, "git", "add", ".");
-  await run(
-    clone,
-    "git",
-    "-c",
-    "user.name=test",
-    "-c",
-    "user.email=test@example.com",
-    "commit",
-    "--no-gpg-sign",
-    "-qm",
-    "Test",
-  );
+  await commitAll(clone);
   return clone;
+}
+
+/** Makes a folder a repository, with one commit of every file that is not ignored. */
+export async function commitAll(folder: string): Promise<void> {
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  await run(folder, "git", "init");
+  await run(folder, "git", "add", ".");
+  await run(folder, "git", ...author, "commit", "--no-gpg-sign", "-qm", "Test");
 }
 
 /** Writes an application's sources and its manifest. Installs nothing. */

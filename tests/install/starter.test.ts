@@ -12,10 +12,12 @@ import { after, before, describe, it } from "node:test";
 import { readText } from "../support/source_files.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { freePort } from "../support/free_port.ts";
+import { dashboard, expectAlerts, interpolate } from "../support/monitoring.ts";
+import { monitoringFile, type Prometheus, startPrometheus } from "../support/prometheus.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { buildImage } from "./dockerfile.ts";
 import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
-import { freshClone, run, workspace } from "./project.ts";
+import { commitAll, freshClone, run, workspace } from "./project.ts";
 import { Terminal, timeoutMs } from "./terminal.ts";
 
 type Runtime = "deno" | "bun";
@@ -51,8 +53,9 @@ async function initDeno(cwd: string, source: Source): Promise<void> {
 }
 
 /** Returns a terminal in the new project, with the README's aliases. */
-async function install(runtime: Runtime, source: Source, repository: string, cleanup: DisposableStack) {
+async function install(runtime: Runtime, source: Source, cleanup: DisposableStack) {
   const parent = join(workspace, `${runtime}-${source}`);
+  const repository = join(parent, "owed");
   mkdirSync(parent);
   await run(parent, "git", "clone", clone, repository);
   const [copy, enter, ...commands] = commandsOf("Install", runtime)
@@ -66,11 +69,27 @@ async function install(runtime: Runtime, source: Source, repository: string, cle
     const registry = cleanup.adopt(await serveAsJsr(await publish()), (registry) => registry.close());
     // A cache of its own keeps the upload out of the shared one.
     terminal = terminal.with({ JSR_URL: registry.url, DENO_DIR: join(parent, "cache") });
-    script = script.replace(/^git clone .*/, "deno add jsr:@owed/outbox");
+    script = script.replace(/^git .*/, "deno add jsr:@owed/outbox");
   } else if (source === "JSR") {
-    script = script.replace(/git\+file:\S+/, `@owed/outbox@${await packAsJsr(await publish())}`);
+    script = script.replace("@owed/outbox@./owed.tar.gz", `@owed/outbox@${await packAsJsr(await publish())}`);
   }
   await terminal.run(script);
+  // Neither a colleague's machine nor an image build can reach it.
+  rmSync(repository, { recursive: true });
+  return terminal;
+}
+
+/** Commits the project, and returns a terminal in a clone of it. The original is deleted. */
+async function commitAndClone(original: Terminal, runtime: Runtime): Promise<Terminal> {
+  const cwd = `${original.cwd}-cloned`;
+  writeFileSync(join(original.cwd, ".env"), "MAIL_URL=secret\n");
+  await commitAll(original.cwd);
+  assert.equal(await original.run("git ls-files .env node_modules"), "");
+  await run(workspace, "git", "clone", original.cwd, cwd);
+  rmSync(original.cwd, { recursive: true });
+  // Bun's shared cache could supply a copy of owed that the commit lacks.
+  const terminal = new Terminal(cwd, original.profile).with({ BUN_INSTALL_CACHE_DIR: `${cwd}-cache` });
+  await terminal.run(commandsOf("Commit", runtime).join("\n"));
   return terminal;
 }
 
@@ -112,7 +131,7 @@ async function startMailService() {
 async function deliversAndRepairs(project: Terminal, runtime: Runtime): Promise<void> {
   await using database = await freshDatabase();
   const port = await freePort();
-  const terminal = project.with({ DATABASE_URL: database.url, PORT: port });
+  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, METRICS_PORT: 0 });
   const commands = (heading: string) => commandsOf(heading, runtime).map((line) => line.replace(":3000", `:${port}`));
   const [_export, migrate, serve, startRelay, order, readPoints] = commands("Run");
   const [startFailingRelay, ...documentedRepair] = commands("Repair a failure");
@@ -148,7 +167,7 @@ async function runsTwoRelays(project: Terminal): Promise<void> {
   await using database = await freshDatabase();
   await using mail = await startMailService();
   const [port, firstProbes, secondProbes] = [await freePort(), await freePort(), await freePort()];
-  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, MAIL_URL: mail.url });
+  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, METRICS_PORT: 0, MAIL_URL: mail.url });
   // Like the server, this relay never calls process.exit, so a timer or socket that is left keeps it running.
   const withoutExit = readFileSync(join(project.cwd, "relay.ts"), "utf8").split("process.exit(");
   assert.equal(withoutExit.length, 2);
@@ -181,6 +200,68 @@ async function runsTwoRelays(project: Terminal): Promise<void> {
   await Promise.all([second.stop(), server.stop()]);
 }
 
+/** The highest value in a Grafana panel, or undefined if it has no data. */
+async function panelValue(prometheus: Prometheus, title: string): Promise<number | undefined> {
+  const { targets } = dashboard.panels.find((panel) => panel.title === title)!;
+  const samples = await Promise.all(targets.map(({ expr }) => prometheus.query(interpolate(expr))));
+  const values = samples.flat().map(({ value }) => value).filter(Number.isFinite);
+  return values.length > 0 ? Math.max(...values) : undefined;
+}
+
+async function isMonitored(project: Terminal): Promise<void> {
+  await using database = await freshDatabase();
+  const [port, serverMetrics, relayMetrics] = [await freePort(), await freePort(), await freePort()];
+  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, METRICS_PORT: serverMetrics });
+  await terminal.run("run migrate.ts");
+  await using server = terminal.start("run server.ts");
+  await using relay = terminal.start(`OWED_PORT=${relayMetrics} MAIL_URL=http://127.0.0.1:${port}/wrong owed`);
+  await Promise.all([
+    server.line("Listening"),
+    server.line("Metrics at http://127.0.0.1:"),
+    relay.line("the relay is ready"),
+  ]);
+  const targets = [serverMetrics, relayMetrics].map((port) => `127.0.0.1:${port}`);
+  await using prometheus = await startPrometheus(targets, monitoringFile("alerts.yml"));
+  // A rate needs a sample from before the order.
+  await waitFor(async () => (await prometheus.query("owed_up")).length === 2, { what: "both scrapes", everyMs: 200 });
+
+  await placeOrder(port);
+  const isPositive = (value: number | undefined): boolean => value !== undefined && value > 0;
+  const expected: Record<string, number | undefined | typeof isPositive> = {
+    "Events fired": isPositive,
+    "Attempts": isPositive,
+    "Lag, 95th percentile": isPositive,
+    "Run time, 95th percentile": isPositive,
+    "Age of the gauges": isPositive,
+    "Database readable": 1,
+    "Relays by lane": 1,
+    // Both processes report the dead receipt, which must count once.
+    "Dead and orphaned": 1,
+    "Oldest owed delivery": 0,
+    "Backlog": 0,
+    "Backlog age": 0,
+    "Paused or stalled": 0,
+    "Scheduled": 0,
+    // The starter has no consumer.
+    "Messages consumed": undefined,
+    "Unprocessed messages": undefined,
+  };
+  assert.deepEqual(Object.keys(expected).sort(), dashboard.panels.map(({ title }) => title).sort());
+  for (const [title, wanted] of Object.entries(expected)) {
+    await waitFor(async () => {
+      const value = await panelValue(prometheus, title);
+      return typeof wanted === "function" ? wanted(value) : value === wanted;
+    }, { what: `the panel "${title}"`, everyMs: 200 });
+  }
+  assert.deepEqual(await prometheus.query("sum(owed_events_fired_total)"), [{ labels: {}, value: 1 }]);
+  await expectAlerts(prometheus, ["OwedDead"]);
+
+  await relay.stop();
+  await expectAlerts(prometheus, ["OwedDead", "OwedProcessDown", "OwedRelayGone default"]);
+  // Prometheus still has a connection to the server, which must not keep it running.
+  await server.stop();
+}
+
 async function followsEnvFile(project: Terminal): Promise<void> {
   await using dev = await freshDatabase();
   await using prod = await freshDatabase();
@@ -199,12 +280,9 @@ async function followsEnvFile(project: Terminal): Promise<void> {
   assert.match(await terminal.run("owed migrate --env-file .env"), /^Applied migration 1 /);
 }
 
-async function runsDockerfile(project: Terminal, runtime: Runtime, repository: string): Promise<void> {
-  const commands = commandsOf("Deploy", runtime).map((command) => command.replace("/path/to/owed", repository));
+async function runsDockerfile(project: Terminal, runtime: Runtime): Promise<void> {
+  const commands = commandsOf("Deploy", runtime);
   const build = commands.findIndex((command) => command.startsWith("docker build"));
-  await project.run(commands.slice(0, build).join("\n"));
-  // A real build sees only its context.
-  rmSync(repository, { recursive: true });
   const image = await buildImage(project.cwd, /-f (\S+)/.exec(commands[build]!)![1]!);
   const [version] = /\d+\.\d+\.\d+/.exec(await project.run(`${runtime} --version`))!;
   assert.equal(image.base.split(":")[1], version, "The base image should have the tested runtime");
@@ -212,7 +290,7 @@ async function runsDockerfile(project: Terminal, runtime: Runtime, repository: s
   await using database = await freshDatabase();
   const [port, probes] = [await freePort(), await freePort()];
   const container = new Terminal(image.cwd)
-    .with({ ...image.env, DATABASE_URL: database.url, PORT: port, OWED_PORT: probes });
+    .with({ ...image.env, DATABASE_URL: database.url, PORT: port, METRICS_PORT: 0, OWED_PORT: probes });
   const [migrate, serve, startRelay] = commands.slice(build + 1)
     .map((command) => image.command(command.split(" shop")[1]!.match(/\S+/g) ?? []).join(" "));
   await container.run(migrate!);
@@ -228,11 +306,14 @@ async function runsDockerfile(project: Terminal, runtime: Runtime, repository: s
 describe("the starter", { concurrency: 2 }, () => {
   for (const source of ["git", "JSR"] as const) {
     for (const runtime of ["deno", "bun"] as const) {
-      describe(`under ${runtime}, with owed from ${source}`, { concurrency: 1 }, () => {
-        const repository = join(workspace, `clone-${runtime}-${source}`);
+      const state = source === "git" ? ", committed and cloned" : "";
+      describe(`under ${runtime}, with owed from ${source}${state}`, { concurrency: 1 }, () => {
         const cleanup = new DisposableStack();
         let project: Terminal;
-        before(async () => project = await install(runtime, source, repository, cleanup));
+        before(async () => {
+          project = await install(runtime, source, cleanup);
+          if (source === "git") project = await commitAndClone(project, runtime);
+        });
         after(() => cleanup.dispose());
 
         const [check, test] = commandsOf("Test", runtime);
@@ -259,7 +340,11 @@ describe("the starter", { concurrency: 2 }, () => {
 
         it("runs two relays, keeps its metrics private, and leaves nothing open", () => runsTwoRelays(project));
 
-        if (source === "git") it("runs its Dockerfile's steps", () => runsDockerfile(project, runtime, repository));
+        if (source === "git") {
+          it("fills the Grafana dashboard, and raises only the alerts that apply", () => isMonitored(project));
+
+          it("runs its Dockerfile's steps", () => runsDockerfile(project, runtime));
+        }
       });
     }
   }

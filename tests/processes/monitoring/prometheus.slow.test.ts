@@ -1,36 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { it } from "node:test";
-import { isDeepStrictEqual } from "node:util";
 import { fire } from "../../../mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
+import { dashboard, expectAlerts, interpolate } from "../../support/monitoring.ts";
 import { startRelayProcess } from "../../support/processes.ts";
 import { monitoringFile, type Prometheus, startPrometheus } from "../../support/prometheus.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { open, Placed } from "./app.ts";
-
-interface Dashboard {
-  readonly panels: { title: string; targets: { expr: string; legendFormat: string }[] }[];
-  readonly templating: { list: { name: string; type: string; query: string }[] };
-}
-
-const dashboard: Dashboard = JSON.parse(readFileSync(monitoringFile("grafana.json"), "utf8"));
-
-/** Fills in Grafana's variables. */
-function interpolate(query: string, outbox = ".*"): string {
-  return query.replaceAll("$job", ".*").replaceAll("$outbox", outbox).replace(/\$__(range|rate_interval)/g, "1h");
-}
-
-/** Waits until exactly these alerts are pending or firing. promtool's tests cover the time between the two. */
-async function expectAlerts(prometheus: Prometheus, expected: string[]): Promise<void> {
-  let active: string[] = [];
-  const matches = async (): Promise<boolean> => {
-    active = (await prometheus.query("ALERTS"))
-      .map(({ labels: { alertname, outbox, lane } }) => [alertname, outbox, lane].filter(Boolean).join(" ")).sort();
-    return isDeepStrictEqual(active, expected);
-  };
-  await waitFor(matches, { what: "the alerts", everyMs: 200 }).catch(() => assert.deepEqual(active, expected));
-}
 
 async function assertRulesEvaluate(prometheus: Prometheus): Promise<void> {
   type Rules = { groups: { rules: { name: string; query: string; health: string }[] }[] };
