@@ -13,19 +13,19 @@ export type TransactionOf<S> = S extends Storage<infer Client> ? Client : never;
 /** `receiver` and `handle` with a fixed transaction type. */
 export interface TypedDeclarations<Client> {
   /** Declares a batch receiver; see {@linkcode receiver}. */
-  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
+  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent, FiringClient = unknown>(
     event: Event,
     key: string,
     handler: (payloads: PayloadOf<Event>[], ctx: BatchContext<Client>) => unknown,
-    options: ReceiverOptions<PayloadOf<Event>> & { readonly batch: Batching },
-  ): Receiver<Client>;
+    options: ReceiverOptions<PayloadOf<Event>, FiringClient> & { readonly batch: Batching },
+  ): Receiver<Client & NoInfer<FiringClient>>;
   /** Declares a receiver; see {@linkcode receiver}. */
-  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
+  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent, FiringClient = unknown>(
     event: Event,
     key: string,
     handler: (payload: PayloadOf<Event>, ctx: DeliveryContext<Client>) => unknown,
-    options?: ReceiverOptions<PayloadOf<Event>>,
-  ): Receiver<Client>;
+    options?: ReceiverOptions<PayloadOf<Event>, FiringClient>,
+  ): Receiver<Client & NoInfer<FiringClient>>;
   /** Declares a consumer's handler; see {@linkcode handle}. */
   handle<Input, Output>(
     event: EventDefinition<Input, Output>,
@@ -34,7 +34,7 @@ export interface TypedDeclarations<Client> {
 }
 
 /**
- * Returns `receiver` and `handle` typed for your driver's or ORM's transaction, so that no `ctx` needs an annotation.
+ * Returns `receiver` and `handle` typed for your driver's or ORM's transaction, so that no handler needs an annotation.
  * Listing such a receiver with a storage of another transaction type is a compile error.
  *
  * @example State the type once

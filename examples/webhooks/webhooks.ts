@@ -4,7 +4,15 @@
  */
 import { randomBytes, randomUUID } from "node:crypto";
 import type { Client, Transaction } from "@libsql/client";
-import { BrokerUnavailable, event, type EventDefinition, publish, type Receiver, RetryAfter } from "@owed/outbox";
+import {
+  BrokerUnavailable,
+  type DeliveryContext,
+  event,
+  type EventDefinition,
+  publish,
+  type Receiver,
+  RetryAfter,
+} from "@owed/outbox";
 import { customerWebhookBroker, type CustomerWebhookBrokerOptions } from "@owed/outbox/webhook";
 import { z } from "zod";
 
@@ -25,7 +33,7 @@ export async function register(db: Client, customer: string, url: string): Promi
 }
 
 /** Creates the receiver that sends each paid invoice to its customer's endpoints. */
-export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {}): Receiver {
+export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {}): Receiver<Transaction> {
   const broker = customerWebhookBroker(async (id) => {
     const { rows: [row] } = await db.execute("select url, secret from endpoints where id = ? and enabled", [id]);
     return row && { url: String(row.url), secret: String(row.secret) };
@@ -37,8 +45,8 @@ export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {})
   return publish(broker, InvoicePaid, {
     // Retries a rejected webhook for hours.
     maxAttempts: 20,
-    async targets({ customer }, ctx) {
-      const tx = (await ctx.transaction()).client as Transaction;
+    async targets({ customer }, ctx: DeliveryContext<Transaction>) {
+      const { client: tx } = await ctx.transaction();
       const sql = "select id from endpoints where customer = ? and enabled";
       return (await tx.execute({ sql, args: [customer] })).rows.map(({ id }) => String(id));
     },

@@ -8,6 +8,7 @@ export { composeAround } from "../declaration/around.ts";
 export { lazy } from "../declaration/lazy.ts";
 export { deliverOne } from "../delivery/deliver_one.ts";
 export { deliverTask } from "../delivery/deliver_task.ts";
+export { isPayloadOf } from "../delivery/is_payload_of.ts";
 export { withTransactionType } from "../typed.ts";
 
 export type { AroundDelivery } from "../declaration/around.ts";

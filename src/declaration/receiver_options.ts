@@ -40,9 +40,12 @@ export interface TargetLimits {
   readonly rateLimit?: RateLimit;
 }
 
-/** Options of `receiver`. All except `mode` apply only to durable receivers. */
+/**
+ * Options of `receiver`. All except `mode` apply only to durable receivers. `Client` is the driver's transaction that
+ * `targets` and `due` ask for.
+ */
 // deno-lint-ignore no-explicit-any -- whatever the event's payload is
-export interface ReceiverOptions<Payload = any> {
+export interface ReceiverOptions<Payload = any, Client = unknown> {
   /** Default `"durable"`. */
   readonly mode?: Mode;
   /** Attempts before the delivery is dead, 1 to 32767; fixed when the event is fired. Default: the outbox's setting. */
@@ -75,13 +78,13 @@ export interface ReceiverOptions<Payload = any> {
    * Delays delivery: a duration after the event is recorded, or a function that returns a duration or an instant. The
    * delivery is written when the event is fired and cannot be claimed until it is due. Default: no delay.
    */
-  readonly due?: Duration | DueFunction<Payload>;
+  readonly due?: Duration | DueFunction<Payload, Client>;
   /**
    * Fans out to one delivery per returned string, each with its own attempts and outcome. Runs in the firing
    * transaction (`ctx.transaction()`); if it throws, `fire` fails. Duplicates are dropped, and an empty result creates
-   * no delivery.
+   * no delivery. To type the transaction's `client`, annotate `ctx` as `DeliveryContext<YourTransaction>`.
    */
-  readonly targets?: TargetsFunction<Payload>;
+  readonly targets?: TargetsFunction<Payload, Client>;
   /**
    * Delivers events with the same key one at a time in delivery id order, across retries and relays. A key waits while
    * its oldest delivery is owed, including during backoff; other keys are unaffected. Each fan-out target is ordered
@@ -123,15 +126,15 @@ export interface ReceiverOptions<Payload = any> {
 }
 
 /** Returns when a delivery is due; see {@linkcode ReceiverOptions.due}. */
-export type DueFunction<Payload> = (
+export type DueFunction<Payload, Client = unknown> = (
   payload: Payload,
-  ctx: DeliveryContext,
+  ctx: DeliveryContext<Client>,
 ) => Duration | InstantLike | Promise<Duration | InstantLike>;
 
 /** Returns the targets of a fan-out; see {@linkcode ReceiverOptions.targets}. */
-export type TargetsFunction<Payload> = (
+export type TargetsFunction<Payload, Client = unknown> = (
   payload: Payload,
-  ctx: DeliveryContext,
+  ctx: DeliveryContext<Client>,
 ) => Iterable<string> | Promise<Iterable<string>>;
 
 /** The argument of `onFailure`. It is a snapshot: another worker may already have claimed the delivery. */

@@ -1,13 +1,15 @@
 // Checked by `deno check`: each `@ts-expect-error` fails when the line below it compiles.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createClient } from "@libsql/client";
+import { type Client, createClient, type Transaction } from "@libsql/client";
 import {
   anyEvent,
   createOutbox,
+  type DeliveryContext,
   drainOutbox,
   event,
   fire,
+  receiver,
   type TransactionOf,
   withTransactionType,
 } from "@owed/outbox";
@@ -41,4 +43,43 @@ it("withTransactionType types the transaction of every kind of handler", async (
   await using outbox = createOutbox({ storage, receivers });
   await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
   assert.deepEqual(await drainOutbox(outbox), { succeeded: 4 });
+});
+
+it("an annotation types the client in targets and due, where it is otherwise unknown", async () => {
+  const storage = libsqlStorage(() => createClient({ url: ":memory:" }));
+  const typed = withTransactionType<Transaction>();
+  const names = async (client: Client | Transaction) => (await client.execute("select 1 as a, 2 as b")).columns;
+  await using outbox = createOutbox({
+    storage,
+    receivers: [
+      typed.receiver(Placed, "typed", () => {}, {
+        targets: async (_, ctx: DeliveryContext<Transaction>) => names((await ctx.transaction()).client),
+      }),
+      receiver(Placed, "due", () => {}, {
+        due: async ({ id }, ctx: DeliveryContext<Transaction>) => ({
+          days: id * (await names((await ctx.transaction()).client)).length,
+        }),
+      }),
+      // `Transaction` could not be cast to `Client`.
+      typed.receiver(Placed, "cast", () => {}, {
+        targets: async (_, ctx) => names((await ctx.transaction()).client as Client),
+      }),
+      receiver(
+        Placed,
+        "annotated",
+        async (_, ctx: DeliveryContext<Transaction>) => names((await ctx.transaction()).client),
+        {
+          targets: async (_, ctx) => names((await ctx.transaction()).client as Client),
+        },
+      ),
+    ],
+  });
+  const foreign = typed.receiver(Placed, "foreign", () => {}, {
+    targets: (_, _ctx: DeliveryContext<{ unsafe(): void }>) => [],
+  });
+  // @ts-expect-error its targets ask for another driver
+  void (() => createOutbox({ storage, receivers: [foreign] }));
+
+  await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
+  assert.deepEqual(await drainOutbox(outbox), { succeeded: 6 });
 });
