@@ -64,7 +64,7 @@ export function reportUnprocessed(
   const next = outcome === "dead"
     ? IS_DEAD
     : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
-  logFailure(log, consumer.settings.logErrorDetails, {
+  logFailure(log, consumer, {
     // `awaitOtherRelease` logs one warning for all of its messages.
     level: outcome === "dead" ? "error" : awaitsOtherRelease(settlement) ? "debug" : "warn",
     template: `consumer {consumer} ${what}; the message ${next}`,

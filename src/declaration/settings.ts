@@ -81,7 +81,7 @@ export interface Settings {
   readonly warnOutsideTransaction?: boolean;
   /**
    * Whether failure logs include the error's message, stack and causes, which may quote payloads. By default they show
-   * the message only on a terminal; false withholds it there too.
+   * the message only on a terminal, and the stack only in a test; false withholds them there too.
    */
   readonly logErrorDetails?: boolean;
 }

@@ -117,7 +117,7 @@ function logOnCommitFailure(
   { receiverKey, privateValues }: OnCommitCall,
   error: unknown,
 ): void {
-  logFailure(log, core.settings.logErrorDetails, {
+  logFailure(log, core, {
     level: "error",
     template: "on-commit receiver {receiver} failed to handle event {eventName} ({error}); it will not be retried",
     properties: {

@@ -1,7 +1,10 @@
 import type { ErrorDetail } from "../storage/failures.ts";
-import type { Properties } from "../util/console_log.ts";
-import { type Logger, writesOnlyToTerminal } from "../util/log.ts";
+import { isShown, type Properties, writeRecord } from "../util/console_log.ts";
+import { isCovered, type Logger, writesOnlyToTerminal } from "../util/log.ts";
 import { formatErrorDetail, summarizeError } from "./error_text.ts";
+import { isFirstTime } from "../util/once.ts";
+import { currentOutboxName } from "../util/outbox_name.ts";
+import { isTest } from "../util/test_mode.ts";
 
 /** What happens next, in the same words for deliveries and consumed messages. */
 export const IS_DEAD = "is dead and will not be retried";
@@ -17,16 +20,19 @@ export interface FailureRecord {
   readonly thrown: ErrorDetail | undefined;
 }
 
+/** The outbox or consumer whose handler failed. */
+interface Owner {
+  readonly settings: { readonly logErrorDetails: boolean | undefined };
+}
+
 /**
- * Logs a failure. An error's text may quote a payload, so by default only a terminal shows its message.
- *
- * @param logErrorDetails the setting: true adds the whole error everywhere, and false withholds it from a terminal too
+ * Logs a failure. An error's text may quote a payload, so by default only a terminal shows its message, and only a
+ * test its stack. The setting `logErrorDetails` adds the whole error everywhere if true, and nowhere if false.
  */
-export function logFailure(
-  log: Logger,
-  logErrorDetails: boolean | undefined,
-  { level, template, properties, thrown }: FailureRecord,
-): void {
+export function logFailure(log: Logger, owner: Owner, record: FailureRecord): void {
+  const { level, template, properties, thrown } = record;
+  const { logErrorDetails } = owner.settings;
+  if (logErrorDetails !== false && !isCovered(log) && printInTest(owner, record)) return;
   if (thrown !== undefined && logErrorDetails) {
     log[level](`${template}\n{detail}`, { ...properties, detail: formatErrorDetail(thrown) });
   } else if (thrown !== undefined && logErrorDetails === undefined && writesOnlyToTerminal(log)) {
@@ -34,6 +40,25 @@ export function logFailure(
   } else {
     log[level](template, properties);
   }
+}
+
+/**
+ * In a test, prints each of a handler's errors once per owner: a retry does not repeat it, but the next test's outbox
+ * does. Returns whether it printed.
+ */
+function printInTest(owner: Owner, { level, template, properties, thrown }: FailureRecord): boolean {
+  if (thrown === undefined || level === "debug" || !isTest() || !isShown(level, true)) return false;
+  // Ids, times and attempt numbers differ between repeats of one error.
+  const kind = summarizeError(thrown).split(/\s+/).filter((word) => !/\d/.test(word)).join(" ");
+  const place = thrown.stack?.split("\n", 1)[0];
+  if (!isFirstTime(owner, `${properties.receiver ?? properties.topic} threw ${kind} ${place}`)) return false;
+  const outbox = currentOutboxName();
+  writeRecord(level, `${outbox === undefined ? "" : `[${outbox}] `}${template}\n{detail}`, {
+    ...properties,
+    hint: "If the test expects this, hide the error with settings: { logErrorDetails: false }",
+    detail: formatErrorDetail(thrown),
+  });
+  return true;
 }
 
 /** A delay for a log record, in seconds with at most one decimal. */

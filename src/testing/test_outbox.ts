@@ -1,5 +1,5 @@
 import { type Clock, systemClock } from "../util/clock.ts";
-import { muteInTests } from "../util/console_log.ts";
+import { declareTest } from "../util/test_mode.ts";
 import type { Outbox } from "../core.ts";
 import { buildOutbox, type CreateOutboxOptions } from "../outbox.ts";
 import { type LibsqlClient, libsqlStorage, type LibsqlTransaction } from "../storage/sqlite/mod.ts";
@@ -27,7 +27,8 @@ export interface TestOutboxWithStorage<Client> extends CreateOutboxOptions<Clien
  */
 export function testOutbox<Client>(options: TestOutboxWithStorage<Client>): Outbox<Client>;
 /**
- * Creates an in-memory outbox for a test. From then on, the process prints no warnings unless `OWED_LOG` is set.
+ * Creates an in-memory outbox for a test. From then on, the process prints a failing handler's error with its stack,
+ * and no other warnings unless `OWED_LOG` is set. To fail on purpose in silence, set `logErrorDetails: false`.
  *
  * @throws as `createOutbox` does
  *
@@ -57,7 +58,7 @@ export function testOutbox(
       "Cannot build the test outbox: pass a storage, such as postgresStorage(sql), or a libSQL client",
     );
   }
-  muteInTests();
+  declareTest();
   return buildOutbox({ ...rest, storage }, clock);
 }
 

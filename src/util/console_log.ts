@@ -3,6 +3,7 @@ import process from "node:process";
 import { readVariable } from "./environment.ts";
 import { escapeControls, escapedLines } from "./escape.ts";
 import { isError } from "./realm.ts";
+import { isDeclaredTest } from "./test_mode.ts";
 
 /** The values of a record's `{placeholders}`. `hint` says what to do next. */
 export type Properties = Readonly<Record<string, unknown>>;
@@ -19,28 +20,26 @@ const SUBJECTS = [
 const MAX_PROBLEMS = 1000;
 
 const problems = new Map<string, { readonly printedAt: number; omitted: number }>();
-let isTest = false;
 
-/** Turns printing off for this process, unless `OWED_LOG` is set. Tests cause failures on purpose. */
-export function muteInTests(): void {
-  isTest = true;
-}
-
-/** Writes a record to stderr, at most once a minute for each problem. */
+/** Writes a record to stderr, at most once a minute for each problem. In a declared test, only with `OWED_LOG`. */
 export function printRecord(level: "warn" | "error", template: string, properties: Properties): void {
-  if (!isShown(level)) return;
+  if (!isShown(level, !isDeclaredTest())) return;
   const key = [template, ...SUBJECTS.map((name) => textOf(properties[name]))].join("\n");
   const last = problems.get(key);
   const now = performance.now();
   if (last !== undefined && now - last.printedAt < REPEAT_INTERVAL_MS) return void last.omitted++;
   if (problems.size >= MAX_PROBLEMS) problems.clear();
   problems.set(key, { printedAt: now, omitted: 0 });
+  writeRecord(level, template, properties, last?.omitted);
+}
 
+/** Writes a record to stderr unconditionally. `omitted` counts the earlier repeats that were not printed. */
+export function writeRecord(level: "warn" | "error", template: string, properties: Properties, omitted = 0): void {
   const fill = (text: string): string =>
     text.replace(/\{(\w+)\}/g, (placeholder, name) => name in properties ? textOf(properties[name]) : placeholder);
   const [first, ...rest] = template.split("\n").map(fill);
   const hint = properties.hint === undefined ? "" : `. ${textOf(properties.hint)}`;
-  const repeats = last?.omitted ? ` (${last.omitted} more like this were not printed)` : "";
+  const repeats = omitted > 0 ? ` (${omitted} more like this were not printed)` : "";
   const line = escapeControls(`owed ${level === "warn" ? "warning" : "error"}: ${first}${hint}${repeats}`);
   // Without a listener, Node ends the process when stderr is a closed pipe. Some hosts have no such stream.
   if (process.stderr?.listenerCount?.("error") === 0) process.stderr.on("error", () => {});
@@ -48,9 +47,10 @@ export function printRecord(level: "warn" | "error", template: string, propertie
   console[level]([line, ...rest.flatMap(escapedLines)].join("\n  "));
 }
 
-function isShown(level: "warn" | "error"): boolean {
+/** Whether `OWED_LOG` includes this level; `byDefault` if it is unset. */
+export function isShown(level: "warn" | "error", byDefault: boolean): boolean {
   const lowest = readVariable("OWED_LOG")?.trim().toLowerCase();
-  if (!lowest) return !isTest && readVariable("NODE_ENV") !== "test";
+  if (!lowest) return byDefault;
   return lowest === "error" ? level === "error" : lowest !== "off" && lowest !== "fatal";
 }
 

@@ -35,7 +35,7 @@ function wrap(base: Logger, bound: Properties): Logger {
 }
 
 /** Whether the application has decided where this logger's records go, even if that is nowhere. */
-function isCovered(log: Logger): boolean {
+export function isCovered(log: Logger): boolean {
   return log.isEnabledFor("fatal") ||
     (getConfig()?.loggers ?? []).some(({ category }) => [category].flat().every((part, i) => part === log.category[i]));
 }

@@ -105,7 +105,7 @@ export async function reportFailure(
   // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.mayBeOutage && isFirstTry(delivery));
-  logFailure(log, core.settings.logErrorDetails, {
+  logFailure(log, core, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +
       `({error}); delivery {delivery} ${next}`,

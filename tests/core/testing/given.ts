@@ -2,7 +2,8 @@ import { createClient } from "@libsql/client";
 import { event, fireAll, type Outbox, type Receiver, receiver, type ReceiverOptions } from "../../../mod.ts";
 import type { EventInstance } from "../../../mod.ts";
 import { testOutbox, type TestOutboxOptions } from "../../../src/testing/mod.ts";
-import type { LibsqlTransaction } from "../../../src/testing/mod.ts";
+import type { IncomingMessage, LibsqlTransaction } from "../../../src/testing/mod.ts";
+import "../../support/expected_failures.ts";
 
 export type Order = { orderId: number; total: string; lines?: { sku: string; price?: string }[] };
 export const OrderPlaced = event<Order>("orders.placed");
@@ -16,6 +17,12 @@ export function opened(
   options: Partial<TestOutboxOptions<LibsqlTransaction>> = {},
 ): Outbox<LibsqlTransaction> {
   return testOutbox<LibsqlTransaction>({ client: createClient({ url: ":memory:" }), receivers, ...options });
+}
+
+/** A message in owed's envelope, for `receiveMessage`. */
+export function messageOf(topic: string, payload: unknown): IncomingMessage {
+  const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload }));
+  return { topic, id: null, key: null, headers: {}, body };
 }
 
 export function onOrder(

@@ -10,7 +10,7 @@ import { mailOutbox, Placed } from "../../support/cli/apps/mail.ts";
 import { app, relay } from "../../support/cli/command.ts";
 
 const SERVER = pathToFileURL(app("mail_server"));
-const ENV = { OWED_LOG: "warning", NO_COLOR: "1", ON_COMMIT: "1" };
+const ENV = { NODE_ENV: "production", OWED_LOG: "warning", NO_COLOR: "1", ON_COMMIT: "1" };
 const SHOWN = String.raw`(Error: SMTP rejected [private]\u001b[2J\nforged; caused by RangeError: mailbox full)`;
 
 async function linesOnTerminal(script: URL, env: Record<string, string>, args: string[] = []): Promise<string[]> {

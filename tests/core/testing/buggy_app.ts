@@ -1,0 +1,31 @@
+/** An application's test whose handlers have a bug. `SCENARIO` chooses how it opens its outbox. */
+import assert from "node:assert/strict";
+import { env } from "node:process";
+import { it } from "node:test";
+import { createClient } from "@libsql/client";
+import { consumer, createOutbox, drainOutbox, event, fire, handle, receiveMessage, receiver } from "../../../mod.ts";
+import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { testOutbox } from "../../../src/testing/mod.ts";
+
+const SignedUp = event<{ email: string }>("user.signed_up", { private: ["email"] });
+
+function greet({ email }: { email: string }, { attempt }: { attempt: number }): never {
+  throw new RangeError(`No mailbox ${email} on try ${attempt}`);
+}
+
+for (const title of ["first", "second"]) {
+  it(title, { timeout: 600_000 }, async () => {
+    const options = {
+      storage: libsqlStorage(createClient({ url: ":memory:" })),
+      receivers: [receiver(SignedUp, "mail", greet), receiver(SignedUp, "cache", greet, { mode: "on-commit" })],
+      settings: env.SCENARIO === "on purpose" ? { logErrorDetails: false } : {},
+    };
+    await using outbox = env.SCENARIO === "createOutbox" ? createOutbox(options) : testOutbox(options);
+    const payload = { email: "ann@example.com" };
+    await outbox.transaction((tx) => fire(tx, SignedUp(payload)));
+    assert.deepEqual(await drainOutbox(outbox), { failed: 4, dead: 1 });
+    const crm = consumer("crm", { outbox, handlers: { users: handle(SignedUp, greet) } });
+    const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload }));
+    assert.equal(await receiveMessage(crm, { topic: "users", id: null, key: null, headers: {}, body }), "parked");
+  });
+}
