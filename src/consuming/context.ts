@@ -5,6 +5,7 @@ import type { FiringSource, TxScope } from "../firing/transaction.ts";
 import { logger } from "../util/log.ts";
 import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
+import { bindMethods } from "../util/bind_methods.ts";
 
 const log = logger(["consumer"]);
 
@@ -86,6 +87,7 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     this.#consumer = consumer;
     this.#received = received;
     this.#scope = scope;
+    bindMethods(this, "savepoint");
   }
 
   get consumer(): string {

@@ -13,6 +13,7 @@ import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
 import { NO_HANDLER } from "../storage/waits.ts";
 import { logger } from "../util/log.ts";
+import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 
 const log = logger(["consuming"]);
 
@@ -20,7 +21,11 @@ const log = logger(["consuming"]);
 export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>>;
 
 /** Decides the settlement of a failed attempt, with the same backoff, control errors and limits as a delivery. */
-export function decideInboxSettlement(attempt: InboxAttempt, error: unknown): FailureSettlement {
+export function decideInboxSettlement(
+  attempt: InboxAttempt & { readonly payload?: unknown },
+  thrown: unknown,
+): FailureSettlement {
+  const error = explainFrozenPayload(thrown, attempt.payload);
   return withHistoryEntry(attempt, applyRetryPolicy(attempt, error), error);
 }
 

@@ -13,6 +13,7 @@ import { isFirstTime } from "../util/once.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
+import { withFrozenPayload } from "../retry/frozen_payload.ts";
 
 const log = logger(["firing"]);
 
@@ -106,7 +107,7 @@ export async function dueOf(receiver: Receiver, decoded: unknown, context: Inlin
   const { due } = receiver.policy;
   if (due === undefined) return DUE_NOW;
   if (typeof due === "number") return { dueAt: null, dueInMs: due };
-  const result = await isolate(due, decoded as never, context);
+  const result = await withFrozenPayload(decoded, () => isolate(due, decoded as never, context));
   const what = `what due of receiver "${receiver.key}" returned`;
   if (isInstant(result)) return { dueAt: instantOf(result, what), dueInMs: null };
   return { dueAt: null, dueInMs: longDuration(result, 0, what) };
@@ -133,7 +134,7 @@ export async function targetsOf(
   const { targets } = receiver.policy;
   if (targets === undefined) return [""];
   const what = `what targets of receiver "${receiver.key}" returned`;
-  const returned: unknown = await isolate(targets, decoded as never, context);
+  const returned: unknown = await withFrozenPayload(decoded, () => isolate(targets, decoded as never, context));
   // A string is iterable too: each of its letters would be a target.
   if (typeof returned === "string" || typeof (returned as Iterable<string> | null)?.[Symbol.iterator] !== "function") {
     throw new TypeError(`Cannot use ${what}: expected a list of strings, got ${show(returned)}`);

@@ -22,6 +22,7 @@ import { PayloadUndecodable } from "../declaration/codec.ts";
 import { RELOAD_ADVICE } from "../util/copies.ts";
 import { storedPrivateValues } from "../retry/private_values.ts";
 import { isPromise } from "../util/realm.ts";
+import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 
 const log = logger(["firing"]);
 // A larger payload is probably a copy of a whole object.
@@ -215,9 +216,13 @@ function requireUsefulDedupeKey(definition: AnyEventDefinition, dedupeKey: strin
 /** The key that the declaration derives from a payload, if it declares one. */
 export function keyOf(definition: AnyEventDefinition, decoded: unknown): string | null {
   if (definition.key === undefined) return null;
-  const key = definition.key(decoded);
-  requireName(key, `fire "${definition.name}"`, "its key");
-  return key;
+  try {
+    const key = definition.key(decoded);
+    requireName(key, `fire "${definition.name}"`, "its key");
+    return key;
+  } catch (error) {
+    throw explainFrozenPayload(error, decoded);
+  }
 }
 
 /** Schedules the wake-up, eager deliveries and on-commit receivers of a written event. */

@@ -11,6 +11,8 @@ import { isThrown } from "../retry/control_errors.ts";
 import { checkReturned, rejectTransactionCallback } from "../retry/handler_mistakes.ts";
 import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
+import { bindMethods } from "../util/bind_methods.ts";
+import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 
 /** The context for inline and on-commit receivers, which have no delivery row. */
 export class InlineContext implements DeliveryContext {
@@ -34,6 +36,7 @@ export class InlineContext implements DeliveryContext {
     const occurredAt = event.occurredAt ?? core.clock.now();
     this.occurredAt = occurredAt === undefined ? new Date() : dateOf(occurredAt);
     this.dueAt = this.occurredAt;
+    bindMethods(this, "transaction", "acknowledge");
   }
 
   /** Never aborts. Created lazily, because an AbortController is expensive relative to a fire. */
@@ -97,7 +100,7 @@ export class InlineContext implements DeliveryContext {
       // There is no delivery to cancel, so returning that error is as good as returning nothing.
       if (!isThrown(returned, NoLongerNeeded)) checkReturned(returned, this.#core, `receiver "${this.receiverKey}"`);
     } catch (error) {
-      if (!(error instanceof NoLongerNeeded)) throw error;
+      if (!(error instanceof NoLongerNeeded)) throw explainFrozenPayload(error, payload);
       if (!this.#scope) return;
       // If a durable receiver fired this event, a rethrown `NoLongerNeeded` would reach it and cancel its delivery.
       throw new TypeError(

@@ -4,6 +4,7 @@ import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { type Logger, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import { bindMethods } from "../../util/bind_methods.ts";
 
 const log = logger(["receiver"]);
 
@@ -19,6 +20,7 @@ export class DurableBatchContext implements BatchContext {
 
   constructor(attempts: readonly Attempt[]) {
     this.#attempts = attempts;
+    bindMethods(this, "transaction", "fail");
   }
 
   get outboxName(): string | undefined {

@@ -3,6 +3,7 @@ import { isThrown } from "../../retry/control_errors.ts";
 import { checkReturned } from "../../retry/handler_mistakes.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import { explainFrozenPayload } from "../../retry/frozen_payload.ts";
 
 const SUCCEEDED: Outcome = Object.freeze({ kind: "succeeded" });
 
@@ -30,10 +31,10 @@ export function callHandler(attempt: Attempt): void {
     // Also handles rejections after an interruption. Inside the try, because an overridden `then` can throw.
     attempt.running.then(
       (value) => attempt.end(outcomeOfReturn(attempt, value)),
-      (error) => attempt.end(outcomeOfRejection(error)),
+      (error) => attempt.end(outcomeOfError(attempt, error)),
     );
   } catch (error) {
-    attempt.end({ kind: "failed", error });
+    attempt.end(outcomeOfError(attempt, error));
   }
 }
 
@@ -48,8 +49,9 @@ function outcomeOfReturn({ context, delivery }: Attempt, value: unknown): Outcom
   }
 }
 
-function outcomeOfRejection(error: unknown): Outcome {
-  return isThrown(error, OutOfTurn) ? { kind: "released", reason: error } : { kind: "failed", error };
+function outcomeOfError({ payload }: Attempt, error: unknown): Outcome {
+  if (isThrown(error, OutOfTurn)) return { kind: "released", reason: error };
+  return { kind: "failed", error: explainFrozenPayload(error, payload) };
 }
 
 /** A member of a batch waits for the batch, which calls the handler once for all of them. */

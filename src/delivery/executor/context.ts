@@ -48,6 +48,9 @@ export class DurableContext implements AttemptContext, FiringSource {
     this.#attempt = attempt;
     this.#options = options;
     this.ambient = new ReceiverAmbient(core, attempt.delivery, options.within !== undefined);
+    // Handlers may destructure these. Assigning is cheaper than `bindMethods`, and this runs for every delivery.
+    this.transaction = this.transaction.bind(this);
+    this.acknowledge = this.acknowledge.bind(this);
   }
 
   /** The event as it was stored, for a publisher. */
