@@ -1,0 +1,82 @@
+/** Runs the projection guide's `rebuild` against relays and writers that keep working. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import type { TransactionSql } from "postgres";
+import { createOutbox, event, fire, type Outbox, requeueDead, withTransactionType } from "../../../mod.ts";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { examples } from "../../support/doc_examples.ts";
+import { root } from "../../support/doc_pages.ts";
+import { startRelay } from "../../support/relay.ts";
+import { waitFor } from "../../support/wait_for.ts";
+
+type Rebuild = (outbox: Outbox, receiver: string, emptyTable: () => Promise<unknown>) => Promise<void>;
+
+async function documentedRebuild(): Promise<Rebuild> {
+  const { code } = examples().find(({ title }) => title.startsWith("docs/guides/projections.md"))!;
+  const folder = mkdtempSync(join(root, "tests/.examples-"));
+  try {
+    writeFileSync(
+      join(folder, "projection.ts"),
+      code.replace(/"@owed\/outbox"/g, '"../../mod.ts"')
+        .replace("@owed/outbox/libsql", "../../src/storage/sqlite/mod.ts"),
+    );
+    return (await import(join(folder, "projection.ts"))).rebuild;
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+it("the guide's rebuild applies each event once and in order, despite live traffic, a crash and a blocked key", async () => {
+  const rebuild = await documentedRebuild();
+  await using database = await freshSchema(postgresUrls().at(-1)!.url);
+  const { sql, schema, url } = database;
+  const table = `${schema}.histories`;
+  await sql`create table ${sql(table)} (id integer primary key, steps integer[] not null)`;
+
+  let isFixed = false;
+  const died = Promise.withResolvers<void>();
+  const Stepped = event<{ id: number; step: number }>("account.stepped", { key: ({ id }) => String(id) });
+  const project = withTransactionType<TransactionSql>().receiver(Stepped, "project", async ({ id, step }, ctx) => {
+    if (!isFixed && id === 0 && step === 5) throw new Error("a bug");
+    const { client } = await ctx.transaction();
+    await client`
+      insert into ${client(table)} (id, steps) values (${id}, array[${isFixed ? step : -1}::integer])
+      on conflict (id) do update set steps = histories.steps || excluded.steps`;
+  }, { ordered: true, onDead: "block", maxAttempts: 1, onFailure: () => died.resolve() });
+  const open = () => createOutbox({ storage: postgresStorage(url, { schema }), receivers: [project] });
+  await using app = open();
+  await app.storage.migrate();
+  await using first = open();
+  await using second = open();
+  await using _firstRelay = await startRelay(first);
+  await using _secondRelay = await startRelay(second);
+
+  const ids = [0, 1, 2];
+  const steps: number[] = [];
+  let isFiring = true;
+  const traffic = waitFor(async () => {
+    const step = steps.length;
+    for (const id of ids) await app.transaction((tx) => fire(tx, Stepped({ id, step })));
+    steps.push(step);
+    return !isFiring;
+  }, { what: "the rebuild to end" });
+  try {
+    await died.promise;
+    isFixed = true;
+    await assert.rejects(rebuild(app, "project", () => Promise.reject(new Error("crashed"))), /crashed/);
+    await rebuild(app, "project", () => sql`delete from ${sql(table)}`);
+    await requeueDead(app, { receivers: ["project"] });
+  } finally {
+    isFiring = false;
+    await traffic;
+  }
+
+  await waitFor(
+    async () => (await sql`select from ${sql(schema)}.every_delivery where status <> 'succeeded'`).length === 0,
+    { what: "the relays to catch up" },
+  );
+  assert.deepEqual([...await sql`select id, steps from ${sql(table)} order by id`], ids.map((id) => ({ id, steps })));
+});
