@@ -63,7 +63,9 @@ describe("RabbitMQ connections when the server closes each channel", () => {
     await using connections = await Connections.new();
     const tasks = rabbitmqTasks(async () => (await connections.connect()).createConfirmChannel(), connections.name);
     const task = { v: 1, deliveryId: "7", claimedBy: "box-1#ab", claimedAt: "1700000000000000" } as const;
-    for (let n = 0; n < TRIES; n++) await assert.rejects(tasks.enqueue(task, { signal }));
+    for (let n = 0; n < TRIES; n++) {
+      await assert.rejects(tasks.enqueue(task, { signal }), /inequivalent arg 'x-max-length'/);
+    }
     assert.equal(connections.made, TRIES);
     await waitFor(() => connections.open <= 10, { what: "the others to be closed" });
   });

@@ -271,14 +271,14 @@ describe("RabbitMQ tasks", () => {
     await Promise.all([1, 2, 3].map((n) => tasks.enqueue({ ...message, deliveryId: `${n}` }, notAborted)));
     assert.equal(channels.length, 1);
     await channels[0]!.close();
-    await assert.rejects(tasks.enqueue(message, notAborted));
+    await assert.rejects(tasks.enqueue(message, notAborted), /Channel closed/);
     await tasks.enqueue(message, notAborted);
     assert.deepEqual([channels.length, await bench.waiting()], [2, 4]);
 
     const given = rabbitmqTasks(channels[1]!, bench.queue);
     await given.enqueue(message, notAborted);
     await channels[1]!.close();
-    for (let i = 0; i < 2; i++) await assert.rejects(given.enqueue(message, notAborted));
+    for (let i = 0; i < 2; i++) await assert.rejects(given.enqueue(message, notAborted), /Channel closed/);
   });
 
   it("reports a full queue and keeps the channel", async () => {
@@ -297,7 +297,7 @@ describe("RabbitMQ tasks", () => {
     };
     const tasks = rabbitmqTasks(open, queue);
     await tasks.enqueue(message, notAborted);
-    for (let i = 0; i < 3; i++) await assert.rejects(tasks.enqueue(message, notAborted));
+    for (let i = 0; i < 3; i++) await assert.rejects(tasks.enqueue(message, notAborted), /message nacked/);
     assert.equal(channels, 1);
     await own.deleteQueue(queue);
   });

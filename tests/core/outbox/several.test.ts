@@ -180,7 +180,10 @@ describe("a record of outboxes", () => {
     await using eu = open("eu");
     await using us = open("us");
     let ready = 0;
-    await assert.rejects(runRelay({ eu, us }, { onReady: () => assert.ok(++ready < 2) }));
+    await assert.rejects(
+      runRelay({ eu, us }, { onReady: () => assert.ok(++ready < 2, "second relay") }),
+      /second relay/,
+    );
     const health = createHealthApp({ eu, us });
     for (const path of ["/livez?outbox=eu", "/livez?outbox=us", "/readyz"]) {
       assert.equal((await health.request(path)).status, 503, path);

@@ -191,14 +191,22 @@ describe("httpTasks", () => {
     for (const status of [400, 401, 413, 500, 503]) {
       await assert.rejects(answering(status).enqueue(message, notAborted), new RegExp(`the worker answered ${status}`));
     }
-    await assert.rejects(httpTasks({ url: "http://127.0.0.1:1", secret }).enqueue(message, notAborted));
+    const refused = new TypeError("connection refused");
+    const unreachable = httpTasks({ url, secret, fetch: () => Promise.reject(refused) });
+    await assert.rejects(unreachable.enqueue(message, notAborted), refused);
+
+    await using server = await serving(() => Promise.resolve(new Response()));
     const signal = AbortSignal.abort(new Error("stop"));
-    await assert.rejects(httpTasks({ url: "http://127.0.0.1:1", secret }).enqueue(message, { signal }));
+    await assert.rejects(httpTasks({ url: server.url, secret }).enqueue(message, { signal }), { message: "stop" });
   });
 
   it("does not follow a redirect with its signature", async () => {
-    await using server = await serving(() => Promise.resolve(Response.redirect("http://127.0.0.1:1/", 307)));
-    await assert.rejects(httpTasks({ url: server.url, secret }).enqueue(message, notAborted));
+    await using accepting = await serving(() => Promise.resolve(new Response()));
+    await using server = await serving(() => Promise.resolve(Response.redirect(accepting.url, 307)));
+    await assert.rejects(
+      httpTasks({ url: server.url, secret }).enqueue(message, notAborted),
+      (error: Error) => /redirect/i.test(String(error.cause ?? error)),
+    );
   });
 
   it("hands a delivery over to a worker behind a real server, which runs it once", async () => {

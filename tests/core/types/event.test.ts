@@ -101,13 +101,13 @@ describe("the types of an event", () => {
 
   it("check the options", () => {
     // @ts-expect-error a bare number has no unit
-    assert.throws(() => event("x", { retention: 90 }));
+    assert.throws(() => event("x", { retention: 90 }), /got the bare number 90/);
     // @ts-expect-error unknown unit
-    assert.throws(() => event("x", { retention: { months: 3 } }));
+    assert.throws(() => event("x", { retention: { months: 3 } }), /unknown unit "months"/);
     // @ts-expect-error unknown word
-    assert.throws(() => event("x", { retention: "forever" }));
+    assert.throws(() => event("x", { retention: "forever" }), /"forever" is unknown/);
     // @ts-expect-error unknown option
-    assert.throws(() => event("x", { retries: 3 }));
+    assert.throws(() => event("x", { retries: 3 }), /unknown option "retries"/);
   });
 
   it("are JSON for wildcard receivers", () => {

@@ -121,13 +121,13 @@ describe("the types of a receiver", () => {
         // @ts-expect-error a bare number has no unit, which is said here and not at the event
         lease: 60,
       });
-    assert.throws(hasty);
+    assert.throws(hasty, /got the bare number 60/);
     // @ts-expect-error an unknown mode
-    assert.throws(() => receiver(Placed, "x", () => {}, { mode: "async" }));
+    assert.throws(() => receiver(Placed, "x", () => {}, { mode: "async" }), /mode must be one of/);
     // @ts-expect-error an unknown option
-    assert.throws(() => receiver(Placed, "x", () => {}, { retries: 60 }));
+    assert.throws(() => receiver(Placed, "x", () => {}, { retries: 60 }), /unknown option "retries"/);
     // @ts-expect-error no event
-    assert.throws(() => receiver("orders.placed", "x", () => {}));
+    assert.throws(() => receiver("orders.placed", "x", () => {}), /its event must be made by event\(\)/);
     assert.equal(receiver(Placed, "x", () => {}, { timeout: null }).policy.timeoutMs, null);
   });
 });

@@ -157,14 +157,26 @@ describe("transactions on MySQL", () => {
     },
   };
 
+  /** What `outbox.transaction` rejects with after the fault of this name. */
+  function errorOf(fault: string): { code: string } | { message: string } {
+    if (fault.includes("deadlock")) return { code: "ER_LOCK_DEADLOCK" };
+    if (fault.endsWith("failure")) return { message: "undo" };
+    if (fault.includes("createQuery")) return { code: "ER_BAD_FIELD_ERROR" };
+    if (fault.includes("server option")) return { code: "ER_OPTION_PREVENTS_STATEMENT" };
+    return { code: /commit/i.test(fault) ? "ER_XAER_RMFAIL" : "ER_DUP_ENTRY" };
+  }
+
   describe("outbox.transaction", () => {
     for (const [name, fault] of Object.entries(ownFaults)) {
       it(`commits nothing after ${name}`, async () => {
         await using outbox = outboxOf();
-        await assert.rejects(outbox.transaction(async (tx) => {
-          await change(tx.client);
-          await fault(tx.client, () => fire(tx, Placed({ n: 1 })));
-        }));
+        await assert.rejects(
+          outbox.transaction(async (tx) => {
+            await change(tx.client);
+            await fault(tx.client, () => fire(tx, Placed({ n: 1 })));
+          }),
+          errorOf(name),
+        );
         assert.deepEqual(await stored(), NOTHING);
       });
     }
@@ -233,7 +245,7 @@ describe("transactions on MySQL", () => {
       const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
       const client = opened!.tx.client as PoolConnection;
       await client.query("insert into orders values ?", [Array.from({ length: 10_000 }, (_, n) => [n])]);
-      const hung = assert.rejects(client.query("select sleep(60)"));
+      const hung = assert.rejects(client.query("select sleep(60)"), /outbox closed this connection/);
       await opened!.abandon();
       assert.deepEqual(await db.query("select attempts from owed_deliveries for update skip locked"), [{
         attempts: 0,
@@ -262,7 +274,10 @@ describe("transactions on MySQL", () => {
       await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
       const [claimed] = await storage.claim({ worker: "a", limit: 1, receivers: [{ key: idle.key, leaseMs: 60_000 }] });
       const opened = await storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
-      const hung = assert.rejects((opened!.tx.client as PoolConnection).query("select sleep(60)"));
+      const hung = assert.rejects(
+        (opened!.tx.client as PoolConnection).query("select sleep(60)"),
+        /outbox closed this connection/,
+      );
       await inTransaction(async (rival) => {
         // The rival is next in line, so the row stays locked after the kill.
         const locking = rival.query("select 1 from owed_deliveries where id = ? for update", [claimed!.fence.id]);

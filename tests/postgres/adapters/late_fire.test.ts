@@ -23,10 +23,12 @@ for (const { version, url } of postgresUrls()) {
         accepted = [];
         tx = given.storage.join(client);
       });
-      afterEach(async () => {
+      // A test that fails leaves its transaction open.
+      afterEach(() => client.query("rollback"));
+      const assertCommitsOnlyAccepted = async () => {
         await client.query("commit");
         assert.deepEqual((await given.storage.findEvents({})).map(({ id }) => id).sort(), accepted.sort());
-      });
+      };
       const append = async (into = tx) => {
         const event = anEvent({ dedupeKey: isDeduped ? crypto.randomUUID() : null });
         await given.storage.append(into, [event], [aDelivery(event)]);
@@ -40,12 +42,14 @@ for (const { version, url } of postgresUrls()) {
         await client.query("rollback to later");
         accepted = [];
         await append();
+        await assertCommitsOnlyAccepted();
       });
 
       for (const end of ["commit", "rollback", "rollback and chain", "rollback; begin", "rollback to before_join"]) {
         it(`rejects a fire after "${end}"`, async () => {
           await Promise.all([client.query(end), assertRejected()]);
           await assertRejected();
+          await assertCommitsOnlyAccepted();
         });
       }
 
@@ -55,12 +59,14 @@ for (const { version, url } of postgresUrls()) {
         const next = given.storage.join(client);
         await assertRejected();
         await append(next);
+        await assertCommitsOnlyAccepted();
       });
 
       it("rejects a fire whose mark arrives after the transaction", async () => {
         await client.query("rollback");
         const orm = new QueryHandle({}, async (text, values) => (await client.query(text, values)).rows, false);
         await assertRejected(given.storage.join(orm));
+        await assertCommitsOnlyAccepted();
       });
     });
   }

@@ -88,7 +88,8 @@ describe("connection settings of released programs", () => {
       const byCertificate = urlOf("").replace("scram", "client");
       assert.equal(await connect(byCertificate), true);
       await assert.rejects(connect(urlOf(""), "PGSSLROOTCERT=$/other.crt"), /certificate/i);
-      await assert.rejects(connect(plain.url, "PGSSLMODE=require"));
+      // Version 3 starts the handshake although the server declined it, and so reports a lost connection.
+      await assert.rejects(connect(plain.url, "PGSSLMODE=require"), /does not support SSL|DatabaseUnreachable/);
       await assert.rejects(connect(`postgres://127.0.0.1:${await freePort()}/postgres`), /DatabaseUnreachable/);
     });
 

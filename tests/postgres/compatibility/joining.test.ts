@@ -184,7 +184,7 @@ function joiningOn(name: string, kind: "pg" | "template" | "sqlite", open: () =>
           const client = clients[step === text ? 0 : 1]!;
           if (step === "throw") throw failure;
           if (step.startsWith("fire")) await fire(step === "fire" ? join(client) : outbox, Imported(++id));
-          else if (step === "error") await assert.rejects(client.query("select 1 / 0"));
+          else if (step === "error") await assert.rejects(client.query("select 1 / 0"), /division by zero/);
           else await client.query(step === "write" ? `insert into ${db.table("notes")} values ('a')` : step);
         }
       }).finally(() => clients.forEach((client) => client.release(true)));

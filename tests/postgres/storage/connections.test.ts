@@ -11,6 +11,7 @@ import { StoppedClock } from "../../support/manual_time.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { SESSION_ENDED } from "../../support/database_errors.ts";
 
 const show = {
   name: "show",
@@ -83,11 +84,15 @@ for (const { version, url } of postgresUrls()) {
     await claimUpToThreshold();
     clock.advance(60_000);
     await claimUpToThreshold();
-    await assert.rejects(storage.renew([{ fence: { id: "1", claimedBy: "w", claimedAt: 1n }, leaseMs: 1000 }]));
+    await assert.rejects(storage.renew([{ fence: { id: "1", claimedBy: "w", claimedAt: 1n }, leaseMs: 1000 }]), {
+      name: "MigrationsMissing",
+    });
     const ordered = [{ key: "b", leaseMs: 1000, blocksOnDead: false, keys: [] }];
-    await assert.rejects(storage.claimOrdered({ worker: "w", receivers: ordered, limit: 1, window: 1 }));
+    await assert.rejects(storage.claimOrdered({ worker: "w", receivers: ordered, limit: 1, window: 1 }), {
+      name: "MigrationsMissing",
+    });
     assert.equal(asynchronous(), 0);
-    await assert.rejects(storage.claim({ worker: "w", receivers, limit: 1 }));
+    await assert.rejects(storage.claim({ worker: "w", receivers, limit: 1 }), { name: "MigrationsMissing" });
     assert.equal(asynchronous(), 1);
     await storage.close();
   });
@@ -125,7 +130,7 @@ for (const { version, url } of postgresUrls()) {
             await admin`select pg_terminate_backend(${Number(row?.[0])}::int)`;
             await tx.run(pid, [], false);
           });
-          await assert.rejects(lost);
+          await assert.rejects(lost, SESSION_ENDED);
           for (let times = 0; times < 20; times++) {
             await connections.transaction(async (tx) => void await tx.run(pid, [], false));
           }
@@ -164,7 +169,7 @@ for (const { version, url } of postgresUrls()) {
           begun.resolve(Number(row?.[0]));
           await tx.run({ name: "sleep", text: "select pg_sleep(60)" }, [], false);
         });
-        const ended = assert.rejects(lost);
+        const ended = assert.rejects(lost, SESSION_ENDED);
         const pid = await begun.promise;
         const closed = connections.close();
         await admin`select pg_terminate_backend(${pid}::int)`;

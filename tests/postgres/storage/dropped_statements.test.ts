@@ -77,11 +77,14 @@ for (const { version, url } of postgresUrls()) {
             sql`insert into ${sql.unsafe(given.table("notes"))} values (${note})`;
           const insertLate = (sql: TransactionSql) => void insert(sql, "late").catch(() => {});
           await given.storage.transaction(async ({ client }) => await insert(client as TransactionSql, "first"));
-          await assert.rejects(given.storage.transaction(async ({ client }) => {
-            await given.say(client, "deallocate all");
-            const sql = client as TransactionSql;
-            await (isInSavepoint ? sql.savepoint(insertLate) : insertLate(sql));
-          }));
+          await assert.rejects(
+            given.storage.transaction(async ({ client }) => {
+              await given.say(client, "deallocate all");
+              const sql = client as TransactionSql;
+              await (isInSavepoint ? sql.savepoint(insertLate) : insertLate(sql));
+            }),
+            /a statement in it had failed/,
+          );
           // The connection's next statement waits for any that the driver has sent again.
           await given.begin((client) => given.say(client, "select 1")).catch(() => {});
           assert.deepEqual(await given.notes(), ["first"]);

@@ -57,7 +57,7 @@ describe(`a receiver whose connection is lost while it works, Postgres ${version
       };
       await waitFor(isRefused, { what: "the loss to be known" });
       sent.length = 0;
-      await assert.rejects(opened.finish(succeeded));
+      await assert.rejects(opened.finish(succeeded), { name: "DatabaseUnreachable" });
       assert.deepEqual(sent, []);
       const [row] = await storage.findDeliveries({ eventId: work.event.id });
       assert.equal(row?.status, "claimed");
@@ -86,14 +86,14 @@ describe(`a receiver whose connection is lost while it works, Postgres ${version
       await work.asleep();
       await work.end();
       assert.deepEqual((await all).slice(0, 3).map(({ status }) => status), ["rejected", "rejected", "rejected"]);
-      await assert.rejects(opened.finish(succeeded));
+      await assert.rejects(opened.finish(succeeded), { name: "DatabaseUnreachable" });
     });
 
     it(`finishes despite an unawaited statement: ${driver}`, async () => {
       await using work = await atWork();
       work.client.unsafe("select pg_sleep($1)", [60]).execute();
       await work.asleep();
-      const finished = assert.rejects(work.opened.finish(succeeded));
+      const finished = assert.rejects(work.opened.finish(succeeded), { name: "DatabaseUnreachable" });
       await takeTime(20); // so that the commit and what confirms it are under way
       await work.end();
       await finished;

@@ -28,7 +28,10 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg");
       const { table } = { table: given.table("notes") };
       await given.query(`insert into ${table} values ('twice'), ('twice')`);
-      await assert.rejects(given.query(`create unique index concurrently notes_once on ${table} (note)`));
+      await assert.rejects(
+        given.query(`create unique index concurrently notes_once on ${table} (note)`),
+        /could not create unique index/,
+      );
       assert.deepEqual((await given.storage.operations.inspect()).invalidIndexes, ["notes_once"]);
     });
 

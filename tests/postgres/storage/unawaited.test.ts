@@ -21,11 +21,14 @@ for (const { version, url } of postgresUrls()) {
       for (const awaited of [false, true]) {
         it(`undoes everything when it fails, ${awaited ? "swallowed" : "after the work has returned"}`, async () => {
           await using given = await GivenSchema.migrated(url, driver);
-          await assert.rejects(given.storage.transaction(async ({ client }) => {
-            await given.note(client, "work");
-            const failing = given.say(client, "select 1 from no_such_table").catch(() => {});
-            if (awaited) await failing;
-          }));
+          await assert.rejects(
+            given.storage.transaction(async ({ client }) => {
+              await given.note(client, "work");
+              const failing = given.say(client, "select 1 from no_such_table").catch(() => {});
+              if (awaited) await failing;
+            }),
+            /"no_such_table" does not exist|a statement in it had failed/,
+          );
           assert.deepEqual(await given.notes(), []);
         });
       }
@@ -33,11 +36,14 @@ for (const { version, url } of postgresUrls()) {
       it("rolls back everything if it is the library's own", async () => {
         await using given = await GivenSchema.migrated(url, driver);
         const event = anEvent();
-        await assert.rejects(given.storage.transaction(async (tx) => {
-          await given.note(tx.client, "work");
-          await given.storage.append(tx, [event], []);
-          given.storage.append(tx, [event], []).catch(() => {});
-        }));
+        await assert.rejects(
+          given.storage.transaction(async (tx) => {
+            await given.note(tx.client, "work");
+            await given.storage.append(tx, [event], []);
+            given.storage.append(tx, [event], []).catch(() => {});
+          }),
+          /unique constraint "events_pkey"|a statement in it had failed/,
+        );
         assert.deepEqual(await given.notes(), []);
       });
 
@@ -147,10 +153,13 @@ for (const { version, url } of postgresUrls()) {
         open = GivenSchema.migrated,
       ): Promise<unknown[]> => {
         await using given = await open(url, driver);
-        await assert.rejects(given.storage.transaction(async ({ client }) => {
-          await given.note(client, "work");
-          await work(given, client as TransactionSql);
-        }));
+        await assert.rejects(
+          given.storage.transaction(async ({ client }) => {
+            await given.note(client, "work");
+            await work(given, client as TransactionSql);
+          }),
+          /division by zero|current transaction is aborted|a statement in it had failed/,
+        );
         return await given.notes();
       };
 
@@ -248,13 +257,16 @@ for (const { version, url } of postgresUrls()) {
 
       it("does not commit a copy that failed after the work has returned", async () => {
         await using given = await GivenSchema.migrated(url, driver);
-        await assert.rejects(given.storage.transaction(async ({ client }) => {
-          await given.note(client, "work");
-          const sql = client as TransactionSql;
-          const rows = await sql.unsafe(`copy ${given.table("notes")} from stdin`).writable();
-          rows.on("error", () => {});
-          rows.end("one\ttoo many\n");
-        }));
+        await assert.rejects(
+          given.storage.transaction(async ({ client }) => {
+            await given.note(client, "work");
+            const sql = client as TransactionSql;
+            const rows = await sql.unsafe(`copy ${given.table("notes")} from stdin`).writable();
+            rows.on("error", () => {});
+            rows.end("one\ttoo many\n");
+          }),
+          /COPY_IN_PROGRESS|a statement in it had failed/,
+        );
         assert.deepEqual(await given.notes(), []);
       });
     });

@@ -25,10 +25,13 @@ export function drizzleOnBuiltinSqlite(): void {
       using _ = db.$client;
       await using outbox = createOutbox({ storage: sqliteStorage(() => open().$client), receivers: [] });
       db.run("create table orders (id integer)");
-      await assert.rejects(db.transaction(async (trx: Trx) => {
-        await trx.run("insert into orders values (1)");
-        throw new Error("too late to roll back");
-      }));
+      await assert.rejects(
+        db.transaction(async (trx: Trx) => {
+          await trx.run("insert into orders values (1)");
+          throw new Error("too late to roll back");
+        }),
+        /too late to roll back/,
+      );
       assert.deepEqual(db.all("select id from orders"), [{ id: 1 }]);
 
       const advice = /commits before an async callback finishes; use drizzle-orm\/libsql/;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { assertFired, drainOutbox, event, fire, receiver } from "../../../mod.ts";
-import { type Cases, later, rejection, upTo } from "./given.ts";
+import { type Cases, later, upTo } from "./given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "./samples.ts";
 
 export const drainCases: Cases = {
@@ -92,10 +92,13 @@ export const assertFiredCases: Cases = {
 
   "ignores rolled-back events": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    await rejection(outbox.transaction(async (tx) => {
-      await fire(tx, order());
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fire(tx, order());
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     await assert.rejects(assertFired(outbox, OrderPlaced), { name: "AssertionError" });
   },
 

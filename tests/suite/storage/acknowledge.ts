@@ -16,10 +16,11 @@ import {
   retryIn,
   succeeded,
 } from "./samples.ts";
+import { missingTable, SESSION_ENDED } from "../../support/database_errors.ts";
 
 /** A statement that fails, in whatever SQL; the receiver swallows the error. */
 async function fail(given: Given, client: unknown): Promise<void> {
-  await assert.rejects(given.database.execute(client, "select 1 from no_such_table"));
+  await assert.rejects(given.database.execute(client, "select 1 from no_such_table"), missingTable("no_such_table"));
 }
 
 /**
@@ -202,10 +203,13 @@ export const acknowledgeCases: Cases = {
   "a statement error in a rolled-back savepoint is harmless": async (given) => {
     const opened = await given.acknowledge(await given.held());
     await given.note(opened.tx.client, "kept");
-    await assert.rejects(opened.tx.savepoint(async (inner) => {
-      await given.note(inner.client, "undone");
-      await given.database.execute(inner.client, "select 1 from no_such_table");
-    }));
+    await assert.rejects(
+      opened.tx.savepoint(async (inner) => {
+        await given.note(inner.client, "undone");
+        await given.database.execute(inner.client, "select 1 from no_such_table");
+      }),
+      missingTable("no_such_table"),
+    );
     assert.equal(await opened.finish(succeeded), "applied");
     assert.deepEqual(await given.notes(), ["kept"]);
   },
@@ -237,7 +241,7 @@ export const acknowledgeCases: Cases = {
     const opened = await given.acknowledge(await given.held());
     await given.note(opened.tx.client, "work");
     await opened.tx.doom();
-    await assert.rejects(opened.finish(succeeded));
+    await assert.rejects(opened.finish(succeeded), WorkFailed);
     await opened.abandon();
     assert.deepEqual(await given.notes(), []);
     assert.equal((await given.row()).status, "claimed");
@@ -296,7 +300,8 @@ export const acknowledgeCases: Cases = {
     const held = await given.held(short(given));
     const opened = await given.acknowledge(held);
     await given.note(opened.tx.client, "work");
-    const sleeping = assert.rejects(given.database.execute(opened.tx.client, given.database.sleep!));
+    const cutOff = new RegExp(`canceling statement|outbox closed this connection|${SESSION_ENDED.source}`, "i");
+    const sleeping = assert.rejects(given.database.execute(opened.tx.client, given.database.sleep!), cutOff);
     await takeTime(20); // so that it is on the server; it must be cut off either way
     await opened.abandon();
     await given.claimOne({ by: given.second, worker: "worker-b", now: given.later(60_000) });

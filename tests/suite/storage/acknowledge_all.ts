@@ -4,6 +4,7 @@ import type { ClaimedDelivery } from "../../../src/storage/records.ts";
 import type { Acknowledgement, StorageTransaction } from "../../../src/storage/storage.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";
+import { missingTable } from "../../support/database_errors.ts";
 
 const limits = { timeoutMs: 30_000 };
 
@@ -127,7 +128,10 @@ export const acknowledgeAllCases: Cases = {
   "a caught statement error fails the whole batch until each outcome is recorded": async (given) => {
     const { batch } = await opened(given, 2);
     await given.note(batch.tx.client, "work");
-    await assert.rejects(given.database.execute(batch.tx.client, "select 1 from no_such_table"));
+    await assert.rejects(
+      given.database.execute(batch.tx.client, "select 1 from no_such_table"),
+      missingTable("no_such_table"),
+    );
     await assert.rejects(batch.finishAll([succeeded, dead()]), WorkFailed);
     assert.deepEqual(await batch.finishAll([retryIn(1_000), dead()]), ["applied", "applied"]);
     assert.deepEqual(await ends(given), ["failed 1", "dead 1"]);

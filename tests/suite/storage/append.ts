@@ -4,6 +4,7 @@ import { uuidv7 } from "../../../src/util/uuid.ts";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, after, anEvent, range } from "./samples.ts";
 import { takeTime } from "../../support/wait_for.ts";
+import { TRANSACTION_ENDED } from "../../support/database_errors.ts";
 
 function append(given: Given, events: NewEvent[], newDeliveries: NewDelivery[], by = given.storage) {
   return by.transaction((tx) => by.append(tx, events, newDeliveries, given.now));
@@ -146,7 +147,10 @@ export const appendCases: Cases = {
   "rejects a duplicate delivery": async (given) => {
     const event = anEvent();
     for (const target of ["", "a"]) {
-      await assert.rejects(append(given, [event], [aDelivery(event, { target }), aDelivery(event, { target })]));
+      await assert.rejects(
+        append(given, [event], [aDelivery(event, { target }), aDelivery(event, { target })]),
+        /unique constraint.*deliveries|a receiver or target is listed twice/i,
+      );
     }
     assert.deepEqual(await given.storage.findEvents({}), []);
   },
@@ -274,7 +278,7 @@ export const appendCases: Cases = {
         given.database.begin((client) => Promise.resolve(given.storage.join(client)))
       );
       const event = anEvent({ dedupeKey });
-      await assert.rejects(given.storage.append(joined, [event], [aDelivery(event)], given.now));
+      await assert.rejects(given.storage.append(joined, [event], [aDelivery(event)], given.now), TRANSACTION_ENDED);
     }
     assert.deepEqual(await given.storage.findEvents({}), []);
   },

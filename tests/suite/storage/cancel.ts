@@ -3,6 +3,7 @@ import type { CancelFilter } from "../../../src/storage/operations.ts";
 import type { StorageTransaction } from "../../../src/storage/storage.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, released, retryIn, succeeded } from "./samples.ts";
+import { TRANSACTION_ENDED } from "../../support/database_errors.ts";
 
 function cancel(given: Given, ids: readonly string[], now = given.now, within?: StorageTransaction): Promise<string[]> {
   return given.storage.operations.cancel(ids, "no longer wanted", now, within);
@@ -145,10 +146,13 @@ export const cancelCases: Cases = {
   "commits with its transaction and sees that transaction's rows": async (given) => {
     await given.fire();
     const first = await idOfLast(given);
-    await assert.rejects(given.storage.transaction(async (tx) => {
-      assert.deepEqual(await cancel(given, [first], given.now, tx), [first]);
-      throw new Error("no");
-    }));
+    await assert.rejects(
+      given.storage.transaction(async (tx) => {
+        assert.deepEqual(await cancel(given, [first], given.now, tx), [first]);
+        throw new Error("no");
+      }),
+      { message: "no" },
+    );
     assert.equal((await given.row()).status, "pending");
     await given.storage.transaction(async (tx) => {
       const ids = await given.storage.operations.cancellable(
@@ -179,7 +183,7 @@ export const cancelCases: Cases = {
     const joined = await given.storage.yielding(() =>
       given.database.begin((client) => Promise.resolve(given.storage.join(client)))
     );
-    await assert.rejects(cancel(given, [id], given.now, joined));
+    await assert.rejects(cancel(given, [id], given.now, joined), TRANSACTION_ENDED);
     assert.equal((await given.row()).status, "pending");
   },
 

@@ -352,10 +352,13 @@ export const claimCases: Cases = {
   "rolls back with its transaction": async (given) => {
     await given.fire();
     const before = await given.row();
-    await assert.rejects(given.storage.transaction(async (tx) => {
-      await given.claimOne({ within: tx });
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      given.storage.transaction(async (tx) => {
+        await given.claimOne({ within: tx });
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual(await given.row(), before);
   },
 };

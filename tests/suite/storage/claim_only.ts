@@ -153,10 +153,13 @@ export const claimOnlyCases: Cases = {
   "rolls back with its transaction": async (given) => {
     const event = await given.fire();
     const before = await given.row();
-    await assert.rejects(given.storage.transaction(async (tx) => {
-      assert.equal((await claimOnly(given, { eventIds: [event.id] }, { within: tx })).length, 1);
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      given.storage.transaction(async (tx) => {
+        assert.equal((await claimOnly(given, { eventIds: [event.id] }, { within: tx })).length, 1);
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual(await given.row(), before);
   },
 };

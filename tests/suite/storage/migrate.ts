@@ -6,6 +6,7 @@ import { dialectOf, dropIndex } from "./dialect.ts";
 import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { range } from "./samples.ts";
+import { missingTable } from "../../support/database_errors.ts";
 
 function open(given: Given): Promise<OpenDatabase> {
   return given.fresh();
@@ -214,12 +215,12 @@ export const migrateCases: Cases = {
       database.storage.pendingMigrations(),
       (error: Error) => error instanceof MigrationsDiffer && !error.isNewer,
     );
-    await assert.rejects(database.storage.migrate(), Error);
+    await assert.rejects(database.storage.migrate(), MigrationsDiffer);
   },
 
   "listing pending migrations changes nothing": async (given) => {
     await using database = await open(given);
     await database.storage.pendingMigrations();
-    await assert.rejects(database.query(`select 1 from ${database.table("migrations")}`));
+    await assert.rejects(database.query(`select 1 from ${database.table("migrations")}`), missingTable("migrations"));
   },
 };

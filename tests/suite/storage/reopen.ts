@@ -262,7 +262,10 @@ export const reopenCases: Cases = {
     const event = await given.fire();
     await end(given, succeeded);
     const before = await given.rows();
-    await assert.rejects(reopen(given, wanted(event, {}, { receiverKey: null as never })));
+    await assert.rejects(
+      reopen(given, wanted(event, {}, { receiverKey: null as never })),
+      /null.*receiver_key|receiver_key.*null/i,
+    );
     assert.deepEqual(await given.rows(), before);
     assert.equal(await given.count("receiver_successes"), 0);
   },

@@ -422,10 +422,13 @@ export const settleCases: Cases = {
     const held = await given.held();
     const before = await given.row();
     for (const settlement of settlements) {
-      await assert.rejects(given.storage.transaction(async (tx) => {
-        await given.storage.settle([{ fence: held.fence, settlement }], given.now, tx);
-        throw new Error("undo");
-      }));
+      await assert.rejects(
+        given.storage.transaction(async (tx) => {
+          await given.storage.settle([{ fence: held.fence, settlement }], given.now, tx);
+          throw new Error("undo");
+        }),
+        { message: "undo" },
+      );
     }
     assert.deepEqual(await given.row(), before);
   },

@@ -30,10 +30,13 @@ export const settleWithinCases: Cases = {
   "is undone with the transaction": async (given) => {
     const { fence } = await given.held();
     const before = await given.row();
-    await assert.rejects(given.storage.transaction(async (tx) => {
-      await given.storage.settleWithin(tx, { fence, settlement: succeeded });
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      given.storage.transaction(async (tx) => {
+        await given.storage.settleWithin(tx, { fence, settlement: succeeded });
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual(await given.row(), before);
     await given.settled({ fence }, dead());
   },

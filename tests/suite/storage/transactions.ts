@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, anEvent, range } from "./samples.ts";
 import { takeTime } from "../../support/wait_for.ts";
+import { DOOMED, missingTable } from "../../support/database_errors.ts";
 
 async function names(given: Given): Promise<string[]> {
   return (await given.storage.findEvents({})).map(({ name }) => name).sort();
@@ -47,9 +48,10 @@ export const transactionCases: Cases = {
 
   "leak no connections on failure": async (given) => {
     for (const _ of range(30)) {
-      await assert.rejects(given.storage.transaction(() => Promise.reject(new Error("undo"))));
+      await assert.rejects(given.storage.transaction(() => Promise.reject(new Error("undo"))), { message: "undo" });
       await assert.rejects(
         given.storage.transaction((tx) => given.database.execute(tx.client, "select 1 from no_such_table")),
+        missingTable("no_such_table"),
       );
     }
     await given.storage.transaction((tx) => given.note(tx.client, "work"));
@@ -119,6 +121,7 @@ export const transactionCases: Cases = {
     await given.storage.transaction(async (tx) => {
       await assert.rejects(
         tx.savepoint((inner) => given.database.execute(inner.client, "select 1 from no_such_table")),
+        missingTable("no_such_table"),
       );
       await given.note(tx.client, "after");
     });
@@ -129,10 +132,13 @@ export const transactionCases: Cases = {
     await given.storage.transaction(async (tx) => {
       await tx.savepoint(async (outer) => {
         await given.note(outer.client, "outer");
-        await assert.rejects(outer.savepoint(async (inner) => {
-          await given.note(inner.client, "inner");
-          throw new Error("undo");
-        }));
+        await assert.rejects(
+          outer.savepoint(async (inner) => {
+            await given.note(inner.client, "inner");
+            throw new Error("undo");
+          }),
+          { message: "undo" },
+        );
         await outer.savepoint((inner) => given.note(inner.client, "second"));
       });
     });
@@ -141,10 +147,13 @@ export const transactionCases: Cases = {
 
   "a released savepoint rolls back with its parent": async (given) => {
     await given.storage.transaction(async (tx) => {
-      await assert.rejects(tx.savepoint(async (outer) => {
-        await outer.savepoint((inner) => given.note(inner.client, "inner"));
-        throw new Error("undo");
-      }));
+      await assert.rejects(
+        tx.savepoint(async (outer) => {
+          await outer.savepoint((inner) => given.note(inner.client, "inner"));
+          throw new Error("undo");
+        }),
+        { message: "undo" },
+      );
     });
     assert.deepEqual(await given.notes(), []);
   },
@@ -159,10 +168,13 @@ export const transactionCases: Cases = {
   "a rolled-back savepoint frees its dedupe key": async (given) => {
     const [undone, kept] = [anEvent({ dedupeKey: "once" }), anEvent({ dedupeKey: "once" })];
     const { duplicates } = await given.storage.transaction(async (tx) => {
-      await assert.rejects(tx.savepoint(async (inner) => {
-        await given.storage.append(inner, [undone], [], given.now);
-        throw new Error("undo");
-      }));
+      await assert.rejects(
+        tx.savepoint(async (inner) => {
+          await given.storage.append(inner, [undone], [], given.now);
+          throw new Error("undo");
+        }),
+        { message: "undo" },
+      );
       return await given.storage.append(tx, [kept], [], given.now);
     });
     assert.equal(duplicates.size, 0);
@@ -173,7 +185,7 @@ export const transactionCases: Cases = {
       await given.note(tx.client, "work");
       await tx.doom();
     });
-    await assert.rejects(change);
+    await assert.rejects(change, DOOMED);
     assert.deepEqual(await given.notes(), []);
   },
 
@@ -188,10 +200,13 @@ export const transactionCases: Cases = {
   "an aborted savepoint rolls back even if its callback resolves": async (given) => {
     await given.storage.transaction(async (tx) => {
       await given.note(tx.client, "outer");
-      await assert.rejects(tx.savepoint(async (inner) => {
-        await given.note(inner.client, "inner");
-        await inner.doom();
-      }));
+      await assert.rejects(
+        tx.savepoint(async (inner) => {
+          await given.note(inner.client, "inner");
+          await inner.doom();
+        }),
+        DOOMED,
+      );
     });
     assert.deepEqual(await given.notes(), ["outer"]);
   },
@@ -235,10 +250,13 @@ export const transactionCases: Cases = {
     await given.storage.yielding(() =>
       given.database.begin(async (client) => {
         const tx = given.storage.join(client);
-        await assert.rejects(tx.savepoint(async (inner) => {
-          await given.note(inner.client, "undone");
-          throw new Error("undo");
-        }));
+        await assert.rejects(
+          tx.savepoint(async (inner) => {
+            await given.note(inner.client, "undone");
+            throw new Error("undo");
+          }),
+          { message: "undo" },
+        );
         await tx.savepoint((inner) => given.note(inner.client, "kept"));
       })
     );

@@ -53,7 +53,7 @@ describe("libSQL: database errors", () => {
     await client.execute(`pragma max_page_count = ${rows[0]!.page_count}`);
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
     const tx = opened!.tx.client as { execute(sql: string): Promise<unknown> };
-    await assert.rejects(tx.execute("insert into notes select hex(randomblob(1000000))"));
+    await assert.rejects(tx.execute("insert into notes select hex(randomblob(1000000))"), { code: "SQLITE_FULL" });
     const finished = opened!.finish({ kind: "retryAt", delayMs: 0, error: "Error: full" });
     await assert.rejects(finished, /^DatabaseUnreachable: .* is full/);
     assert.equal((await storage.findDeliveries({}))[0]!.attempts, 0);

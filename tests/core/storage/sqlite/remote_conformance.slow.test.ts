@@ -2,7 +2,7 @@ import { describe } from "node:test";
 import { type Client, createClient, type Transaction } from "@libsql/client";
 import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { ofConsumers, type OpenDatabase, type StorageHarness } from "../../../suite/storage/harness.ts";
-import { oneWriter } from "../../../suite/storage/one_writer.ts";
+import { oneThread, oneWriter } from "../../../suite/storage/one_writer.ts";
 import { storageSuite } from "../../../suite/storage/suite.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { startHrana } from "../../../support/hrana_server.ts";
@@ -61,7 +61,7 @@ const behindServer = (name: string, connect: (config: { url: string }) => Client
       },
     };
   },
-  skip: [oneWriter, {
+  skip: [oneWriter, oneThread, {
     reason: "nothing but the client tells that two of them reach one database; the poll finds the work",
     tests: ["wake: reaches other processes", "wake: neither waits for nor blocks transactions"],
   }],

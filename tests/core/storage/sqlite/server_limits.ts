@@ -65,9 +65,14 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
           const work = async (client: Transaction, fireOne: () => Promise<unknown>) => {
             await client.execute(INSERT);
             if (ending === "a caught rollback") {
-              await assert.rejects(client.execute("insert or rollback into orders values (1)"));
+              await assert.rejects(
+                client.execute("insert or rollback into orders values (1)"),
+                /UNIQUE constraint failed/,
+              );
             } else given.server.timeOutTransactions();
-            if (ending === "a caught timeout") await assert.rejects(client.execute("select 1"));
+            if (ending === "a caught timeout") {
+              await assert.rejects(client.execute("select 1"), { code: "TRANSACTION_TIMEOUT" });
+            }
             const concurrent = ending === "a concurrent timeout" && client.execute("select 1");
             await Promise.allSettled([concurrent, fireOne(), fireOne(), fireOne()]);
             await client.execute(INSERT).catch(() => {});

@@ -26,13 +26,13 @@ export const acknowledgeCases: Cases = {
     let runs = 0;
     const outbox = given.outbox([
       onOrder("stock", async (_, ctx) => {
-        await rejection(outbox.joining(() =>
+        await outbox.joining(() =>
           given.database.begin(async (client) => {
             await given.note(client, "undone");
             await ctx.acknowledge(client);
             if (++runs === 1) throw undo;
           })
-        )).catch(() => {});
+        ).catch((error) => assert.equal(error, undo));
       }),
     ]);
     await given.fire(outbox, order());

@@ -498,10 +498,13 @@ export const aroundCases: Cases = {
     };
     const outbox = given.outbox([onOrder("stock"), failing("mail")], { aroundDelivery: hook });
     await given.fire(outbox, order());
-    await rejection(outbox.transaction(async (tx) => {
-      assert.deepEqual(await deliverPending(tx), { succeeded: 1, failed: 1 });
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        assert.deepEqual(await deliverPending(tx), { succeeded: 1, failed: 1 });
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual([seen, most], [["stock", "mail"], 1]);
     assert.deepEqual(await given.outcomes(), ["stock pending 0", "mail pending 0"]);
   },

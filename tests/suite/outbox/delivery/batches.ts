@@ -329,10 +329,13 @@ export const batchCases: Cases = {
     ]);
     await given.fire(outbox, ...upTo(3).map(order));
     const undo = new Error("undo");
-    await rejection(outbox.transaction(async (tx) => {
-      assert.deepEqual(await deliverPending(tx), { succeeded: 2, failed: 1 });
-      throw undo;
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        assert.deepEqual(await deliverPending(tx), { succeeded: 2, failed: 1 });
+        throw undo;
+      }),
+      undo,
+    );
     assert.deepEqual(await given.notes(), []);
     await outbox.transaction((tx) => deliverPending(tx));
     assert.deepEqual(await given.notes(), ["1 2 3"]);

@@ -13,7 +13,7 @@ import type { FencedSettlement } from "../../../../src/storage/settlement.ts";
 import type { ClaimRequest } from "../../../../src/storage/storage.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, drawn } from "../clocked.ts";
-import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
+import { type Cases, type Given, later, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 
@@ -371,10 +371,13 @@ export const pauseCases: Cases = {
     const outbox = given.outbox([mail, onOrder("stock")]);
     await given.fire(outbox, ...upTo(5).map(order));
     const before = await given.outcomes();
-    await rejection(outbox.transaction(async (tx) => {
-      assert.deepEqual(await deliverPending(tx), { failed: 1, succeeded: 5 });
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        assert.deepEqual(await deliverPending(tx), { failed: 1, succeeded: 5 });
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual([provider.calls, await given.outcomes()], [[1], before]);
   },
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deliverOne, deliverPending, drainOutbox, fire } from "../../../../mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";
-import { type Cases, type Given, later, rejection } from "../given.ts";
+import { type Cases, type Given, later } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 
 async function hold(given: Given, key: string) {
@@ -111,10 +111,13 @@ export const deliverOneCases: Cases = {
     ]);
     await given.fire(outbox, order());
     const before = await given.row();
-    await rejection(outbox.transaction(async (tx) => {
-      assert.equal(await deliverOne(tx, before.id), "succeeded");
-      throw new Error("undo");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        assert.equal(await deliverOne(tx, before.id), "succeeded");
+        throw new Error("undo");
+      }),
+      { message: "undo" },
+    );
     assert.deepEqual(ran, [1]);
     assert.deepEqual(await given.row(), before);
     assert.deepEqual(await given.notes(), []);

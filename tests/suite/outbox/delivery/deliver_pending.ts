@@ -251,10 +251,13 @@ export const withinCases: Cases = {
     const outbox = given.outbox([onOrder("stock")]);
     await given.fire(outbox, order());
     await outbox.transaction(async (tx) => {
-      await rejection(tx.savepoint(async (inner) => {
-        assert.deepEqual(await deliverPending(inner), { succeeded: 1 });
-        throw undo;
-      }));
+      await assert.rejects(
+        tx.savepoint(async (inner) => {
+          assert.deepEqual(await deliverPending(inner), { succeeded: 1 });
+          throw undo;
+        }),
+        undo,
+      );
     });
     assert.deepEqual(await given.outcomes(), ["stock pending 0"]);
     assert.deepEqual(await deliverPending(outbox, { now: later({ minutes: 5 }) }), { succeeded: 1 });

@@ -297,11 +297,14 @@ export const orderedCases: Cases = {
   "order holds in a rolled-back test transaction, which leaves nothing": async (given) => {
     const ran: string[] = [];
     const outbox = given.outbox([noting(ran)]);
-    await rejection(outbox.transaction(async (tx) => {
-      await fireAll(tx, [...of("a", 1, 2, 3), ...of("b", 1)]);
-      assert.deepEqual(await deliverPending(tx), { succeeded: 4 });
-      throw new Error("rolled back");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fireAll(tx, [...of("a", 1, 2, 3), ...of("b", 1)]);
+        assert.deepEqual(await deliverPending(tx), { succeeded: 4 });
+        throw new Error("rolled back");
+      }),
+      { message: "rolled back" },
+    );
     assert.deepEqual(ran.filter((one) => one[0] === "a"), ["a1", "a2", "a3"]);
     await given.nothing();
     await given.fire(outbox, ...of("a", 4));

@@ -55,10 +55,13 @@ export const dedupeCases: Cases = {
 
   "a key whose transaction was rolled back is free": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    await rejection(outbox.transaction(async (tx) => {
-      await fire(tx, order(1), { dedupeKey: "k" });
-      throw new Error("rolled back");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fire(tx, order(1), { dedupeKey: "k" });
+        throw new Error("rolled back");
+      }),
+      { message: "rolled back" },
+    );
     await outbox.transaction((tx) => fire(tx, order(2), { dedupeKey: "k" }));
     assert.deepEqual((await given.events()).map(({ payload }) => JSON.parse(payload)), [{ orderId: 2 }]);
   },

@@ -81,10 +81,13 @@ export const firingCases: Cases = {
       onOrder("stock", () => ran.push("stock"), { eager: true }),
       onOrder("cache", () => ran.push("cache"), { mode: "on-commit" }),
     ], { storage });
-    await rejection(outbox.transaction(async (tx) => {
-      await fire(tx, order());
-      throw new Error("rolled back");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fire(tx, order());
+        throw new Error("rolled back");
+      }),
+      { message: "rolled back" },
+    );
     assert.deepEqual([ran, wakes], [[], 0]);
     await given.nothing();
   },

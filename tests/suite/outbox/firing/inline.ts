@@ -33,10 +33,13 @@ export const inlineCases: Cases = {
       }, { mode: "inline" }),
     ]);
     await given.fire(outbox, order(1));
-    await rejection(outbox.transaction(async (tx) => {
-      await fire(tx, order(2));
-      throw new Error("rolled back");
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fire(tx, order(2));
+        throw new Error("rolled back");
+      }),
+      { message: "rolled back" },
+    );
     assert.deepEqual(await given.notes(), ["order 1"]);
   },
 

@@ -71,10 +71,13 @@ export const joiningCases: Cases = {
 
   "joinTransaction runs nothing for a rolled-back transaction or savepoint": async (given) => {
     const { outbox, ran } = watched(given);
-    await rejection(given.database.begin(async (client) => {
-      await fire(joinTransaction(outbox, client), order(1));
-      throw undo;
-    }));
+    await assert.rejects(
+      given.database.begin(async (client) => {
+        await fire(joinTransaction(outbox, client), order(1));
+        throw undo;
+      }),
+      undo,
+    );
     await given.database.begin(async (client) => {
       await given.database.execute(client, "savepoint mine");
       await fire(joinTransaction(outbox, client), order(2));
@@ -172,10 +175,13 @@ export const joiningCases: Cases = {
   "only the committed one of two transactions counts": async (given) => {
     const { outbox, ran } = watched(given);
     await outbox.joining(async (join) => {
-      await rejection(given.database.begin(async (client) => {
-        await fire(join(client), order(1));
-        throw undo;
-      }));
+      await assert.rejects(
+        given.database.begin(async (client) => {
+          await fire(join(client), order(1));
+          throw undo;
+        }),
+        undo,
+      );
       await given.database.begin((client) => fire(join(client), order(2)));
     });
     assert.deepEqual((await given.events()).map(({ payload }) => JSON.parse(payload).orderId), [2]);
@@ -188,10 +194,13 @@ export const joiningCases: Cases = {
       given.database.begin(async (client) => {
         const tx = join(client);
         await fire(tx, order(1));
-        await rejection(tx.savepoint(async (inner) => {
-          await fire(inner, order(2));
-          throw undo;
-        }));
+        await assert.rejects(
+          tx.savepoint(async (inner) => {
+            await fire(inner, order(2));
+            throw undo;
+          }),
+          undo,
+        );
       })
     );
     assert.deepEqual((await given.events()).map(({ payload }) => JSON.parse(payload).orderId), [1]);
@@ -261,7 +270,7 @@ export const joiningCases: Cases = {
     const error = await rejection(outbox.joining((join) =>
       given.database.begin(async (client) => {
         await fire(join(client), StockReserved({ orderId: 1 }));
-        await rejection(fire(join(client), order()));
+        await assert.rejects(fire(join(client), order()), veto);
       }).catch(() => {})
     ));
     assert.equal(error, veto);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, fire, receiver } from "../../../../mod.ts";
-import { type Cases, rejection } from "../given.ts";
+import type { Cases } from "../given.ts";
 import { hostileErrors } from "../delivery/hostile.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 
@@ -98,10 +98,13 @@ export const onCommitCases: Cases = {
   "do not run after a rollback": async (given) => {
     const ran: string[] = [];
     const outbox = given.outbox([onOrder("after", () => ran.push("after"), after)]);
-    await rejection(outbox.transaction(async (tx) => {
-      await fire(tx, order());
-      void fire(tx, OrderPlaced({ orderId: NaN }));
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await fire(tx, order());
+        void fire(tx, OrderPlaced({ orderId: NaN }));
+      }),
+      /NaN/,
+    );
     assert.deepEqual(ran, []);
   },
 };

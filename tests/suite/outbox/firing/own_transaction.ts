@@ -96,7 +96,7 @@ export const ownTransactionCases: Cases = {
     const outbox = given.outbox([
       onOrder("stock", async (_, ctx) => {
         const tx = await ctx.transaction();
-        await rejection(tx.savepoint((inner) => given.fail(inner.client)));
+        await assert.rejects(tx.savepoint((inner) => given.fail(inner.client)), /["']nothing["']/);
         await given.note(tx.client, "kept");
       }),
     ]);
@@ -171,11 +171,14 @@ export const ownTransactionCases: Cases = {
       onOrder("stock", async (_, ctx) => {
         const tx = await ctx.transaction();
         await given.note(tx.client, "kept");
-        await rejection(tx.savepoint(async (inner) => {
-          await given.note(inner.client, "undone");
-          await fire(inner, StockReserved({ orderId: 1 }));
-          throw noLuck;
-        }));
+        await assert.rejects(
+          tx.savepoint(async (inner) => {
+            await given.note(inner.client, "undone");
+            await fire(inner, StockReserved({ orderId: 1 }));
+            throw noLuck;
+          }),
+          noLuck,
+        );
         await tx.savepoint((inner) => fire(inner, StockReserved({ orderId: 2 })));
       }),
     ], { events: [StockReserved] });

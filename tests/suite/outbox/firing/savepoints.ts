@@ -49,10 +49,13 @@ export const savepointCases: Cases = {
     const { outbox, ran } = watched(given);
     await outbox.transaction(async (tx) => {
       await fire(tx, order(1));
-      await rejection(tx.savepoint(async (inner) => {
-        await fire(inner, order(2));
-        throw undo;
-      }));
+      await assert.rejects(
+        tx.savepoint(async (inner) => {
+          await fire(inner, order(2));
+          throw undo;
+        }),
+        undo,
+      );
       await fire(tx, order(3));
     });
     assert.deepEqual((await given.events()).map(({ payload }) => JSON.parse(payload).orderId), [1, 3]);
@@ -64,10 +67,13 @@ export const savepointCases: Cases = {
     await outbox.transaction((tx) => tx.savepoint((inner) => fire(inner, order(1))));
     assert.equal((await given.events()).length, 1);
     assert.deepEqual(ran.filter((what) => what !== "wake"), ["eager 1", "after 1"]);
-    await rejection(outbox.transaction(async (tx) => {
-      await tx.savepoint((inner) => fire(inner, order(2)));
-      throw undo;
-    }));
+    await assert.rejects(
+      outbox.transaction(async (tx) => {
+        await tx.savepoint((inner) => fire(inner, order(2)));
+        throw undo;
+      }),
+      undo,
+    );
     assert.equal((await given.events()).length, 1);
     assert.deepEqual(ran.filter((what) => what !== "wake"), ["eager 1", "after 1"]);
   },
@@ -75,10 +81,13 @@ export const savepointCases: Cases = {
   "a rollback includes nested savepoints": async (given) => {
     const { outbox, ran } = watched(given);
     await outbox.transaction(async (tx) => {
-      await rejection(tx.savepoint(async (outer) => {
-        await outer.savepoint((inner) => fire(inner, order()));
-        throw undo;
-      }));
+      await assert.rejects(
+        tx.savepoint(async (outer) => {
+          await outer.savepoint((inner) => fire(inner, order()));
+          throw undo;
+        }),
+        undo,
+      );
     });
     await given.nothing();
     assert.deepEqual(ran, []);
@@ -89,10 +98,13 @@ export const savepointCases: Cases = {
     await outbox.transaction((tx) =>
       tx.savepoint(async (outer) => {
         await fire(outer, order(1));
-        await rejection(outer.savepoint(async (inner) => {
-          await fire(inner, order(2));
-          throw undo;
-        }));
+        await assert.rejects(
+          outer.savepoint(async (inner) => {
+            await fire(inner, order(2));
+            throw undo;
+          }),
+          undo,
+        );
       })
     );
     assert.deepEqual((await given.events()).map(({ payload }) => JSON.parse(payload).orderId), [1]);
@@ -102,7 +114,7 @@ export const savepointCases: Cases = {
   "a failed statement under a savepoint leaves the transaction usable": async (given) => {
     const { outbox } = watched(given);
     await outbox.transaction(async (tx) => {
-      await rejection(tx.savepoint((inner) => given.fail(inner.client)));
+      await assert.rejects(tx.savepoint((inner) => given.fail(inner.client)), /["']nothing["']/);
       await fire(tx, order());
     });
     assert.equal((await given.events()).length, 1);
@@ -136,7 +148,7 @@ export const savepointCases: Cases = {
     await outbox.transaction(async (tx) => {
       await given.note(tx.client, "kept");
       void fire(tx, order(1));
-      await rejection(failing(given, tx));
+      await assert.rejects(failing(given, tx), undo);
     });
     assert.deepEqual(await given.notes(), ["kept"]);
     assert.deepEqual(await orders(given), [1]);
@@ -201,11 +213,11 @@ export const savepointCases: Cases = {
       onOrder("opened", async (_, ctx) => {
         const tx = await ctx.transaction();
         void fire(ctx, StockReserved({ orderId: 1 }));
-        await rejection(failing(given, tx));
+        await assert.rejects(failing(given, tx), undo);
       }),
       onOrder("opening", async (_, ctx) => {
         void fire(ctx, StockReserved({ orderId: 2 }));
-        await rejection(failing(given, await ctx.transaction()));
+        await assert.rejects(failing(given, await ctx.transaction()), undo);
       }),
     ], { events: [StockReserved] });
     await given.fire(outbox, order());

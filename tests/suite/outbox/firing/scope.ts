@@ -10,7 +10,7 @@ import {
   receiver,
   type TaskMessage,
 } from "../../../../mod.ts";
-import { type Cases, rejection } from "../given.ts";
+import type { Cases } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 
 const child = () => StockReserved({ orderId: 1 });
@@ -82,12 +82,13 @@ export const scopeCases: Cases = {
   "a block ends with its work, whether that returns or throws": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     await attributed({ actor: "user:1" }, () => Promise.resolve());
-    await rejection(attributed({ actor: "user:1" }, () => Promise.reject(new Error("no luck"))));
+    await assert.rejects(attributed({ actor: "user:1" }, () => Promise.reject(new Error("no luck"))), {
+      message: "no luck",
+    });
     assert.throws(() =>
       attributed({ actor: "user:1" }, () => {
         throw new Error("no luck");
-      })
-    );
+      }), /no luck/);
     await given.fire(outbox, order());
     assert.equal((await given.events())[0]?.actor, null);
     assert.deepEqual({ ...currentScope() }, {

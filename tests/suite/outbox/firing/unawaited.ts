@@ -97,10 +97,13 @@ export const unawaitedCases: Cases = {
     const committed = await outbox.transaction((tx) => tx);
     await assert.rejects(fire(committed, order()), /Cannot fire: the transaction has ended/);
     let rolledBack: Tx | undefined;
-    await rejection(outbox.transaction((tx) => {
-      rolledBack = tx;
-      throw new Error("rolled back");
-    }));
+    await assert.rejects(
+      outbox.transaction((tx) => {
+        rolledBack = tx;
+        throw new Error("rolled back");
+      }),
+      { message: "rolled back" },
+    );
     await assert.rejects(fire(rolledBack!, order()), /Cannot fire: the transaction has ended/);
     await assert.rejects(committed.savepoint(() => {}), /the transaction has ended/);
     await given.nothing();

@@ -96,7 +96,7 @@ function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Opti
       const { database, outbox } = early(given);
       const logged = (text: string) =>
         waitFor(() => given.logs.lines("warning", "storage").some((line) => line.includes(text)), { what: text });
-      await assert.rejects(run(outbox, {}));
+      await assert.rejects(run(outbox, {}), DOWN);
       const options = briefly();
       const running = run(outbox, { ...options, waitForDatabase: true });
       await logged("waiting for the database: no connection to db");
@@ -149,7 +149,7 @@ export const workerProbeCases: Cases = {
 
   "a failed relay is replaced once all its lanes are served": aboutTime(async (given) => {
     const outbox = given.outbox(["mail", "sms"].map((lane) => onOrder(lane, () => {}, { lane })));
-    await assert.rejects(runRelay(outbox, { lane: null, onReady: crash }));
+    await assert.rejects(runRelay(outbox, { lane: null, onReady: crash }), /password=secret/);
     await using _mail = await given.relay(outbox, { lane: "mail" });
     assert.deepEqual(await probes(outbox), [503, 503, "the relay of lanes default, mail, sms ended with Error"]);
     await using _sms = await given.relay(outbox, { lane: "sms" });
@@ -158,7 +158,7 @@ export const workerProbeCases: Cases = {
 
   "a failed consumer is replaced only by its namesake": aboutTime(async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
-    await assert.rejects(consume(outbox, { onReady: crash }));
+    await assert.rejects(consume(outbox, { onReady: crash }), /password=secret/);
     await consume(outbox, briefly(), "search");
     await runRelay(outbox, briefly());
     assert.deepEqual(await probes(outbox), [503, 503, 'consumer "billing" ended with Error']);
@@ -167,7 +167,7 @@ export const workerProbeCases: Cases = {
   "a failed start counts once the relay that it was to replace has stopped": aboutTime(async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const first = await given.relay(outbox);
-    await assert.rejects(runRelay(outbox, { concurrency: 0 }));
+    await assert.rejects(runRelay(outbox, { concurrency: 0 }), /Cannot use the option concurrency/);
     assert.deepEqual(await probes(outbox), HEALTHY);
     await first.stop();
     assert.deepEqual(await probes(outbox), [503, 503, "a relay ended with RangeError"]);
