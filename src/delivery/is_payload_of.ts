@@ -3,14 +3,8 @@ import type { DeliveryContext } from "../declaration/context.ts";
 import { type EventDefinition, isEvent } from "../declaration/event.ts";
 import { otherCopyHint, RELOAD_ADVICE } from "../util/copies.ts";
 
-/**
- * Marks a narrowed payload, in its type only. Without it, a failed check would also rule out every other event whose
- * payload has the same fields.
- *
- * @ignore
- */
-declare const checked: unique symbol;
-
+// The symbol in the result is a brand, in the type only. Without it, a failed check would also rule out every other event
+// whose payload has the same fields. A built-in symbol needs no export, and stays out of an editor's completions.
 /**
  * Narrows the payload in a receiver of several events or of `anyEvent`, or in its `targets` or `due`. It compares the
  * event's name, so events may have the same fields. An older version matches too, because its payload has been upgraded.
@@ -37,7 +31,7 @@ export function isPayloadOf<Input, Output>(
   event: EventDefinition<Input, Output>,
   _payload: unknown,
   ctx: Pick<DeliveryContext, "eventName" | "receiverKey">,
-): _payload is Output & { readonly [checked]: true } {
+): _payload is Output & { readonly [Symbol.species]: unknown } {
   if (!isEvent(event)) {
     throw new TypeError(`Cannot narrow a payload: the first argument must be made by event()${otherCopyHint(event)}`);
   }

@@ -24,6 +24,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { assertJoinsOwnDatabase, type Shard } from "../../suite/outbox/own_database.ts";
+import "../../support/expected_failures.ts";
 
 const Placed = event<{ id: number }>("order.placed");
 const TOKEN = "correct-horse-battery";

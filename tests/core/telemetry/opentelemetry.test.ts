@@ -32,6 +32,7 @@ import { openTelemetry } from "../../../src/telemetry/opentelemetry.ts";
 import { MESSAGING, OWED } from "../../../src/telemetry/attributes.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import "../../support/expected_failures.ts";
 
 const OrderPlaced = event<{ orderId: number }>("orders.placed");
 

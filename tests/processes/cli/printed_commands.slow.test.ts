@@ -98,7 +98,10 @@ it("the findings of check name commands that run, even from a narrow terminal", 
 
 it("an application's own log has a placeholder, which the command explains and a built-in application fills", async () => {
   using given = project(app("mail_entry"));
-  const { stderr } = await given.shell(`run ${shellWord(app("mail_server"))}`, given.urls);
+  const { stderr } = await given.shell(`run ${shellWord(app("mail_server"))}`, {
+    ...given.urls,
+    NODE_ENV: "production",
+  });
   const [delivery, message] = stderr.split("\n") as [string, string];
 
   using plain = project();
