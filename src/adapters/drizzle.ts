@@ -1,4 +1,4 @@
-import { drizzleSession, hasMethods, joinDrizzle, LENT_CLIENT, rejectSyncDrizzle } from "../firing/join_orm.ts";
+import { drizzleSession, hasMethods, joinDrizzle, LENT_CLIENT, rejectUnsupportedDrizzle } from "../firing/join_orm.ts";
 import type { OrmAdapter } from "./adapter.ts";
 
 /** The result of `drizzle()`, whose transactions are `Trx`. */
@@ -52,13 +52,8 @@ const CLIENT_WRAPPERS: Readonly<Record<string, ClientWrapper>> = {
  * @throws {TypeError} if `db` is not a Drizzle database on one of these drivers
  */
 export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, unknown> {
-  rejectSyncDrizzle(db);
+  rejectUnsupportedDrizzle(db);
   const { session, kind = "" } = drizzleSession(db) ?? {};
-  if (kind === "NeonHttpSession") {
-    throw new TypeError(
-      "Cannot use drizzle-orm/neon-http: it cannot keep a transaction open; use drizzle-orm/neon-serverless with a Pool",
-    );
-  }
   const wrapClient = CLIENT_WRAPPERS[kind];
   if (session === undefined || wrapClient === undefined) {
     throw new TypeError(

@@ -30,12 +30,18 @@ export function withOrm<Trx, Client>(
     throw new TypeError("Cannot use this ORM: pass a storage and an adapter, as in withOrm(storage, knexAdapter(db))");
   }
   const orm = adapter as OrmAdapter<Trx, unknown>;
+  const connect = async <R>(begin: () => Promise<R>): Promise<R> => {
+    if (orm.beforeConnect !== undefined) await orm.beforeConnect();
+    return await begin();
+  };
   const overrides: Partial<Storage<Trx>> = {
     orm: orm.name,
     async transaction(work) {
       let tx: OrmTransaction<Trx> | undefined;
       try {
-        const result = await storage.transaction(async (inner) => await work(tx = await lend(orm, inner)));
+        const result = await connect(() =>
+          storage.transaction(async (inner) => await work(tx = await lend(orm, inner)))
+        );
         await tx?.end(true);
         return result;
       } catch (error) {
@@ -50,8 +56,9 @@ export function withOrm<Trx, Client>(
       }
       return new OrmTransaction(orm, storage.join(joinable(trx, access)), orm.normalize?.(trx) ?? trx as Trx);
     },
-    acknowledge: async (...args) => await lendAcknowledgement(orm, await storage.acknowledge(...args)),
-    acknowledgeAll: async (...args) => await lendAcknowledgement(orm, await storage.acknowledgeAll(...args)),
+    acknowledge: async (...args) => await lendAcknowledgement(orm, await connect(() => storage.acknowledge(...args))),
+    acknowledgeAll: async (...args) =>
+      await lendAcknowledgement(orm, await connect(() => storage.acknowledgeAll(...args))),
   };
   return new Proxy(storage as Storage as Storage<Trx>, {
     get(target, property) {

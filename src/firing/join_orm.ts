@@ -5,6 +5,7 @@
 import { QueryHandle } from "../storage/shared/query_handle.ts";
 import type { Storage, StorageTransaction } from "../storage/storage.ts";
 import { checkMembers } from "../util/lost_guards.ts";
+import { isPrisma8, prisma8Handle, requirePrismaOnPostgres } from "./prisma8.ts";
 
 /** Runs SQL with `$1` placeholders in an ORM's Postgres transaction, and returns each row as a plain object. */
 export type OrmQuery = (text: string, parameters: (string | number | null)[]) => PromiseLike<readonly object[]>;
@@ -33,7 +34,9 @@ export function joinAny<Client>(storage: Storage<Client>, trx: unknown): Storage
 /** The value that a backend's `join` takes for an ORM's transaction. */
 export function joinable(trx: unknown, access: OrmAccess): unknown {
   if ("client" in access) return access.client;
-  return new QueryHandle(trx, access.query, access.rejectsAfterEnd ?? false, access.isOpen, access.connection);
+  // An adapter may pass its ORM's own method, which would misread a third argument.
+  const query: OrmQuery = (text, parameters) => access.query(text, parameters);
+  return new QueryHandle(trx, query, access.rejectsAfterEnd ?? false, access.isOpen, access.connection);
 }
 
 /**
@@ -73,14 +76,31 @@ export const LENT_CLIENT: unique symbol = Symbol.for("owed.lentClient");
 export function joinDrizzle(value: unknown): OrmAccess | undefined {
   const session = drizzleSession(value)?.session;
   if (session === undefined) return undefined;
-  rejectSyncDrizzle(value);
+  rejectUnsupportedDrizzle(value);
   if (!hasMethods(value, "rollback")) throw notATransaction("Drizzle", "db.transaction()");
   const client = session.tx ?? session.client;
   return { client: Object(client)[LENT_CLIENT] ?? client };
 }
 
+/** Throws for the drivers of Drizzle that cannot be used, and names the one to use instead. */
+export function rejectUnsupportedDrizzle(value: unknown): void {
+  rejectSyncDrizzle(value);
+  const kind = drizzleSession(value)?.kind;
+  if (kind === "NeonHttpSession") {
+    throw new TypeError(
+      "Cannot use drizzle-orm/neon-http: it cannot keep a transaction open; use drizzle-orm/neon-serverless with a Pool",
+    );
+  }
+  if (kind === "PostgresSession") {
+    throw new TypeError(
+      "Cannot use drizzle-orm/postgres: the outbox does not support Drizzle's own driver; " +
+        "use drizzle-orm/node-postgres or drizzle-orm/postgres-js",
+    );
+  }
+}
+
 /** Throws for Drizzle on a synchronous SQLite driver, whose transaction would end before a fire has run. */
-export function rejectSyncDrizzle(value: unknown): void {
+function rejectSyncDrizzle(value: unknown): void {
   // A query builder has a session too, but only a database or transaction has the member.
   if (/sqlite/i.test(drizzleSession(value)?.kind ?? "") && hasMethods(value, "transaction")) {
     checkMembers("Drizzle", "a synchronous transaction, which commits before its events, is not refused", {
@@ -135,13 +155,18 @@ export function joinKysely(value: unknown): OrmAccess | undefined {
   };
 }
 
-interface Prisma {
+interface Prisma7 {
   $queryRawUnsafe(text: string, ...parameters: unknown[]): PromiseLike<object[]>;
 }
 
 /** Unwraps a Prisma transaction; undefined for other libraries' values. */
 export function joinPrisma(value: unknown): OrmAccess | undefined {
-  if (!hasMethods<Prisma>(value, "$queryRawUnsafe")) return undefined;
+  if (isPrisma8(value)) {
+    requirePrismaOnPostgres(value);
+    if (value.invalidated === undefined) throw notATransaction("Prisma", "db.transaction()");
+    return { client: prisma8Handle(value) };
+  }
+  if (!hasMethods<Prisma7>(value, "$queryRawUnsafe")) return undefined;
   const trx = value;
   if (hasMethods(value, "$connect")) throw notATransaction("Prisma", "prisma.$transaction()");
   return {

@@ -76,8 +76,11 @@ export async function probe(tx: StorageTransaction): Promise<"open" | "aborted" 
     const isOpen = answer && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
     return isOpen ? "open" : "ended";
   } catch (error) {
-    // SQLSTATE 25P02 means an aborted Postgres transaction. Bun.sql has it in `errno`, and Prisma in its message.
-    const { code, errno, message } = Object(error);
-    return `${code} ${errno} ${message}`.includes("25P02") ? "aborted" : "ended";
+    const { code, errno, sqlState, message } = Object(error);
+    // Prisma 8 refuses a transaction's statements while a nested one is open.
+    if (code === "RUNTIME.TRANSACTION_SUSPENDED") return "open";
+    // SQLSTATE 25P02 means an aborted Postgres transaction. Bun.sql has it in `errno`, Prisma 8 in `sqlState`, and
+    // Prisma 7 in its message.
+    return `${code} ${errno} ${sqlState} ${message}`.includes("25P02") ? "aborted" : "ended";
   }
 }

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { splitAtPlaceholders } from "../shared/placeholders.ts";
 
 /** Postgres silently truncates longer identifiers. */
 const MAX_NAME_BYTES = 63;
@@ -40,13 +41,11 @@ export function commented(sql: string): string {
   return sql.replaceAll(/[\r\n]/g, "$&-- ");
 }
 
-/** Replaces a statement's parameters with literals. A `$1` inside quotes, as in a schema's name, is left alone. */
+/** Replaces a statement's parameters with literals. */
 export function withLiterals(text: string, parameters: readonly (string | number | null)[]): string {
-  return text.replace(/"[^"]*"|'[^']*'|\$(\d+)/g, (match, position?: string) => {
-    if (position === undefined) return match;
-    const value = parameters[Number(position) - 1];
-    return value === null ? "null" : literal(String(value));
-  });
+  const literals = parameters.map((value) => value === null ? "null" : literal(String(value)));
+  const { fragments, values } = splitAtPlaceholders(text, literals);
+  return String.raw({ raw: fragments }, ...values);
 }
 
 /** The notification channel of a schema. */

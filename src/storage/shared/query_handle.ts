@@ -1,4 +1,8 @@
-type Query = (text: string, parameters: (string | number | null)[]) => PromiseLike<readonly object[]>;
+type Query = (
+  text: string,
+  parameters: (string | number | null)[],
+  columnNames: readonly string[],
+) => PromiseLike<readonly object[]>;
 
 /**
  * An ORM's open transaction, in the form that the ORM adapters pass to `Storage.join`. It is a class so that a storage

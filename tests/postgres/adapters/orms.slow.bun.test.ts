@@ -1,12 +1,17 @@
 // One file, because test files run in parallel and these suites share an installation.
 import { drizzleOnBuiltinSqlite } from "../../suite/adapters/builtin_sqlite.ts";
 import { ormContract } from "../../suite/adapters/contract.ts";
-import { BUILT_IN, prepareOrms, RECIPES } from "../../suite/adapters/fixture.ts";
+import { BUILT_IN, ormsFolder, prepareOrms, RECIPES } from "../../suite/adapters/fixture.ts";
 import { ormGuide } from "../../suite/adapters/guide.ts";
 import { neonDriver } from "../../suite/adapters/neon.ts";
+import { prisma8UnderDeno } from "../../suite/adapters/prisma8_under_deno.ts";
 
 prepareOrms();
+const { prisma8Cases } = await import(`${ormsFolder}prisma8_cases.ts`);
+
 for (const name of [...BUILT_IN, ...RECIPES]) ormContract(name);
+prisma8Cases();
+prisma8UnderDeno();
 drizzleOnBuiltinSqlite();
 neonDriver();
 ormGuide();

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import {
+  cancelDeliveries,
   checkOutbox,
   consumer,
   createOutbox,
@@ -189,7 +190,7 @@ export function ormContract(name: OrmName): void {
           });
         }
 
-        if (["Drizzle on pg", "Kysely", "Prisma", "Knex", "TypeORM"].includes(name)) {
+        if (["Drizzle on pg", "Kysely", "Prisma 8", "Prisma 7", "Knex", "TypeORM"].includes(name)) {
           it("adds only the mark and the fire to the transaction", async () => {
             await joined(place);
             const { Client } = await import(`${ormsFolder}node_modules/pg/esm/index.mjs`);
@@ -209,6 +210,18 @@ export function ormContract(name: OrmName): void {
             await assertStored([1, 2]);
           });
         }
+
+        it("cancels deliveries with the change", async () => {
+          await joined(place);
+          const cancel = async (trx: unknown, join: Join<unknown>) =>
+            assert.deepEqual(await cancelDeliveries(join(trx), { receivers: ["durable"], reason: "withdrawn" }), {
+              cancelled: 1,
+            });
+          await assert.rejects(joined((trx, join) => cancel(trx, join).then(fail)), failure);
+          assert.deepEqual(await statuses(), ["pending"]);
+          await joined(cancel);
+          assert.deepEqual(await statuses(), ["cancelled"]);
+        });
 
         it("keeps text intact and finds duplicates", async () => {
           const payload = { id: 1, note: `? $1 :name \\? '" é` };
@@ -330,7 +343,11 @@ export function ormContract(name: OrmName): void {
     it("commits the work once after a kill between work and commit", { skip: isPglite }, async () => {
       await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
       {
-        await using worker = startProcess(new URL("./hanging_worker.ts", import.meta.url), { args: [name, url] });
+        // Deno would look for the ORMs in the root package.
+        await using worker = startProcess(new URL("./hanging_worker.ts", import.meta.url), {
+          runtime: "bun",
+          args: [name, url],
+        });
         await worker.line("written");
       }
       assert.deepEqual(await orders(), []);

@@ -17,7 +17,8 @@ export const BUILT_IN = [
   "Drizzle on Neon",
   "Kysely",
   "Kysely on Neon",
-  "Prisma",
+  "Prisma 8",
+  "Prisma 7",
   "Knex",
   "TypeORM",
 ] as const;
@@ -56,7 +57,7 @@ export function installOrms(): void {
   for (const [name, code] of guidePrograms(guide)) writeFileSync(`${ormsFolder}generated/${name}`, code);
 }
 
-/** Installs the ORMs, and generates Prisma's client. Needs Bun. */
+/** Installs the ORMs, and generates Prisma 7's client. Needs Bun. */
 export function prepareOrms(): void {
   installOrms();
   // Generating never runs the migration engine, but Prisma downloads it unless this names a file.

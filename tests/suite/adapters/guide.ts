@@ -12,7 +12,8 @@ import { ormsFolder } from "./fixture.ts";
 
 const SLOW = { timeout: 240_000 };
 
-async function assertSucceeds(started: StartedProcess): Promise<void> {
+/** Waits for a process, and shows its output if it fails. */
+export async function assertSucceeds(started: StartedProcess): Promise<void> {
   await using child = started;
   child.endInput();
   assert.equal((await child.exited).code, 0, [...child.stdout, ...child.stderr].join("\n"));
@@ -42,7 +43,7 @@ export function ormGuide(): void {
     });
 
     // The contract suite covers Bun.
-    for (const orm of ["drizzle", "kysely", "prisma", "knex", "typeorm"]) {
+    for (const orm of ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm"]) {
       it(`fires and receives with ${orm} under Deno`, SLOW, async () => {
         await using database = await freshDatabase();
         const sql = postgres(database.url, { max: 2 });

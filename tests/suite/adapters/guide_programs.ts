@@ -33,6 +33,15 @@ const REST: Readonly<Record<string, Rest>> = {
     const pool = createPool(process.env.DATABASE_URL!);`,
   ),
   "prisma.ts": {
+    prelude: `import postgres, { type PostgresTransactionContext } from "@prisma/orm-postgres/runtime";
+      import { prismaAdapter } from "@owed/outbox/orm";
+      import { contract } from "../prisma_contract.ts";
+      ${PG_POOL}`,
+    transaction: "db.transaction(",
+    insertOrder: "trx.orm.public.Order.create({ id })",
+    insertInvoice: "trx.orm.public.Invoice.create({ id })",
+  },
+  "prisma7.ts": {
     prelude: `import { PrismaPg } from "@prisma/adapter-pg";
       import { prismaAdapter } from "@owed/outbox/orm";
       import { type Prisma, PrismaClient } from "./prisma/client.ts";

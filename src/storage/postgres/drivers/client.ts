@@ -5,6 +5,8 @@ import type { TrimmablePool } from "../../shared/pool_trimmer.ts";
 export interface Statement {
   readonly name: string;
   readonly text: string;
+  /** The names of the result columns, in order. Prisma 8 returns only the columns that are named here. */
+  readonly columnNames?: readonly string[] | undefined;
 }
 
 /** A bind parameter. Instants, arrays and JSON are passed as text. */

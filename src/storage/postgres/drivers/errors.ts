@@ -50,12 +50,14 @@ const STARTUP_OPTION_TEXTS =
 /** The SQLSTATE or the driver's code of an error; "" when it has none. */
 export function codeOf(error: unknown): string {
   if (error instanceof DatabaseUnreachable) return "";
-  const { code, errno, cause } = (error ?? {}) as Partial<Record<"code" | "errno" | "cause", unknown>>;
+  const { code, errno, sqlState, cause } = (error ?? {}) as Partial<Record<string, unknown>>;
   // Bun.sql puts the SQLSTATE in `errno`.
   if (typeof errno === "string" && typeof code === "string" && code.startsWith("ERR_POSTGRES_")) return errno;
   // postgres.js 4 cancels a statement after `query_timeout`. The cause shows whether the server responded.
   if (code === "QUERY_TIMEOUT") return codeOf(cause);
-  return typeof code === "string" ? code : "";
+  if (typeof code === "string") return code;
+  // Prisma 8 puts the SQLSTATE in `sqlState`.
+  return typeof sqlState === "string" ? sqlState : "";
 }
 
 /** Describes a driver's error. Undefined if it is about the statement's text or data, or was translated already. */

@@ -6,8 +6,12 @@ const queues = new WeakMap<object, Promise<unknown>>();
 
 /** Adapts an ORM's transaction. Rows arrive as objects, so statements must give their columns distinct names. */
 export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
-  const run = (text: string, parameters: readonly Parameter[] = []): Promise<Row[]> => {
-    const send = async () => (await orm.query(text, [...parameters])).map((row) => Object.values(row));
+  const run = (
+    text: string,
+    parameters: readonly Parameter[] = [],
+    columnNames: readonly string[] = [],
+  ): Promise<Row[]> => {
+    const send = async () => (await orm.query(text, [...parameters], columnNames)).map((row) => Object.values(row));
     const sent = queues.get(orm.trx as object)?.then(send, send) ?? send();
     queues.set(orm.trx as object, sent);
     return sent;
@@ -17,7 +21,7 @@ export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
     throughOrm: true,
     marksEachUse: orm.rejectsAfterEnd,
     isOpen: orm.isOpen,
-    run: ({ text }, parameters) => run(text, parameters),
+    run: ({ text, columnNames }, parameters) => run(text, parameters, columnNames),
     async savepoint(work) {
       const savepoint = `savepoint owed_${depth}`;
       await run(savepoint);

@@ -47,13 +47,24 @@ export type SomeStatements = Partial<PostgresQueries> & Record<string, unknown>;
 
 const SYNTAX: StatementSyntax = {
   placeholder: (position) => `$${position}`,
-  // ORMs return rows as objects, so each column needs its own name. Without the prefix, `order by id` would sort by the
-  // text of the result column instead of the table's column.
   selectList: (columns) =>
     Object.entries(columns)
-      .map(([field, column]) => `${columnAsText(column, (sql) => sql.constantText())} as result_${field}`)
+      .map(([field, column]) => `${columnAsText(column, (sql) => sql.constantText())} as ${aliasOf(field)}`)
       .join(", "),
 };
+
+/**
+ * ORMs return rows as objects, so each column needs its own name. Without the prefix, `order by id` would sort by the
+ * text of the result column instead of the table's column.
+ */
+function aliasOf(field: string): string {
+  return `result_${field}`;
+}
+
+/** The names under which the server returns these columns. It folds unquoted names to lower case. */
+export function columnNamesOf(columns: object): string[] {
+  return Object.keys(columns).map((field) => aliasOf(field).toLowerCase());
+}
 
 /** Selects a column as text, so that no driver's type parsers apply. */
 export function columnAsText({ expression, isTime }: Column<unknown>, render: (sql: Sql) => string): string {
@@ -72,6 +83,9 @@ export function statement<Arguments = NoArguments, Row = NoColumns>(
     get name(): string {
       return built().name;
     },
+    get columnNames(): readonly string[] | undefined {
+      return built().columnNames;
+    },
     bind: (args) => built().bind(args),
     decode: (rows) => built().decode(rows),
   };
@@ -81,7 +95,12 @@ function build<Arguments, Row>(definition: PostgresDefinition<Arguments, Row>): 
   const resolved = resolveStatement(definition, SYNTAX);
   const text = definition.plan === "each execution" ? replanned(resolved.text) : resolved.text;
   const decodeRow = rowDecoder(resolved.columns, instant);
-  return { ...prepared(definition.name, text), bind: resolved.values, decode: (rows) => Array.from(rows, decodeRow) };
+  return {
+    ...prepared(definition.name, text),
+    columnNames: columnNamesOf(resolved.columns),
+    bind: resolved.values,
+    decode: (rows) => Array.from(rows, decodeRow),
+  };
 }
 
 /** Names SQL text for the driver. The name includes the text's digest, because `pg` rejects one name for two texts. */

@@ -114,7 +114,28 @@ export const fixtures = {
     return kyselyOn(pool as unknown as Pool, close);
   },
 
-  async Prisma(url) {
+  async "Prisma 8"(url) {
+    const { default: postgres } = await import("@prisma/orm-postgres/runtime");
+    const { contract } = await import("./prisma_contract.ts");
+    const pool = new Pool({ connectionString: url });
+    const db = postgres({ contract, pg: pool, verifyContractSignature: false });
+    return typed({
+      root: db,
+      storage: postgresStorage(pool),
+      adapter: prismaAdapter(db, pool),
+      transaction: (work) => db.transaction(work),
+      nested: (trx, work) => trx.transaction(work),
+      insert: (trx, id) => trx.orm.public.Order.create({ id }),
+      raw(trx, text, values) {
+        const fragments = text.split(/\$\d+/);
+        const template = Object.assign(fragments, { raw: fragments });
+        return trx.execute(trx.raw.sql(template, ...values).affectedCount().build());
+      },
+      close: () => db.close().then(() => pool.end()),
+    });
+  },
+
+  async "Prisma 7"(url) {
     const { PrismaPg } = await import("@prisma/adapter-pg");
     const { PrismaClient } = await import("./generated/prisma/client.ts");
     const pool = new Pool({ connectionString: url });
