@@ -74,14 +74,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} has dead deliveries
-          description: List them with "owed dead", fix the cause, and run "owed requeue".
+          description: List them with "owed dead", fix the cause, and run "owed requeue", or else "owed dismiss".
 
       - alert: OwedOrphaned
         expr: max by (job, outbox, receiver) (owed_deliveries_orphaned) > 0
         labels: { severity: warning }
         annotations:
           summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} has orphaned deliveries
-          description: No process listed their receiver. List it again, and run "owed replay --status orphaned".
+          description: >-
+            No process listed their receiver. List it again and run "owed replay --status orphaned", or else run
+            "owed dismiss".
 
       - alert: OwedStalled
         expr: max by (job, outbox, receiver) (owed_relay_stalled) > 0

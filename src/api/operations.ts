@@ -19,6 +19,7 @@ export { listWorkers } from "../operations/monitor/workers.ts";
 export { listPauses, pause, resume } from "../operations/pause.ts";
 export { backfill } from "../operations/recover/backfill.ts";
 export { cancelDeliveries } from "../operations/recover/cancel.ts";
+export { dismissDeliveries } from "../operations/recover/dismiss.ts";
 export { notifyRelay } from "../operations/recover/notify.ts";
 export { replayEvents } from "../operations/recover/replay.ts";
 export { replayDeliveries } from "../operations/recover/replay_deliveries.ts";
@@ -73,6 +74,7 @@ export type {
 } from "../operations/pause.ts";
 export type { Backfilled, BackfillOptions, BackfillProgress } from "../operations/recover/backfill.ts";
 export type { CancelDeliveriesOptions, Cancelled } from "../operations/recover/cancel.ts";
+export type { DismissDeliveriesOptions, Dismissed } from "../operations/recover/dismiss.ts";
 export type { Replayed, ReplayEventsOptions, ReplayProgress } from "../operations/recover/replay.ts";
 export type { ReplayDeliveriesOptions } from "../operations/recover/replay_deliveries.ts";
 export type { Requeued, RequeueDeadOptions } from "../operations/recover/requeue.ts";

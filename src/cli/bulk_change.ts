@@ -64,7 +64,7 @@ export async function confirmChange<Result, Stopped = Result>(
 
 /** A bulk change whose result is a number of deliveries. */
 interface DeliveryChange {
-  readonly action: "requeue" | "retry" | "cancel";
+  readonly action: "requeue" | "retry" | "cancel" | "dismiss";
   /** The deliveries to account for if they are skipped. */
   readonly match: DeliveryMatch;
   readonly label: string;

@@ -1,8 +1,9 @@
-// The options that `requeue` and `retry` share.
+// The options that the commands that change deliveries share.
 import { commandLine, message, text } from "@optique/core/message";
 import { optional } from "@optique/core/modifiers";
 import type { Parser } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
+import { string } from "@optique/core/valueparser";
 import type { Outbox } from "../core.ts";
 import type { RequeueDeadOptions } from "../operations/recover/requeue.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "./ids.ts";
@@ -53,11 +54,18 @@ export function bulkOptions(
   };
 }
 
-/** Converts the filters, limit and rate to an operation's options. Reads ids from stdin if asked to. */
-export async function selectionOf(outbox: Outbox, args: BulkArguments): Promise<RequeueDeadOptions> {
-  const { target, fingerprint, limit, rate } = args;
+/** Why deliveries are cancelled. */
+export function reasonOption(): Parser<"sync", string, unknown> {
+  return option("--reason", string({ metavar: "TEXT", pattern: /\S/ }), {
+    description: message`The reason, stored with each delivery.`,
+  });
+}
+
+/** Converts the filters and limit to an operation's options. Reads ids from stdin if asked to. */
+export async function selectionOf(outbox: Outbox, args: Omit<BulkArguments, "rate">): Promise<RequeueDeadOptions> {
+  const { target, fingerprint, limit } = args;
   const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(outbox, args.deliveryIds);
-  return { receivers: nonEmpty(args.receivers), target, deliveryIds, fingerprint, limit, rate };
+  return { receivers: nonEmpty(args.receivers), target, deliveryIds, fingerprint, limit };
 }
 
 /** Whether the options select the deliveries of every receiver. */

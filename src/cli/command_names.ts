@@ -13,6 +13,7 @@ export const commandNames: readonly string[] = [
   "resume",
   "unblock",
   "cancel",
+  "dismiss",
   "failed",
   "dead",
   "show",

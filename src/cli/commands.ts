@@ -2,6 +2,7 @@ import type { Command } from "./command.ts";
 import { backfillCommand } from "./commands/backfill.ts";
 import { cancel } from "./commands/cancel.ts";
 import { dead } from "./commands/dead.ts";
+import { dismiss } from "./commands/dismiss.ts";
 import { catalogueCommand } from "./commands/catalogue.ts";
 import { check } from "./commands/check.ts";
 import { failed } from "./commands/failed.ts";
@@ -41,6 +42,7 @@ export const commands: readonly Command[] = [
   resumeCommand,
   retryCommand,
   requeue,
+  dismiss,
   unblock,
   replay,
   backfillCommand,

@@ -3,16 +3,25 @@
 
 import { cancelDeliveries } from "../operations/recover/cancel.ts";
 import { changeDeadMessages } from "../operations/recover/dead_messages.ts";
+import { dismissDeliveries } from "../operations/recover/dismiss.ts";
 import { erase } from "../operations/remove/erase.ts";
 import { pause, type PauseOptions, type PauseTarget, resume } from "../operations/pause.ts";
 import { Preview, type PreviewOptions } from "../operations/shared/preview.ts";
-import { replayDeliveries, type ReplayDeliveriesOptions } from "../operations/recover/replay_deliveries.ts";
+import { replayDeliveries } from "../operations/recover/replay_deliveries.ts";
 import { requeueDead } from "../operations/recover/requeue.ts";
 import { retryNow, type RetryNowOptions } from "../operations/recover/retry.ts";
 import { unblockKey } from "../operations/recover/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
-import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "./request.ts";
-import { plural } from "./ui/format.ts";
+import {
+  choiceOf,
+  type Fields,
+  href,
+  type PageContext,
+  periodOf,
+  RequestError,
+  required,
+  withUserInput,
+} from "./request.ts";
 import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["dashboard"]);
@@ -55,6 +64,8 @@ export interface Action {
   readonly reason?: "required" | "optional";
   readonly hasDuration?: boolean;
   readonly hasRate?: boolean;
+  /** Whether its result offers to restore the deliveries. */
+  readonly offersRestore?: boolean;
   /** The fields that select its rows. Its preview and log entry show no others. */
   readonly selectors: readonly string[];
   /** A bulk change passes `options` to its operation. */
@@ -96,20 +107,46 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     isDestructive: true,
     reason: "required",
     selectors: DELIVERY_SELECTORS,
-    async run({ outbox, fields, actor }, options) {
+    async run(context, options) {
+      const { outbox, fields } = context;
       if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be cancelled by fingerprint.");
-      if (!options.dryRun && !fields.reason) throw new RequestError(400, "Enter a reason.", "reason");
-      const reason = options.dryRun ? "preview" : `${fields.reason} (${actor})`;
+      const reason = reasonOf(context, options);
       return { count: (await cancelDeliveries(outbox, { ...deliveriesOf(fields), reason, ...options })).cancelled };
+    },
+  },
+  dismiss: {
+    verb: "Dismiss",
+    pastTense: "Dismissed",
+    noun: "delivery",
+    explanation: "Dead and orphaned deliveries are cancelled, so alerts and requeues leave them out. They keep their " +
+      "errors, and can be restored. A key that they block continues without them.",
+    isDestructive: true,
+    reason: "required",
+    offersRestore: true,
+    selectors: [...DELIVERY_SELECTORS, "status", "fingerprint"],
+    async run(context, options) {
+      const { outbox, fields } = context;
+      const status = choiceOf(fields, "status", { dead: "Dead", orphaned: "Orphaned" });
+      const selected = { ...deliveriesOf(fields), status, fingerprint: fields.fingerprint };
+      const { dismissed } = await dismissDeliveries(outbox, {
+        ...selected,
+        reason: reasonOf(context, options),
+        ...options,
+      });
+      return { count: dismissed };
     },
   },
   restore: {
     verb: "Restore",
     pastTense: "Restored",
     noun: "delivery",
-    explanation: "Cancelled deliveries are owed again, unless their event was erased or deleted.",
-    selectors: DELIVERY_SELECTORS,
-    run: (context, options) => replaySelected(context, { status: "cancelled", ...options }),
+    explanation: "Cancelled deliveries are owed again and run now, unless their event was erased or deleted.",
+    selectors: [...DELIVERY_SELECTORS, "fingerprint", "since"],
+    async run(context, options) {
+      const { outbox, fields } = context;
+      const selected = { ...deliveriesOf(fields), fingerprint: fields.fingerprint, since: periodOf(context).since };
+      return { count: (await replayDeliveries(outbox, { ...selected, status: "cancelled", ...options })).reopened };
+    },
   },
   replayDeliveries: {
     verb: "Replay",
@@ -117,7 +154,10 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     noun: "delivery",
     explanation: "Deliveries that have ended are owed again. One that succeeded repeats its work.",
     selectors: DELIVERY_SELECTORS,
-    run: replaySelected,
+    async run({ outbox, fields }, options) {
+      if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be replayed by fingerprint.");
+      return { count: (await replayDeliveries(outbox, { ...deliveriesOf(fields), ...options })).reopened };
+    },
   },
   pause: {
     verb: "Pause",
@@ -233,6 +273,9 @@ export async function perform(
       done: name,
       count: String(count),
       ...skipped > 0 && { skipped: String(skipped) },
+      // The time leaves out the deliveries of the same group that were cancelled earlier.
+      ...action.offersRestore && count > 0 &&
+        { restore: href("restore", { ...selection, since: new Date(context.nowMs).toISOString() }) },
     });
     return { ...result, url };
   } catch (error) {
@@ -258,14 +301,6 @@ export function returnUrl({ core, fields }: PageContext, result: Fields = {}): s
   // An undeclared receiver's page disappears with its backlog.
   if (receiver && core.registry.durableKeys.includes(receiver)) return href("receiver", { key: receiver, ...result });
   return href(consumer === undefined ? "overview" : "failures", result);
-}
-
-/** Describes the action that redirected here. Takes no free text from the URL. */
-export function noticeOf({ done = "", count = "", skipped = "" }: Fields): string | undefined {
-  if (!Object.hasOwn(ACTIONS, done) || !/^\d+$/.test(count)) return undefined;
-  const { pastTense, noun } = ACTIONS[done]!;
-  const rest = /^\d+$/.test(skipped) ? ` ${plural(Number(skipped), noun)} had already changed since the preview.` : "";
-  return `${pastTense} ${plural(Number(count), noun)}.${rest}`;
 }
 
 function deliveriesOf({ receiver, target, delivery }: Fields): {
@@ -307,12 +342,11 @@ function pacedOptions(fields: Fields, options: RunOptions): RetryNowOptions {
   throw new RequestError(400, message, "rate");
 }
 
-async function replaySelected(
-  { outbox, fields }: PageContext,
-  options: RunOptions & Pick<ReplayDeliveriesOptions, "status">,
-): Promise<ActionResult> {
-  if (fields.fingerprint) throw new RequestError(400, "Deliveries cannot be replayed by fingerprint.");
-  return { count: (await replayDeliveries(outbox, { ...deliveriesOf(fields), ...options })).reopened };
+/** The reason to store with a cancelled delivery, including who gave it. */
+function reasonOf({ fields, actor }: PageContext, { dryRun }: RunOptions): string {
+  if (dryRun) return "preview";
+  if (!fields.reason) throw new RequestError(400, "Enter a reason.", "reason");
+  return `${fields.reason} (${actor})`;
 }
 
 function pauseOptions(

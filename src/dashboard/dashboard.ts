@@ -3,7 +3,7 @@ import { type Core, coreOf, listOutboxes, type Outbox } from "../core.ts";
 import { currentTime } from "../operations/summaries/samples.ts";
 import { disableIdleTimeout } from "../util/idle_timeout.ts";
 import { errorType, logger } from "../util/log.ts";
-import { type Action, ACTIONS, noticeOf, perform, returnUrl, selectionOf } from "./actions.ts";
+import { type Action, ACTIONS, perform, returnUrl, selectionOf } from "./actions.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
 import { confirmPage } from "./pages/confirm.ts";
 import { deliveriesPage } from "./pages/deliveries.ts";
@@ -23,6 +23,7 @@ import { href, isBadInput, type PageContext, readFields, RequestError } from "./
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
 import { errorPage, layout, type Page, type Viewer } from "./ui/layout.ts";
+import { noticeOf } from "./ui/notice.ts";
 import { urlWithin, withinOutbox } from "./outbox_scope.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { owedCommand } from "../util/command_line.ts";
@@ -208,7 +209,7 @@ function addPages(app: App): void {
     app.get(`/${name}`, async (c) => {
       const { context, viewer } = c.var;
       const page = await render(context);
-      return c.html(layout(page, viewer, noticeOf(context.fields)), page.status);
+      return c.html(layout(page, viewer, noticeOf(context)), page.status);
     });
   }
   app.get("/search", async (c) => c.redirect(await resolveSearch(c.var.context)));

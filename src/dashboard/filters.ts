@@ -1,7 +1,6 @@
 // The filter form of a list page. `readFields` has already trimmed its values.
 import { html } from "hono/html";
-import { parsePastTime } from "../util/instant.ts";
-import { type Fields, isBadInput, type PageContext, quoteFilter, RequestError, withUserInput } from "./request.ts";
+import { type Fields, isBadInput, type PageContext, quoteFilter, type RequestError, withUserInput } from "./request.ts";
 import { type Content, type Html, link, problem } from "./ui/components.ts";
 import type { Page } from "./ui/layout.ts";
 
@@ -16,36 +15,11 @@ export interface FilterField {
   readonly choices?: Readonly<Record<string, string>>;
 }
 
-/** The controls that {@linkcode periodOf} reads. */
+/** The controls that `periodOf` reads. */
 export const PERIOD_FILTERS: readonly FilterField[] = [
   { name: "since", label: "From (UTC)", placeholder: "2h or 2026-01-31" },
   { name: "until", label: "Before (UTC)", placeholder: "2h or 2026-01-31" },
 ];
-
-/** Reads the fields `since` and `until`, each a timestamp or an age such as `2h`. */
-export function periodOf({ fields, nowMs }: PageContext): { since: Date | undefined; until: Date | undefined } {
-  const [since, until] = ["since", "until"].map((name) => {
-    const text = fields[name];
-    const date = text === undefined ? undefined : parsePastTime(text, nowMs);
-    if (text === undefined || date) return date;
-    throw new RequestError(400, `"${text}" is not a time. Write it like 2h, 30 min or 2026-01-31 14:30.`, name);
-  });
-  if (since && until && since > until) {
-    throw new RequestError(400, '"From" is later than "Before". Swap them.', "since");
-  }
-  return { since, until };
-}
-
-/** Reads a field that must be one of a menu's values, in any case. */
-export function choiceOf<Value extends string>(
-  fields: Fields,
-  name: string,
-  choices: Readonly<Record<Value, string>>,
-): Value | undefined {
-  const value = fields[name]?.toLowerCase();
-  if (value === undefined || Object.hasOwn(choices, value)) return value as Value | undefined;
-  throw new RequestError(400, `"${fields[name]}" is not a ${name}. Use ${Object.keys(choices).join(", ")}.`, name);
-}
 
 /** Renders a filter form above its results. After bad input, the form keeps its values and explains the error. */
 export async function withFilters(

@@ -1,4 +1,5 @@
 import type { Core, Outbox } from "../core.ts";
+import { parsePastTime } from "../util/instant.ts";
 import { BODY_CONSUMED, readBody } from "../util/request_body.ts";
 
 const MAX_FORM_BYTES = 16_384;
@@ -89,6 +90,31 @@ export function required(fields: Fields, name: string): string {
   return value;
 }
 
+/** Reads the fields `since` and `until`, each a timestamp or an age such as `2h`. */
+export function periodOf({ fields, nowMs }: PageContext): { since: Date | undefined; until: Date | undefined } {
+  const [since, until] = ["since", "until"].map((name) => {
+    const text = fields[name];
+    const date = text === undefined ? undefined : parsePastTime(text, nowMs);
+    if (text === undefined || date) return date;
+    throw new RequestError(400, `"${text}" is not a time. Write it like 2h, 30 min or 2026-01-31 14:30.`, name);
+  });
+  if (since && until && since > until) {
+    throw new RequestError(400, '"From" is later than "Before". Swap them.', "since");
+  }
+  return { since, until };
+}
+
+/** Reads a field that must be one of a menu's values, in any case. */
+export function choiceOf<Value extends string>(
+  fields: Fields,
+  name: string,
+  choices: Readonly<Record<Value, string>>,
+): Value | undefined {
+  const value = fields[name]?.toLowerCase();
+  if (value === undefined || Object.hasOwn(choices, value)) return value as Value | undefined;
+  throw new RequestError(400, `"${fields[name]}" is not a ${name}. Use ${Object.keys(choices).join(", ")}.`, name);
+}
+
 /** Runs an operation on user input, reporting its argument validation errors as bad requests. */
 export async function withUserInput<T>(operation: () => T | Promise<T>): Promise<T> {
   try {
@@ -102,7 +128,8 @@ export async function withUserInput<T>(operation: () => T | Promise<T>): Promise
 
 /** The URL of the page being shown, without the result of the action that led to it. */
 export function currentUrl({ fields }: PageContext, changes: Fields = {}): string {
-  return href(fields.page!, { ...fields, done: undefined, count: undefined, skipped: undefined, ...changes });
+  const noResult = { done: undefined, count: undefined, skipped: undefined, restore: undefined };
+  return href(fields.page!, { ...fields, ...noResult, ...changes });
 }
 
 /** Links to a page. URLs differ only in their query, so they work under any mount path or proxy prefix. */

@@ -17,7 +17,7 @@ import type { StorageHeartbeats } from "./heartbeats.ts";
 import type { StorageInbox } from "./inbox.ts";
 import type { AcceptedEvent } from "./intake.ts";
 import type { StorageLimits } from "./limits.ts";
-import type { StorageOperations } from "./operations.ts";
+import type { CancelFilter, StorageOperations } from "./operations.ts";
 import type { StoragePauses } from "./pauses.ts";
 import type { NewDelivery } from "./records.ts";
 import type { StorageSamples } from "./samples.ts";
@@ -30,6 +30,16 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly operations: Required<StorageOperations> & {
     readonly erasure: Required<StorageErasure>;
     readonly deliveryLog: BackendDeliveryLog;
+    /**
+     * Like `cancellable`, for the events that have this key. It is not a filter of that method, because an older storage
+     * would ignore the filter and cancel the deliveries of every key.
+     */
+    cancellableOfKey(key: string, filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]>;
+    /**
+     * Cancels dead and orphaned rows, and returns their number. Skips locked rows without waiting. Adds `note` to
+     * `last_error` as a new line, and sets `passed_at`, which tells a dismissed row from other cancelled ones.
+     */
+    dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number>;
     /**
      * Identifies the database that `within` is on, or else the storage's. It may change when the server restarts.
      * Undefined if unknown, as on a replica, to which a proxy may send any read.

@@ -48,6 +48,8 @@ export interface DeliveryMatch {
   readonly eventIds?: readonly string[] | undefined;
   /** Only events with this name. */
   readonly eventName?: string | undefined;
+  /** Only events with this key. */
+  readonly eventKey?: string | undefined;
   /** Only these deliveries. */
   readonly deliveryIds?: readonly string[] | undefined;
 }

@@ -342,7 +342,7 @@ export interface StorageOperations {
    * receiver's latest success, and deletes. An event larger than a batch loses its deliveries over several batches and
    * is deleted with the last. Locked or reopened candidates wait for the next pass. The cursor advances whenever a
    * batch deletes nothing, so a pass always terminates. Under `own` and `ordinary`, an event stays for seven days, or
-   * its retention if that is shorter, after one of its deliveries became dead or orphaned.
+   * its retention if that is shorter, after one of its deliveries became dead or orphaned, or was dismissed.
    */
   prune(request: PruneRequest, now?: Instant): Promise<PruneBatch>;
   /** Returns the events that a `prune` batch would scan. */

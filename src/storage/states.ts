@@ -45,6 +45,8 @@ export const MOVES: readonly Move[] = [
   { from: "pending", action: "cancel", to: "cancelled" },
   { from: "failed", action: "cancel", to: "cancelled" },
   { from: "claimed", action: "cancel (lease lapsed)", to: "cancelled" },
+  { from: "dead", action: "dismiss", to: "cancelled" },
+  { from: "orphaned", action: "dismiss", to: "cancelled" },
   { from: "dead", action: "requeue", to: "pending" },
   { from: "succeeded", action: "replay", to: "pending" },
   { from: "dead", action: "replay", to: "pending" },

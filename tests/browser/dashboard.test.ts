@@ -112,6 +112,47 @@ describe("the dashboard in Chromium", () => {
     assert.equal((await relay.stop()).succeeded, 5);
   });
 
+  it("dismisses a failure group and restores it", async () => {
+    const mail = receiver(Placed, "mail", ({ id }) => {
+      throw new Error(id === "other" ? "HTTP 500" : "HTTP 410");
+    }, { maxAttempts: 1 });
+    await using shop = await openShop("postgres", [mail]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser);
+    const { follow, press, see } = controlsOf(page);
+    const statuses = async () => (await shop.outbox.storage.findDeliveries({})).map(({ status }) => status);
+    const group = page.getByRole("article").filter({ hasText: "HTTP 410" });
+    const failAndDismiss = async (ids: string[], count: string) => {
+      await fireAll(shop.outbox, ids.map((id) => Placed({ id })));
+      await deliverPending(shop.outbox);
+      await follow("Failures");
+      await group.getByRole("link", { name: "Dismiss" }).click();
+      await page.getByLabel("Reason").fill("<b>mailbox</b> closed");
+      await press(`Dismiss ${count}`);
+      await see(`Dismissed ${count}.`);
+      assert.equal(await group.count(), 0);
+    };
+    await signIn(page, server.url);
+    await failAndDismiss(["earlier", "other"], "1 delivery");
+    await failAndDismiss(["a", "b"], "2 deliveries");
+    assert.deepEqual(await statuses(), ["cancelled", "dead", "cancelled", "cancelled"]);
+
+    await follow("Restore");
+    await press("Restore 2 deliveries");
+    await see("Restored 2 deliveries.");
+    assert.deepEqual(await statuses(), ["cancelled", "dead", "pending", "pending"]);
+
+    await page.goto(`${server.url}?page=deliveries&receiver=mail&status=cancelled&error=mailbox`);
+    assert.equal(await page.getByRole("link", { name: "Restore all" }).count(), 0, "It would ignore the error filter");
+    await page.locator("a[href*='page=delivery&']").first().click();
+    await see("Dismissed: <b>mailbox</b> closed (on call)");
+    await page.goto(`${server.url}?page=deliveries&receiver=mail&status=cancelled`);
+    await follow("Restore all");
+    await press("Restore 1 delivery");
+    await see("Restored 1 delivery.");
+    assert.deepEqual(await statuses(), ["pending", "dead", "pending", "pending"]);
+  });
+
   it("repairs one customer of 500 without touching the others", async () => {
     const customers = Array.from({ length: 500 }, (_, n) => `customer-${n}`);
     const broken = "customer-317";

@@ -30,6 +30,8 @@ export const DRIVER_SENSITIVE = {
     "ordered receivers",
     "listDeliveries",
     "erase",
+    "cancel by key",
+    "dismiss",
     "unknown names",
     "the steps of a prune",
     "pruning after a late failure",

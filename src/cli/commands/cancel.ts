@@ -1,8 +1,7 @@
 import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { option } from "@optique/core/primitives";
-import { string } from "@optique/core/valueparser";
+import { owedCommand } from "../../util/command_line.ts";
 import { cancelDeliveries } from "../../operations/recover/cancel.ts";
 import {
   appArgument,
@@ -15,8 +14,9 @@ import {
   yesOption,
 } from "../options.ts";
 import { changeDeliveries } from "../bulk_change.ts";
+import { reasonOption } from "../bulk_options.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
-import { pluralize } from "../output.ts";
+import { pluralize, printNotice } from "../output.ts";
 import { UsageError } from "../exit_codes.ts";
 import { deliveryIdOption, deliveryIdsOf, eventIdOption, eventIdsOf, receiverOption } from "../ids.ts";
 import { printChange } from "../skipped.ts";
@@ -24,14 +24,13 @@ import { warnUnknownEvent, warnUnknownReceivers } from "../unknown.ts";
 
 const parser = object({
   app: appArgument(),
-  reason: option("--reason", string({ metavar: "TEXT", pattern: /\S/ }), {
-    description: message`The reason, stored with each delivery.`,
-  }),
+  reason: reasonOption(),
   receivers: receiverOption(
     message`Only deliveries to this receiver; repeatable. It need not be registered.`,
   ),
   target: wordOption("--target", message`Only deliveries to this fan-out target.`),
   event: wordOption("--event", message`Only deliveries of events with this name.`),
+  key: wordOption("--key", message`Only deliveries of events with this key.`),
   eventIds: eventIdOption(
     "--event-id",
     message`Only deliveries of this event; repeatable, and ${text("-")} reads ids from the standard input.`,
@@ -47,7 +46,7 @@ const parser = object({
 export const cancel: Command = defineCommand("cancel", parser, {
   brief: message`Cancel deliveries that are owed and not running.`,
   description: message`Cancels pending, failed, released and lapsed deliveries; skips running and settled ones. At \
-least one filter is required, and all must match. Use replay to undo.`,
+least one filter is required, and all must match. Use replay to undo, and dismiss for dead or orphaned deliveries.`,
   footer: exampleFooter(
     [
       'owed cancel ./shop/outbox.ts --receiver old.report --reason "the report is gone"',
@@ -61,36 +60,39 @@ least one filter is required, and all must match. Use replay to undo.`,
 }, execute);
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
-  const { reason, target, event, limit, dryRun, json } = args;
+  const { reason, target, event, key, limit, dryRun, json } = args;
   requireSelection(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
     const receivers = nonEmpty(args.receivers);
     const eventIds = nonEmpty(args.eventIds) && await eventIdsOf(args.eventIds);
     const deliveryIds = nonEmpty(args.deliveryIds) && await deliveryIdsOf(outbox, args.deliveryIds);
-    const options = { reason, ...definedOptions({ receivers, target, event, eventIds, deliveryIds, limit }) };
+    const options = { reason, ...definedOptions({ receivers, target, event, key, eventIds, deliveryIds, limit }) };
     await warnUnknownReceivers(app, receivers);
     const { count: cancelled, skipped, code } = await changeDeliveries(app, args, {
       action: "cancel",
-      match: { receiverKeys: receivers, target, eventIds, deliveryIds, eventName: event },
+      match: { receiverKeys: receivers, target, eventIds, deliveryIds, eventName: event, eventKey: key },
       label: "deliveries cancelled",
       run: async (more) => (await cancelDeliveries(outbox, { ...options, ...more })).cancelled,
       question: (count) => `Cancel ${pluralize(count, "delivery", "deliveries")} in ${label}?`,
     });
     if (cancelled === 0) await warnUnknownEvent(app, event);
+    if (skipped.dead || skipped.orphaned) {
+      printNotice(`owed: to cancel dead or orphaned deliveries, use "${owedCommand("dismiss")}"`);
+    }
     const what = pluralize(cancelled, "delivery", "deliveries");
     await printChange(json, { cancelled, dryRun }, skipped, () => `${what} ${dryRun ? "would be " : ""}cancelled.`);
     return code;
   });
 }
 
-function requireSelection({ receivers, target, event, eventIds, deliveryIds }: InferValue<typeof parser>): void {
+function requireSelection({ receivers, target, event, key, eventIds, deliveryIds }: InferValue<typeof parser>): void {
   if (eventIds.includes("-") && deliveryIds.includes("-")) {
     throw new UsageError("--event-id - and --delivery-id - both read the standard input; give one of them");
   }
-  if (receivers.length + eventIds.length + deliveryIds.length === 0 && event === undefined && target === undefined) {
+  if (receivers.length + eventIds.length + deliveryIds.length === 0 && (event ?? key ?? target) === undefined) {
     throw new UsageError(
-      "cancel requires --receiver, --event, --event-id, --delivery-id or --target to select deliveries",
+      "cancel requires --receiver, --event, --event-id, --delivery-id, --key or --target to select deliveries",
     );
   }
 }

@@ -14,7 +14,16 @@ import {
 } from "../../operations/recover/replay.ts";
 import { previewReplayDeliveries, replayDeliveries } from "../../operations/recover/replay_deliveries.ts";
 import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/recover/skipped.ts";
-import { appArgument, dryRunOption, jsonOption, nonEmpty, wordOption, yesOption } from "../options.ts";
+import {
+  appArgument,
+  dryRunOption,
+  fingerprint,
+  jsonOption,
+  nonEmpty,
+  timeOption,
+  wordOption,
+  yesOption,
+} from "../options.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";
@@ -46,6 +55,13 @@ const parser = object({
   deliveryIds: deliveryIdOption(
     "--delivery-id",
     message`Instead of events, replay this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,
+  ),
+  fingerprint: optional(option("--fingerprint", fingerprint, {
+    description: message`Of those deliveries, only this error group.`,
+  })),
+  since: timeOption(
+    "--since",
+    message`Of those deliveries, only the ones settled from this time on: an age, or an ISO date (default UTC).`,
   ),
   respectDue: option("--respect-due", {
     description: message`Keep scheduled receivers' due times. By default, everything is due immediately.`,
@@ -81,6 +97,9 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
   const isId = first !== undefined && isEventIdArgument(first);
   const named = isId ? [first, ...args.eventIds] : args.eventIds;
   const byDelivery = args.status !== undefined || args.deliveryIds.length > 0;
+  if (!byDelivery && (args.fingerprint ?? args.since) !== undefined) {
+    throw new UsageError("--fingerprint and --since filter deliveries; select those with --status or --delivery-id");
+  }
   if (named.length === 0 && !byDelivery) {
     throw new UsageError(
       "replay requires event ids after the application, or - to read them, or else --status or --delivery-id; " +
@@ -148,13 +167,14 @@ function ofEvents(outbox: Outbox, eventIds: readonly string[]): Selection {
 
 async function ofDeliveries(
   outbox: Outbox,
-  { status, deliveryIds: named }: Pick<InferValue<typeof parser>, "status" | "deliveryIds">,
+  { status, fingerprint, since, deliveryIds: named }: Omit<InferValue<typeof parser>, "app">,
 ): Promise<Selection> {
   const deliveryIds = named.length === 0 ? undefined : await deliveryIdsOf(outbox, named);
+  const filters = { status, fingerprint, since, deliveryIds };
   return {
     ids: { deliveryIds: deliveryIds ?? [] },
-    inspect: (options) => previewReplayDeliveries(outbox, { ...options, status, deliveryIds }),
-    run: async (options) => ({ ...await replayDeliveries(outbox, { ...options, status, deliveryIds }), added: 0 }),
+    inspect: (options) => previewReplayDeliveries(outbox, { ...options, ...filters }),
+    run: async (options) => ({ ...await replayDeliveries(outbox, { ...options, ...filters }), added: 0 }),
   };
 }
 

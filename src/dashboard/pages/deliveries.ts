@@ -8,10 +8,11 @@ import {
   type ListedStatus,
   type StatusCount,
 } from "../../operations/inspect/list_deliveries.ts";
-import { ACTIONS } from "../actions.ts";
-import { choiceOf, type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
-import { currentUrl, type PageContext, RequestError } from "../request.ts";
+import { ACTIONS, selectionOf } from "../actions.ts";
+import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
+import { choiceOf, currentUrl, type PageContext, periodOf, RequestError } from "../request.ts";
 import {
+  actionButton,
   badge,
   card,
   code,
@@ -36,7 +37,13 @@ const STATUS_LABELS: Readonly<Record<ListedStatus, string>> = statusChoices(LIST
 const STATUS_CHOICES = { owed: "Owed (pending, claimed or failed)", ...STATUS_LABELS };
 
 /** Labels by action. */
-const BULK_ACTIONS = { retry: "Retry now", requeue: "Requeue", replayDeliveries: "Replay", cancel: "Cancel" };
+const BULK_ACTIONS = {
+  retry: "Retry now",
+  requeue: "Requeue",
+  replayDeliveries: "Replay",
+  cancel: "Cancel",
+  dismiss: "Dismiss",
+};
 
 const COLUMNS = { Delivery: "", Status: "", Event: "wide", Attempts: "number wide", When: "number wide" };
 
@@ -60,9 +67,20 @@ export async function deliveriesPage(context: PageContext): Promise<Page> {
     title: "Deliveries",
     section: "deliveries",
     subtitle: "Stored deliveries, newest first.",
+    actions: restoreAll(context, filters),
     ...isLive && { kind: "live" },
     ...await withFilters(context, "deliveries", filters, () => results(context)),
   };
+}
+
+/** Offers to restore a list of one receiver's cancelled deliveries, if that action can apply all of its filters. */
+function restoreAll(context: PageContext, filters: readonly FilterField[]): Content {
+  const { core, fields } = context;
+  if (fields.status !== "cancelled" || !core.registry.durableKeys.includes(fields.receiver ?? "")) return undefined;
+  const selection = selectionOf(ACTIONS.restore!, fields);
+  const isSameSelection = filters.every(({ name }) => name === "status" || selection[name] === fields[name]);
+  return isSameSelection &&
+    actionButton(context, "Restore all", "restore", { ...selection, back: currentUrl(context) });
 }
 
 async function results(context: PageContext): Promise<Content> {

@@ -73,6 +73,7 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
       (status === "succeeded" || status === "orphaned") && offer("Replay", "replayDeliveries"),
     ],
     isOwed && offer("Cancel", "cancel"),
+    (status === "dead" || status === "orphaned") && offer("Dismiss", "dismiss"),
   ];
   const summary = [
     deliveryLink(id, `Delivery ${id}`),

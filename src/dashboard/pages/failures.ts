@@ -47,6 +47,7 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
       ],
       actions: [
         deliveryLink(examples[0]!, "Inspect"),
+        status !== "failed" && actionButton(context, "Dismiss", "dismiss", { ...selection, status }),
         context.core.registry.durableKeys.includes(receiver) && [
           status === "failed" && actionButton(context, "Retry now", "retry", selection),
           status === "dead" && actionButton(context, "Requeue", "requeue", selection),

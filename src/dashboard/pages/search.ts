@@ -8,8 +8,8 @@ import { eventIdOfDelivery, unknownIds } from "../../operations/inspect/lookups.
 import { causationTree } from "../../operations/summaries/causation.ts";
 import { isSupported } from "../../storage/backend.ts";
 import { isDeliveryId } from "../../storage/shared/keys.ts";
-import { type FilterField, PERIOD_FILTERS, periodOf, withFilters } from "../filters.ts";
-import { currentUrl, href, type PageContext, readFilter } from "../request.ts";
+import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
+import { currentUrl, href, type PageContext, periodOf, readFilter } from "../request.ts";
 import {
   actionButton,
   card,

@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { listTargets, type TargetSummary } from "../../operations/inspect/list_targets.ts";
-import { choiceOf, type FilterField, withFilters } from "../filters.ts";
-import { currentUrl, type PageContext } from "../request.ts";
+import { type FilterField, withFilters } from "../filters.ts";
+import { choiceOf, currentUrl, type PageContext } from "../request.ts";
 import {
   actionButton,
   badge,

@@ -47,17 +47,17 @@ export interface Viewer {
 }
 
 /** Renders a whole document, with control characters shown as escapes. */
-export async function layout(page: Page, viewer?: Viewer, notice?: string): Promise<string> {
+export async function layout(page: Page, viewer?: Viewer, notice?: Content): Promise<string> {
   return String(await documentOf(page, viewer, notice)).replaceAll(PART, (part) => {
     if (part.startsWith('value="')) return part;
     return part.startsWith("<pre") ? escapeEachLine(part) : escapeControls(part);
   });
 }
 
-function documentOf(page: Page, viewer?: Viewer, notice?: string): Html {
+function documentOf(page: Page, viewer?: Viewer, notice?: Content): Html {
   const banner = notice && html`
     <div class="banner good" role="status">
-      <p>${notice}</p>
+      ${notice}
     </div>
   `;
   return html`

@@ -21,7 +21,8 @@ function deadFinding({ dead, receivers }: HealthRecord): Finding {
     level: "info",
     what: `${deliveriesAre(dead)} dead, for ${counts.join(", ")}`,
     hint: `See the errors with \`${owedCommand("dead")}\`, fix their cause, then run ` +
-      `\`${owedCommand("requeue", ...some.map(({ receiverKey }) => ["--receiver", receiverKey] as const))}\``,
+      `\`${owedCommand("requeue", ...some.map(({ receiverKey }) => ["--receiver", receiverKey] as const))}\`. ` +
+      `If they should never run, use \`${owedCommand("dismiss")}\``,
   };
 }
 
@@ -43,6 +44,6 @@ function orphanedFinding({ orphaned, receivers }: HealthRecord): Finding {
     level: "info",
     what: `${deliveriesAre(orphaned)} orphaned, for ${counts.join(", ")}`,
     hint: "If they are still needed, deploy a release that lists the receiver, then run " +
-      `\`${owedCommand("replay", ["--status", "orphaned"])}\``,
+      `\`${owedCommand("replay", ["--status", "orphaned"])}\`. Otherwise use \`${owedCommand("dismiss")}\``,
   };
 }

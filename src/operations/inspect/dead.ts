@@ -1,10 +1,10 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import { rejectUnknownOptions, requireCallable, show } from "../../util/validation.ts";
+import { rejectUnknownOptions, requireCallable } from "../../util/validation.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import type { EndedRecord, EndedStatus } from "../../storage/operations.ts";
+import type { EndedRecord } from "../../storage/operations.ts";
 import { endedPages } from "../shared/ended.ts";
-import { requireKeys, requireTarget } from "../shared/filters.ts";
+import { requireKeys, requireStatus, requireTarget } from "../shared/filters.ts";
 import { fingerprintOf, requireFingerprint } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
@@ -29,7 +29,7 @@ export interface DeadDeliveriesOptions {
 export interface DeadGroup {
   /** The receiver's key. */
   readonly receiverKey: string;
-  /** Eight hexadecimal digits identifying the error. Pass it to `requeueDead`. */
+  /** Eight hexadecimal digits identifying the error. Pass it to `requeueDead` or `dismissDeliveries`. */
   readonly fingerprint: string;
   /** How many there are. */
   readonly count: number;
@@ -84,7 +84,7 @@ export async function deadDeliveries(outbox: Outbox, options: DeadDeliveriesOpti
   const core = coreOf(outbox, OPERATION);
   rejectUnknownOptions(options, ["status", "receivers", "target", "fingerprint", "signal", "onProgress"], OPERATION);
   const { status = "dead", receivers, target, fingerprint, signal, onProgress } = options;
-  requireStatus(status);
+  requireStatus(status, ["dead", "orphaned", "cancelled"], OPERATION);
   requireKeys(receivers, OPERATION);
   requireFingerprint(fingerprint, OPERATION);
   requireTarget(target, OPERATION);
@@ -116,10 +116,4 @@ export function groupKeyOf({ receiverKey, lastError }: Pick<EndedRecord, "receiv
 export function exampleOf(row: Omit<EndedRecord, "completedAt">): DeliveryExample {
   const { id: deliveryId, eventId, eventName, target, attempts, lastError: error } = row;
   return { deliveryId, eventId, eventName, target, attempts, error };
-}
-
-function requireStatus(status: unknown): asserts status is EndedStatus {
-  if (["dead", "orphaned", "cancelled"].includes(status as string)) return;
-  const got = typeof status === "string" ? JSON.stringify(status) : show(status);
-  throw new TypeError(`Cannot ${OPERATION}: status must be "dead", "orphaned" or "cancelled", got ${got}`);
 }

@@ -1,4 +1,4 @@
-// What `requeueDead` and `retryNow` share: their options, and a rate-limited loop that makes rows due.
+// What `requeueDead`, `retryNow` and `dismissDeliveries` share: their options, and a rate-limited loop over the rows.
 import type { Core } from "../../core.ts";
 import type { Progress } from "../../util/progress.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
@@ -41,16 +41,16 @@ export function requireBulkOptions(options: BulkOptions, operation: string, extr
 }
 
 /**
- * Passes the rows to `makeDue` in batches, within the limit and rate. A dry run only counts them.
+ * Passes the rows to `changeBatch` in batches, within the limit and rate. A dry run only counts them.
  *
- * @param makeDue returns how many rows it changed
+ * @param changeBatch lets these rows or others of their keys run, and returns how many it changed
  * @returns the total
  */
-export async function makeDueInBatches<Row extends { readonly id: string }>(
+export async function changeInBatches<Row extends { readonly id: string }>(
   core: Core,
   operation: string,
   pages: AsyncIterable<readonly Row[]>,
-  makeDue: (batch: readonly Row[]) => Promise<number>,
+  changeBatch: (batch: readonly Row[]) => Promise<number>,
   options: BulkOptions,
 ): Promise<number> {
   const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
@@ -59,7 +59,7 @@ export async function makeDueInBatches<Row extends { readonly id: string }>(
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   const change = async (batch: readonly Row[]): Promise<number> => {
     if (dryRun) return batch.length;
-    const changed = await makeDue(batch);
+    const changed = await changeBatch(batch);
     // Wake the relays after every batch, because a rate-limited call can run for hours.
     if (changed > 0) core.wake();
     return changed;

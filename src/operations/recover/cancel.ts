@@ -2,7 +2,7 @@ import type { Core, Outbox } from "../../core.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import { isSupported } from "../../storage/backend.ts";
-import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
+import { rejectUnknownOptions, requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -15,6 +15,7 @@ import {
   requireEventIds,
   requireKeys,
   requireLimit,
+  requireReason,
   requireTarget,
 } from "../shared/filters.ts";
 import { otherCopyHint } from "../../util/copies.ts";
@@ -27,6 +28,12 @@ export interface CancelDeliveriesOptions {
   readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
   readonly target?: string;
+  /**
+   * Only deliveries of events with this key, as their `key` function returns it. Also give `receivers`, or the key's
+   * other owed work is cancelled too. It reads all of those receivers' owed deliveries, unless the events' keys are
+   * indexed; above 10,000, a warning gives the statement for that.
+   */
+  readonly key?: string;
   /** Only deliveries of these events. */
   readonly eventIds?: readonly string[];
   /** Only deliveries of events with this declaration or name. */
@@ -58,6 +65,7 @@ const OPERATION = "cancel deliveries";
 const OPTIONS = [
   "receivers",
   "target",
+  "key",
   "eventIds",
   "event",
   "deliveryIds",
@@ -73,11 +81,12 @@ const PAGE_IDS = 100_000;
 
 /**
  * Cancels pending, failed, released and lapsed deliveries, storing the reason as their last error. Skips running and
- * settled ones. A worker whose lease lapsed can no longer record its outcome. Use `replayEvents` to undo.
+ * settled ones. A worker whose lease lapsed can no longer record its outcome. Use `replayDeliveries` to undo, and
+ * `dismissDeliveries` for dead or orphaned ones.
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
- * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id
+ * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -86,11 +95,11 @@ const PAGE_IDS = 100_000;
  * ```ts
  * import { cancelDeliveries, type Outbox } from "@owed/outbox";
  *
- * export async function cancelOrder(outbox: Outbox, placedEventId: string) {
+ * export async function cancelOrder(outbox: Outbox, orderId: number) {
  *   await outbox.transaction(async (tx) => {
  *     // ... the order's own rows
  *     await cancelDeliveries(tx, {
- *       eventIds: [placedEventId],
+ *       key: `order-${orderId}`,
  *       receivers: ["payment.reminder"],
  *       reason: "the order was cancelled",
  *     });
@@ -120,8 +129,10 @@ type Filter = Omit<CancelFilter, "limit" | "after">;
 
 function filterOf(options: CancelDeliveriesOptions): Filter {
   rejectUnknownOptions(options, OPTIONS, OPERATION);
-  const { receivers, target, eventIds, event, deliveryIds } = options;
-  requireReason(options.reason);
+  const { receivers, target, key, eventIds, event, deliveryIds } = options;
+  requireReason(options.reason, OPERATION);
+  // A key that is undefined by mistake must not select the deliveries of every key.
+  if ("key" in options) requireName(key, OPERATION, "key");
   requireLimit(options.limit);
   requireFlag(options.dryRun, OPERATION, "dryRun");
   requireCallable(options.onProgress, OPERATION, "onProgress");
@@ -135,23 +146,12 @@ function filterOf(options: CancelDeliveriesOptions): Filter {
       `Cannot ${OPERATION}: event must be a declared event or its name, got ${show(event)}${otherCopyHint(event)}`,
     );
   }
-  if ([receivers, target, eventIds, eventName, deliveryIds].every((one) => one === undefined)) {
+  if ([receivers, target, key, eventIds, eventName, deliveryIds].every((one) => one === undefined)) {
     throw new TypeError(
-      `Cannot ${OPERATION}: give receivers, eventIds, event, deliveryIds or target to select them`,
+      `Cannot ${OPERATION}: give receivers, eventIds, event, deliveryIds, key or target to select them`,
     );
   }
   return { receiverKeys: receivers, target, eventIds, eventName, deliveryIds };
-}
-
-function requireReason(reason: unknown): void {
-  if (typeof reason !== "string" || reason.trim() === "") {
-    throw new TypeError(
-      `Cannot ${OPERATION}: reason must be a non-empty string, got ${reason === "" ? "an empty text" : show(reason)}`,
-    );
-  }
-  if (reason.length > 1000 || reason.includes("\0") || !reason.isWellFormed()) {
-    throw new TypeError(`Cannot ${OPERATION}: reason must have at most 1000 characters, no NUL and no lone surrogate`);
-  }
 }
 
 async function cancel(
@@ -160,7 +160,7 @@ async function cancel(
   options: CancelDeliveriesOptions,
   within: StorageTransaction | undefined,
 ): Promise<Cancelled> {
-  const { reason, limit = Infinity, dryRun, signal, onProgress } = options;
+  const { key, reason, limit = Infinity, dryRun, signal, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
   const { operations } = core.storage;
   let done = 0;
@@ -171,7 +171,9 @@ async function cancel(
       // A confirmed run may have to pass over any number of rows that were not previewed.
       const atMost = confirmed ? PAGE_IDS : Math.min(PAGE_IDS, limit - done);
       const next = { ...part, owedAt: confirmed?.takenAt, after, limit: atMost };
-      const page = await operations.cancellable(next, core.clock.now(), within);
+      const page = key === undefined
+        ? await operations.cancellable(next, core.clock.now(), within)
+        : await operations.cancellableOfKey(key, next, core.clock.now(), within);
       more = page.length === atMost;
       after = page.at(-1);
       const ids = page.filter((id) => confirmed?.includes(id) ?? true).slice(0, limit - done);

@@ -2,8 +2,8 @@ import { coreOf, type Outbox } from "../../core.ts";
 import { byId } from "../../storage/shared/claimed.ts";
 import { SETTLED } from "../../storage/states.ts";
 import { instantOf } from "../../util/instant.ts";
-import { rejectUnknownOptions, show } from "../../util/validation.ts";
-import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit } from "../shared/filters.ts";
+import { rejectUnknownOptions } from "../../util/validation.ts";
+import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit, requireStatus } from "../shared/filters.ts";
 import { listDeliveries, type ListedDelivery } from "../inspect/list_deliveries.ts";
 import { isPreviewed } from "./reopen_preview.ts";
 import {
@@ -22,6 +22,10 @@ export interface ReplayDeliveriesOptions extends ReplayEventsOptions {
   readonly deliveryIds?: readonly string[] | undefined;
   /** Only deliveries with this status. */
   readonly status?: "succeeded" | "dead" | "orphaned" | "cancelled" | undefined;
+  /** Only deliveries with this error fingerprint, from `deadDeliveries`. Dismissing a delivery keeps its fingerprint. */
+  readonly fingerprint?: string | undefined;
+  /** Only deliveries that were settled, for example cancelled or dismissed, at or after this time. */
+  readonly since?: Date | undefined;
   /** At most this many, the oldest first; 0 means none. Default: all. */
   readonly limit?: number | undefined;
 }
@@ -34,7 +38,7 @@ const OPERATION = "replay deliveries";
  * listens to it.
  *
  * @returns how many deliveries were reopened
- * @throws {TypeError} for a missing selection, an unknown option or status, or an invalid id
+ * @throws {TypeError} for a missing selection, an unknown option or status, or an invalid id, fingerprint or time
  * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -54,7 +58,11 @@ export async function replayDeliveries(
   options: ReplayDeliveriesOptions,
 ): Promise<{ readonly reopened: number }> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(options ??= {}, [...REPLAY_OPTIONS, "deliveryIds", "status", "limit"], OPERATION);
+  rejectUnknownOptions(
+    options ??= {},
+    [...REPLAY_OPTIONS, "deliveryIds", "status", "fingerprint", "since", "limit"],
+    OPERATION,
+  );
   requireSelection(options);
   requireReplayOptions(core, options, OPERATION);
   const { eventIds, chosen } = await select(outbox, options);
@@ -78,17 +86,16 @@ function requireSelection({ deliveryIds, status, limit }: ReplayDeliveriesOption
   if (status === undefined && deliveryIds === undefined) {
     throw new TypeError(`Cannot ${OPERATION}: give deliveryIds or a status, such as "cancelled", to select them`);
   }
-  if (status === undefined || SETTLED.includes(status)) return;
-  const got = typeof status === "string" ? JSON.stringify(status) : show(status);
-  throw new TypeError(`Cannot ${OPERATION}: status must be "succeeded", "dead", "orphaned" or "cancelled", got ${got}`);
+  requireStatus(status, SETTLED, OPERATION);
 }
 
 async function select(
   outbox: Outbox,
   options: ReplayDeliveriesOptions,
 ): Promise<{ eventIds: string[]; chosen: ChosenTargets }> {
-  const { receivers, target, deliveryIds, status, limit, signal } = options;
-  const filter = { statuses: status === undefined ? SETTLED : [status], receivers, target, limit: BATCH_ROWS, signal };
+  const { receivers, target, deliveryIds, status, fingerprint, since, limit, signal } = options;
+  const statuses = status === undefined ? SETTLED : [status];
+  const filter = { statuses, receivers, target, fingerprint, since, limit: BATCH_ROWS, signal };
   const { registry } = coreOf(outbox, OPERATION);
   // Rows that will be skipped must not use up the limit, or repeated calls would never get past them.
   const counts = ({ eventName, receiverKey }: ListedDelivery): boolean =>

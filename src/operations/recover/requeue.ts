@@ -1,7 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import type { EndedRecord } from "../../storage/operations.ts";
 import type { Progress } from "../../util/progress.ts";
-import { makeDueInBatches, requireBulkOptions } from "./bulk_change.ts";
+import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
 import { endedPages } from "../shared/ended.ts";
 import { scopeOf } from "../shared/preview.ts";
 
@@ -63,7 +63,7 @@ export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = 
   core.registry.requireDurable(options.receivers, "requeue what is owed to");
   const requeue = (batch: readonly EndedRecord[]): Promise<number> =>
     core.storage.operations.requeue(batch.map(({ id }) => id), core.clock.now());
-  return { requeued: await makeDueInBatches(core, OPERATION, selection(core, options), requeue, options) };
+  return { requeued: await changeInBatches(core, OPERATION, selection(core, options), requeue, options) };
 }
 
 async function* selection(core: Core, options: RequeueDeadOptions): AsyncGenerator<EndedRecord[]> {

@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import type { RetryableRecord } from "../../storage/operations.ts";
 import { byId } from "../../storage/shared/claimed.ts";
 import { requireFlag } from "../../util/validation.ts";
-import { makeDueInBatches, requireBulkOptions } from "./bulk_change.ts";
+import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "../shared/filters.ts";
 import { hasFingerprint } from "../shared/fingerprint.ts";
 import { scopeOf } from "../shared/preview.ts";
@@ -60,7 +60,7 @@ export async function retryNow(outbox: Outbox, options: RetryNowOptions = {}): P
   core.registry.requireDurable(options.receivers, "retry what is owed to");
   const { operations } = core.storage;
   const retry = (batch: readonly Selected[]): Promise<number> => operations.retry(batch, core.clock.now());
-  return { retried: await makeDueInBatches(core, OPERATION, selection(core, options), retry, options) };
+  return { retried: await changeInBatches(core, OPERATION, selection(core, options), retry, options) };
 }
 
 /** Yields all rows at once, oldest first. A scan between batches would meet the rows that have failed again. */

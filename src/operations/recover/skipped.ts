@@ -19,8 +19,9 @@ export type SkipReason =
 /** Counts by reason. */
 export type Skipped = Partial<Record<SkipReason, number>>;
 
-const ELIGIBLE: Readonly<Record<"cancel" | "requeue" | "retry" | "replay", readonly Status[]>> = {
+const ELIGIBLE: Readonly<Record<"cancel" | "dismiss" | "requeue" | "retry" | "replay", readonly Status[]>> = {
   cancel: ["pending", "failed"],
+  dismiss: ["dead", "orphaned"],
   requeue: ["dead"],
   retry: ["pending", "failed"],
   replay: ["succeeded", "dead", "orphaned", "cancelled"],

@@ -108,6 +108,27 @@ export function requireChoices(list: unknown, choices: readonly string[], operat
   throw new TypeError(`Cannot ${operation}: ${option} must be a list of ${choices.join(", ")}; got ${shown(wrong[0])}`);
 }
 
+/** Validates one status. */
+export function requireStatus(status: unknown, choices: readonly string[], operation: string): void {
+  if (status === undefined || choices.includes(status as string)) return;
+  const names = choices.map(shown);
+  throw new TypeError(
+    `Cannot ${operation}: status must be ${names.slice(0, -1).join(", ")} or ${names.at(-1)}, got ${shown(status)}`,
+  );
+}
+
+/** Validates the reason that is stored with a cancelled delivery. */
+export function requireReason(reason: unknown, operation: string): void {
+  if (typeof reason !== "string" || reason.trim() === "") {
+    throw new TypeError(
+      `Cannot ${operation}: reason must be a non-empty string, got ${reason === "" ? "an empty text" : show(reason)}`,
+    );
+  }
+  if (reason.length > 1000 || reason.includes("\0") || !reason.isWellFormed()) {
+    throw new TypeError(`Cannot ${operation}: reason must have at most 1000 characters, no NUL and no lone surrogate`);
+  }
+}
+
 /** Validates a text to search for. */
 export function requireText(value: unknown, operation: string, option: string): void {
   if (value === undefined || typeof value === "string" && !value.includes("\0") && value.isWellFormed()) return;

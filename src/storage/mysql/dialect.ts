@@ -15,7 +15,7 @@ import {
 import { isOfReceiver } from "../sql/fragments.ts";
 import { raw, type Sql } from "../sql/template.ts";
 import type { MysqlTables } from "./identifiers.ts";
-import { ownTable } from "./own_database.ts";
+import { nameOfTable, OWN_DATABASE, ownTable } from "./own_database.ts";
 import { clock, integers, sql, when } from "./sql.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
 import { isOwedToTarget } from "./statements/fragments/queues.ts";
@@ -69,6 +69,18 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
   return {
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+    keyIndex: {
+      exists: sql`exists (
+        select 1
+        from information_schema.statistics
+        where table_schema = ${OWN_DATABASE}
+          and table_name = ${`${tables.prefix}events`}
+          and index_name = 'events_key'
+          and is_visible = 'YES'
+      )`,
+      create: `create index events_key on ${nameOfTable(events)} (\`key\`(255))`,
+      entries: (key) => sql`${events} event where event.key = ${key}`,
+    },
 
     clock,
     uuid: (id) => sql`${id}`,

@@ -23,7 +23,7 @@ import { mysqlMigrations } from "./migrations/migrator.ts";
 import { missingRights } from "./privileges.ts";
 import { deleteChosen } from "./statements/prune.ts";
 import { deliveriesOfEvents, listedDeliveries } from "./statements/fragments/lists.ts";
-import { cancel, retry } from "./statements/operations.ts";
+import { cancel, dismiss, retry } from "./statements/operations.ts";
 import { addMissing, requeue } from "./reopen.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
@@ -81,6 +81,10 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     const cancelledIds = await cancel(session, this.#tables, { deliveryIds, reason, now, caller });
     await caller?.requireCurrent(what);
     return cancelledIds;
+  }
+
+  async dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number> {
+    return await dismiss(this.#session("dismiss deliveries"), this.#tables, { deliveryIds, note, now });
   }
 
   /** Nothing to do: the last success is read from an index. */

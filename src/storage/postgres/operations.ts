@@ -110,6 +110,12 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     return cancelled.map(({ id }) => id!);
   }
 
+  async dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number> {
+    const request = { deliveryIds: validIds(deliveryIds), now, note };
+    const dismissed = await this.#write("dismiss deliveries", (run) => query(run, this.#statements.dismiss, request));
+    return dismissed.length;
+  }
+
   /** Checkpoints the latest successes, unless that was done recently. */
   async rememberSuccesses(now?: Instant): Promise<void> {
     const { byRanges, rememberSuccesses } = this.#statements;

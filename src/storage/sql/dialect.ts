@@ -58,6 +58,15 @@ export interface Dialect extends Values, Expressions, RowSources, Pages {
    * may run it once per receiver, so it must not aggregate, sort or limit across receivers.
    */
   perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql;
+  /** The optional index of the events' keys; see `key_search.ts`. */
+  readonly keyIndex: {
+    /** Whether it exists and is usable. */
+    readonly exists: Sql;
+    /** The statement that builds it, for an operator to run. */
+    readonly create: string;
+    /** A row source with a row for each event that has this key, and no columns to read. */
+    entries(key: string): Sql;
+  };
 }
 
 /** Values that need a type or other treatment. They are bound or escaped, so they may come from users. */

@@ -54,18 +54,21 @@ export function isOfTarget(delivery: string, target: Optional<string>): Sql {
  * A row source of each matching `delivery`. Unless the match lists delivery ids or event ids, only owed ones match.
  *
  * @param findByIds the row source to use if it does list ids
+ * @param owed the row source to use otherwise
  */
 export function matchingDeliveries(
   db: Dialect,
   match: DeliveryMatch,
   findByIds: Dialect["deliveries"] = db.deliveries,
+  owed: Sql = db.owed,
 ): Sql {
-  const { receiverKeys, target, eventIds, eventName, deliveryIds } = match;
+  const { receiverKeys, target, eventIds, eventName, eventKey, deliveryIds } = match;
   const ids = deliveryIds && validIds(deliveryIds);
-  return sql`${ids || eventIds ? findByIds({ ids, eventIds }) : db.owed}
+  return sql`${ids || eventIds ? findByIds({ ids, eventIds }) : owed}
     and ${isOfTarget("delivery", target)}
     and ${when(receiverKeys, (keys) => db.isOneOf("delivery.receiver_key", keys))}
-    and ${when(eventName, (name) => db.hasEventName("delivery", name))}`;
+    and ${when(eventName, (name) => db.hasEventName("delivery", name))}
+    and ${when(eventKey, (key) => sql`${eventColumnOf(db, "delivery", "key")} = ${key}`)}`;
 }
 
 /**

@@ -38,6 +38,7 @@ import {
   isScheduled,
   matchingDeliveries,
 } from "./fragments.ts";
+import { candidatesOfKey } from "./key_search.ts";
 import { copyMethods } from "./own_methods.ts";
 import { type Choice, choose, pruneSettingsOf } from "./prune.ts";
 import { Reader } from "./reader.ts";
@@ -142,15 +143,43 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     });
   }
 
-  /** Reads a page of the ids of the matching deliveries that are owed and have no live lease. */
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
+    return await this.#cancellableAmong(
+      matchingDeliveries(this.#db, filter, this.#db.unsuccessful),
+      filter,
+      now,
+      within,
+    );
+  }
+
+  async cancellableOfKey(
+    key: string,
+    filter: CancelFilter,
+    now?: Instant,
+    within?: StorageTransaction,
+  ): Promise<string[]> {
+    const db = this.#db;
+    const reader = new Reader(this.#runner, "find deliveries to cancel", "work", within);
+    const listsIds = filter.eventIds !== undefined || filter.deliveryIds !== undefined;
+    const candidates = listsIds ? undefined : await candidatesOfKey(reader, db, key, filter.receiverKeys);
+    const matching = matchingDeliveries(db, { ...filter, eventKey: key }, db.unsuccessful, candidates);
+    return await this.#cancellableAmong(matching, filter, now, within);
+  }
+
+  /** Reads a page of the ids of the `matching` deliveries that are owed and have no live lease. */
+  async #cancellableAmong(
+    matching: Sql,
+    filter: CancelFilter,
+    now?: Instant,
+    within?: StorageTransaction,
+  ): Promise<string[]> {
     const db = this.#db;
     if (within !== undefined) await this.renewOwnClaims(within, now);
     const deliveries = await new Reader(this.#runner, "find deliveries to cancel", "work", within).rows({
       sql: (columns) =>
         sql`
           select ${columns}
-          from ${matchingDeliveries(db, filter, db.unsuccessful)}
+          from ${matching}
             and ${isOwedWithoutIndex("delivery")}
             and ${hasNoLiveLease(db, "delivery", now)}
             and ${when(filter.after, (id) => sql`delivery.id > ${db.rowId(idCursor(id))}`)}

@@ -18,7 +18,8 @@ export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
 
 /**
  * How long an event stays after one of its deliveries became dead or orphaned, unless its retention is shorter. Retention
- * counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it.
+ * counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it. A
+ * dismissal starts this time again, so that it can be undone.
  */
 export const REPAIR_SECONDS = 7 * 86_400;
 

@@ -123,6 +123,11 @@ export function sqliteDialect(names: Names): Dialect {
   return {
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+    keyIndex: {
+      exists: sql`exists (select 1 from sqlite_master where name = ${names("events_key").replaceAll('"', "")})`,
+      create: `create index ${names("events_key")} on ${names("events")} (key) where key is not null`,
+      entries: (key) => sql`${events} event where event.key = ${key}`,
+    },
 
     clock,
     uuid: (id) => sql`${id}`,

@@ -79,6 +79,11 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return cancelOwed.decode(rows!).map(({ id }) => id);
   }
 
+  async dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number> {
+    const [dismissed] = await this.#database.write([this.#database.sql.dismiss.bind({ deliveryIds, now, note })]);
+    return dismissed!.length;
+  }
+
   /** Nothing to do: the last success is read from an index. */
   async rememberSuccesses(_now?: Instant): Promise<void> {}
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createPool } from "mysql2/promise";
+import { completeStorage } from "../../../src/storage/backend.ts";
 import type { LimitRecord } from "../../../src/storage/limits.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import type { PruneArm } from "../../../src/storage/operations.ts";
@@ -10,6 +11,7 @@ import type { Storage } from "../../../src/storage/storage.ts";
 import { request } from "../../suite/storage/prune.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
+import { insertReminders, type Reminders } from "../../support/reminder_rows.ts";
 
 const MANY = 10_000;
 const MAX_READS = 500;
@@ -87,6 +89,7 @@ const BOUNDED: Calls = {
   requeue: ({ operations }) => operations.requeue([DEAD]),
   retry: ({ operations }) => operations.retry!([{ id: FAILED, availableAt: NOW }], NOW - 1n),
   cancel: ({ operations }) => operations.cancel([FAILED], "not wanted"),
+  dismiss: (storage) => completeStorage(storage).operations.dismiss([String(MANY + 2)], "not wanted"),
 };
 
 /** A page must not read the other pages. */
@@ -157,6 +160,33 @@ describe("the cost of administrative queries, MySQL", () => {
       assert.deepEqual(await costly(database, OF_ERASED_EVENTS), []);
     });
   }
+});
+
+describe("the cost of cancelling by key, MySQL", () => {
+  it("does not grow with settled rows nor, with the index, with owed ones", async () => {
+    await using database = await freshMysqlDatabase();
+    const storage = mysqlStorage(database.pool);
+    await storage.migrate();
+    await storage.close();
+    const add = async (rows: Reminders) => {
+      for (const statement of insertReminders("mysql", "owed_", rows)) await database.query(statement);
+    };
+    const calls: Calls = {
+      async byKey(storage) {
+        const filter = { receiverKeys: ["remind"], limit: 5 };
+        assert.equal((await completeStorage(storage).operations.cancellableOfKey("user-7", filter)).length, 1);
+      },
+    };
+    await add({ first: MANY, count: MANY, status: "cancelled" });
+    await add({ first: 0, count: 10, status: "pending" });
+    // The first lookup in the data dictionary reads more than later ones.
+    await costly(database, calls);
+    assert.deepEqual(await costly(database, calls), []);
+    await add({ first: 2 * MANY, count: MANY, status: "pending" });
+    await database.query("create index events_key on owed_events (`key`(255))");
+    await costly(database, calls);
+    assert.deepEqual(await costly(database, calls), []);
+  });
 });
 
 describe("large changes, MySQL", () => {

@@ -50,6 +50,7 @@ function commandsFor(id: string): (readonly [args: string[], quotes: boolean])[]
     quoting("resume", APP, "--receiver", `hooks${NAME}`, "--target", TEXT),
     counting("unblock", APP, NAME, NAME, "--dry-run"),
     counting("requeue", APP, "--receiver", NAME, "--dry-run"),
+    counting("dismiss", APP, "--receiver", NAME, "--reason", TEXT, "--dry-run"),
     counting("replay", APP, id, "--dry-run"),
     counting("backfill", APP, "--receiver", NAME, "--since", "1h", "--dry-run"),
     counting("cancel", APP, "--receiver", NAME, "--reason", TEXT, "--dry-run"),

@@ -85,6 +85,7 @@ describe("documented JSON output", () => {
       "pause": ["--receiver", "note", "--dry-run"],
       "resume": ["--receiver", "note"],
       "requeue": ["--dry-run"],
+      "dismiss": ["--status", "dead", "--reason", "a test", "--dry-run"],
       "unblock": ["walk", "a key", "--dry-run"],
       "replay": [first!, "--dry-run"],
       "cancel": ["--event", "cli.noted", "--reason", "a test", "--dry-run"],

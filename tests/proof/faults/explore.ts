@@ -40,6 +40,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
   "a single autocommitted operator statement": ["unblock"],
+  "an operator statement that is alone in its transaction": ["dismiss"],
   "autocommitted, for rows created before their receiver became ordered": ["giveOrder"],
   "terminates stalled sessions and writes nothing": ["endStalled", "endStalledMessages"],
   "the insert of reopen, under the same lock": ["addMissing"],

@@ -1,4 +1,5 @@
 import { connectionMutants } from "./connections.ts";
+import { dismissMutants } from "./dismiss.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
 import { mysqlMutants } from "./mysql.ts";
@@ -29,5 +30,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...previewMutants,
   ...progressMutants,
   ...retryMutants,
+  ...dismissMutants,
   ...erasureMutants,
 ];

@@ -53,6 +53,20 @@ export function confirmTests(backend: Backend): void {
       assert.deepEqual(await statuses(shop.outbox), [...Array(600).fill("cancelled"), "pending", "pending"]);
     });
 
+    it("dismisses no delivery that died after the preview", async () => {
+      const clock = new ManualClock();
+      await using shop = await openShop(backend, [receiver(Placed, "mail", refuse)], clock);
+      await place(shop.outbox, 2);
+      await deliverPending(shop.outbox);
+      const submit = await openForm(shop.outbox, "dismiss&receiver=mail");
+      clock.advance({ seconds: 1 });
+      await requeueDead(shop.outbox, { limit: 1 });
+      await place(shop.outbox, 1);
+      await deliverPending(shop.outbox);
+      assert.match(await submit(), /Dismissed 1 delivery\. 1 delivery had already changed/);
+      assert.deepEqual(await statuses(shop.outbox), ["dead", "cancelled", "dead"]);
+    });
+
     it("requeues no delivery that died after the preview", async () => {
       const clock = new ManualClock();
       await using shop = await openShop(backend, [receiver(Placed, "mail", refuse)], clock);

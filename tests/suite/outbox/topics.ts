@@ -4,6 +4,8 @@ import { afterCommitCases } from "./firing/after_commit.ts";
 import { asyncContextCases } from "./delivery/async_context.ts";
 import { batchCases } from "./delivery/batches.ts";
 import { cancelCases } from "./operations/cancel.ts";
+import { cancelByKeyCases } from "./operations/cancel_by_key.ts";
+import { dismissCases } from "./operations/dismiss.ts";
 import { stallCases } from "./relay/stalls.ts";
 import { checkCases } from "./operations/check.ts";
 import { consumersSeenCases } from "./operations/consumers_seen.ts";
@@ -152,6 +154,8 @@ export const topics: Readonly<Record<string, Cases>> = {
   replay: replayCases,
   requeue: requeueCases,
   cancel: cancelCases,
+  "cancel by key": cancelByKeyCases,
+  dismiss: dismissCases,
   "aborted operations": abortedCases,
   "aborted queries": abortedReadCases,
   "dead deliveries": deadCases,

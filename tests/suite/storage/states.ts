@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { completeStorage } from "../../../src/storage/backend.ts";
 import type { DeliveryRecord, NewEvent } from "../../../src/storage/records.ts";
 import type { Fence, Settlement } from "../../../src/storage/settlement.ts";
 import { type Move, MOVES, OWED, SETTLED, type Status } from "../../../src/storage/states.ts";
@@ -82,6 +83,7 @@ const act: Readonly<Record<string, Act>> = {
   cancel: (given, { fence }) => given.storage.operations.cancel([fence.id], "no longer", given.now),
   "cancel (lease lapsed)": (given, { fence }) =>
     given.storage.operations.cancel([fence.id], "no longer", given.later(1_000)),
+  dismiss: (given, { fence }) => completeStorage(given.storage).operations.dismiss([fence.id], "gone", given.now),
   requeue: (given, { fence }) => given.storage.operations.requeue([fence.id], given.now),
   "replay": (given, { event }) => {
     const deliveries = [aDelivery(event, { receiverKey: key })];

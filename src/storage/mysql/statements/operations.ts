@@ -1,6 +1,6 @@
-/** Retries and cancels deliveries for an operator. Both skip locked rows, which are running or being changed. */
+/** Retries, cancels and dismisses deliveries. Each skips locked rows, which are running or being changed. */
 import type { RetryableRecord } from "../../operations.ts";
-import { isDeliveryId } from "../../shared/keys.ts";
+import { isDeliveryId, validIds } from "../../shared/keys.ts";
 import { instant, text } from "../../sql/columns.ts";
 import type { Now } from "../../sql/queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
@@ -94,5 +94,37 @@ export function cancel(
       cancelledIds.push(...lockedIds);
     }
     return cancelledIds;
+  });
+}
+
+/** Cancels dead and orphaned deliveries, and returns their number. */
+export function dismiss(
+  session: MysqlSession,
+  tables: MysqlTables,
+  { deliveryIds, note, now }: { readonly deliveryIds: readonly string[]; readonly note: string; readonly now: Now },
+): Promise<number> {
+  const deliveries = { table: tables.deliveries, alias: "delivery" };
+  const isDeadOrOrphaned = sql`delivery.status in ('dead', 'orphaned')`;
+
+  return session.atomically(async (tx) => {
+    let dismissed = 0;
+    for (const ids of batchesOf(validIds(deliveryIds))) {
+      const locked = await lockRows(tx, {
+        ...deliveries,
+        ids,
+        where: isDeadOrOrphaned,
+        columns: { id: text("delivery.id") },
+      });
+      await updateRows(tx, {
+        ...deliveries,
+        ids: idsOf(locked),
+        set: sql`delivery.status = 'cancelled', delivery.passed_at = ${clock(now)}, delivery.completed_at = ${
+          clock(now)
+        },
+          delivery.last_error = concat_ws(${"\n"}, delivery.last_error, ${note})`,
+      });
+      dismissed += locked.length;
+    }
+    return dismissed;
   });
 }

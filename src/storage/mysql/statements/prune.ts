@@ -171,8 +171,9 @@ export function scanOf(
 
 /**
  * Whether an event's deliveries allow a retention rule to delete it. A dead delivery that blocks its ordering key is
- * kept, because deleting it would let the key's later ones run. So is one that became dead or orphaned too recently; see
- * `REPAIR_SECONDS`. That does not apply to an erased or partly pruned event, whose retention is negative.
+ * kept, because deleting it would let the key's later ones run. So is one that became dead, orphaned or dismissed
+ * (which sets `passed_at`) too recently; see `REPAIR_SECONDS`. That does not apply to an erased or partly pruned event,
+ * whose retention is negative.
  */
 function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
   const { now, retentionMs, blockingReceivers } = settings;
@@ -180,7 +181,7 @@ function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings
   const blocksKey = sql`delivery.order_phase = 'blocking'
     and ${when(blockingReceivers, (receiverKeys) => sql`delivery.receiver_key in (${receiverKeys})`)}`;
   const retention = sql`coalesce(${event}.retention_seconds * 1000000, ${micros(retentionMs)})`;
-  const awaitsRepair = sql`delivery.status in ('dead', 'orphaned')
+  const awaitsRepair = sql`(delivery.status in ('dead', 'orphaned') or delivery.passed_at is not null)
     and ${isIntact(alias)}
     and ${clock(now)} - delivery.completed_at < least(${REPAIR_SECONDS} * 1000000, ${retention})`;
   const isUnsettled = sql`delivery.completed_at is null or ${blocksKey}`;

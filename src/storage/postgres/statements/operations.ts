@@ -1,4 +1,4 @@
-/** The statements with which an operator requeues, retries or cancels deliveries. */
+/** The statements with which an operator requeues, retries, cancels or dismisses deliveries. */
 import type { RetryableRecord } from "../../operations.ts";
 import { nullable, text } from "../../sql/columns.ts";
 import { stamp } from "../timestamps.ts";
@@ -14,7 +14,7 @@ const SEEN_DELIVERIES: parameter.Type<readonly Pick<RetryableRecord, "id" | "ava
   (deliveries) => deliveries.map(({ id, availableAt }) => ({ id, available_at: stamp(availableAt) })),
 );
 
-/** Builds the statements for `requeue`, `retry` and `cancel`. `owed` is the schema's quoted name. */
+/** Builds the statements. `owed` is the schema's quoted name. */
 export function operationStatements(owed: string) {
   return {
     /**
@@ -133,6 +133,27 @@ export function operationStatements(owed: string) {
         union all
         select null where not ${isInMarkedTransaction(mark)}`,
       columns: { id: nullable(text("cancelled.id")) },
+    }),
+
+    /**
+     * Cancels dead and orphaned deliveries, and returns a row for each. Skips locked rows, which are being reopened,
+     * erased or pruned.
+     */
+    dismiss: statement({
+      name: "dismiss",
+      parameters: { deliveryIds: parameter.array("bigint"), now: parameter.clock, note: parameter.text },
+      sql: ({ deliveryIds, now, note }) => `
+        with locked as materialized (
+          select delivery.id
+          from ${owed}.deliveries delivery
+          where delivery.id = any(${deliveryIds}) and delivery.status in ('dead', 'orphaned')
+          for no key update skip locked
+        )
+        update ${owed}.deliveries delivery
+        set status = 'cancelled', passed_at = ${now}, completed_at = ${now},
+          last_error = concat_ws(chr(10), delivery.last_error, ${note})
+        where delivery.id = any(array(select locked.id from locked))
+        returning 1`,
     }),
   };
 }

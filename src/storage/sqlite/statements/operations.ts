@@ -1,4 +1,4 @@
-/** The statements with which an operator requeues, retries or cancels deliveries. Each runs under the write lock. */
+/** The statements with which an operator requeues, retries, cancels or dismisses deliveries, under the write lock. */
 import type { RetryableRecord } from "../../operations.ts";
 import { idCursor } from "../../shared/keys.ts";
 import { text } from "../../sql/columns.ts";
@@ -63,6 +63,17 @@ export function operationStatements(tables: Tables) {
           and ${hasNoLiveLease("delivery", now)}
         returning ${columns}`,
       columns: { id: text("id") },
+    }),
+
+    /** Cancels dead and orphaned deliveries, and returns a row for each. */
+    dismiss: statement({
+      parameters: { deliveryIds: parameter.ids, now: parameter.clock, note: parameter.text },
+      sql: ({ deliveryIds, now, note }) => `
+        update ${tables.deliveries} as delivery not indexed
+        set status = 'cancelled', passed_at = ${now}, completed_at = ${now},
+          last_error = coalesce(delivery.last_error || char(10), '') || ${note}
+        where delivery.id in (select value from json_each(${deliveryIds})) and delivery.status in ('dead', 'orphaned')
+        returning 1`,
     }),
   };
 }

@@ -59,6 +59,7 @@ const SEEKS: Record<string, StorageCall> = {
   countReopen: ({ operations }) => operations.countReopen(REOPENED),
   requeue: ({ operations }) => operations.requeue(["1"]),
   cancel: ({ operations }) => operations.cancel(["1"], "why"),
+  dismiss: ({ operations }) => operations.dismiss(["1"], "why"),
   retract: (storage) => storage.transaction((tx) => storage.retract(tx, ["a"])),
 };
 
@@ -110,6 +111,19 @@ describe("libSQL: plans", () => {
       /events_own_retention \(<expr>=\? AND rowid>\?\).*events_own_retention \(<expr>>\? AND <expr><\?\)/s,
     );
     assert.doesNotMatch(steps, /TEMP B-TREE|SCAN owed_events/);
+  });
+
+  it("cancelling by key starts at the owed deliveries or, with their index, at the key's events", async () => {
+    await using given = await GivenFile.migrated();
+    const client = given.client();
+    const filter = { receiverKeys: ["r1"], limit: 500 };
+    const search = async () =>
+      (await libsqlPlansOf(client, ({ operations }) => operations.cancellableOfKey("a", filter))).at(-1)!;
+    assertTargeted("without the index", await search(), [/ORDER BY$/]);
+    assert.match((await search()).join(), /INDEX owed_deliveries_owed/);
+    await client.execute("create index owed_events_key on owed_events (key) where key is not null");
+    assertTargeted("with the index", await search());
+    assert.match((await search()).join(), /INDEX owed_events_key/);
   });
 
   it("each statement reads through an index, on a table of settled rows with and without statistics", async () => {

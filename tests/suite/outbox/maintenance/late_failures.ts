@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   cancelDeliveries,
   deliverPending,
+  dismissDeliveries,
   drainOutbox,
   type Duration,
   erase,
@@ -62,6 +63,15 @@ export const lateFailureCases: Cases = {
     const without = clocked(given, []);
     without.clock.advance({ milliseconds: clock.date.getTime() - without.clock.date.getTime() + 1 });
     assert.deepEqual(await drainOutbox(without.outbox), { orphaned: 1 });
+    assert.deepEqual(await pruneAfter({ days: 6 }), NOTHING);
+    assert.deepEqual(await pruneAfter({ days: 2 }), ONE);
+  },
+
+  "a dismissed delivery stays for seven more days, so that it can be restored": async (given) => {
+    const { outbox, pruneAfter } = await reminderDue(given);
+    await deliverPending(outbox);
+    assert.deepEqual(await pruneAfter({ days: 6 }), NOTHING);
+    await dismissDeliveries(outbox, { status: "dead", reason: "mailbox closed" });
     assert.deepEqual(await pruneAfter({ days: 6 }), NOTHING);
     assert.deepEqual(await pruneAfter({ days: 2 }), ONE);
   },

@@ -76,14 +76,14 @@ export function isPrunable(owed: string, rule: PruneArm, eventId: string, settin
 }
 
 /**
- * Whether an event has a delivery that became dead or orphaned too recently; see `REPAIR_SECONDS`. Never true of an erased
- * or partly pruned event, whose retention is negative.
+ * Whether an event has a delivery that became dead, orphaned or dismissed (which sets `passed_at`) too recently; see
+ * `REPAIR_SECONDS`. Never true of an erased or partly pruned event, whose retention is negative.
  */
 function awaitsRepair(owed: string, eventId: string, { now, retentionMs }: RetentionSql): string {
   return `exists (
     select from ${owed}.deliveries delivery
     where delivery.event_id = ${eventId}
-      and delivery.status in ('dead', 'orphaned')
+      and (delivery.status in ('dead', 'orphaned') or delivery.passed_at is not null)
       -- Without coalesce, this would imply the predicate of deliveries_ended, which the planner could then read whole.
       and extract(epoch from ${now} - coalesce(delivery.completed_at, ${now})) < (
         select least(${REPAIR_SECONDS}, coalesce(its_event.retention_seconds, ${retentionMs} / 1000))

@@ -56,14 +56,14 @@ export function isPrunable(tables: Tables, rule: PruneArm, eventId: string, sett
 }
 
 /**
- * Whether an event has a delivery that became dead or orphaned too recently; see `REPAIR_SECONDS`. Never true of an erased
- * or partly pruned event, whose retention is negative.
+ * Whether an event has a delivery that became dead, orphaned or dismissed (which sets `passed_at`) too recently; see
+ * `REPAIR_SECONDS`. Never true of an erased or partly pruned event, whose retention is negative.
  */
 function awaitsRepair(tables: Tables, eventId: string, { now, retentionMs: retention }: PruneSql): string {
   return `exists (
     select 1 from ${tables.deliveries} ended indexed by ${tables.eventIndex}
     where ended.event_id = ${eventId}
-      and ended.status in ('dead', 'orphaned')
+      and (ended.status in ('dead', 'orphaned') or ended.passed_at is not null)
       and ${now} - ended.completed_at < (
         select min(${REPAIR_SECONDS} * 1000000, coalesce(its_event.retention_seconds * 1000000, ${retention}))
         from ${tables.events} its_event

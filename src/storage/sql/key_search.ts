@@ -1,0 +1,58 @@
+/**
+ * Finds the owed deliveries of an event key.
+ *
+ * Only events store the key, and the migrations do not index it, because every fire would pay for that. So the search
+ * looks up the event of each owed delivery. An application with many can add the index `events_key`, and the search
+ * then starts at the key's events.
+ */
+import { logger } from "../../util/log.ts";
+import { isFirstTime } from "../../util/once.ts";
+import { text } from "./columns.ts";
+import type { Dialect } from "./dialect.ts";
+import type { List } from "./queries/query.ts";
+import type { Reader } from "./reader.ts";
+import { raw, type Sql, sql, when } from "./template.ts";
+
+const log = logger(["storage"]);
+
+/** With more rows than this to read, a search is slow enough to notice in a request. */
+const MANY_ROWS = 10_000;
+
+/**
+ * Returns a row source of `delivery` that includes all of a key's owed deliveries to these receivers, and may include
+ * others. It never reads a long history: a key with many stored events is searched as if there were no index.
+ */
+export async function candidatesOfKey(
+  reader: Reader,
+  db: Dialect,
+  key: string,
+  receiverKeys: List | undefined,
+): Promise<Sql> {
+  const isOfReceivers = when(receiverKeys, (keys) => db.isOneOf("delivery.receiver_key", keys));
+  const selectOwed = db.perReceiver("owed", (source) => sql`select delivery.* from ${source} and ${isOfReceivers}`);
+  const owed = sql`(${selectOwed}) delivery where true`;
+  const eventsOfKey = db.keyIndex.entries(key);
+
+  const [choice] = await reader.rows({
+    sql: (columns) => sql`select ${columns}`,
+    columns: {
+      search: text<"by key" | "owed" | "owed, needs the index">(sql`case
+        when ${db.keyIndex.exists} then case when ${hasManyRows(eventsOfKey)} then 'owed' else 'by key' end
+        when ${hasManyRows(owed)} then 'owed, needs the index'
+        else 'owed'
+      end`),
+    },
+  });
+  if (choice!.search === "by key") return db.search({ by: "key", key }, raw("true")).source;
+  if (choice!.search === "owed, needs the index" && isFirstTime(db, "key index")) {
+    log.warn("cancelling by key reads over {count} owed deliveries; to make it fast, run: {statement}", {
+      count: MANY_ROWS,
+      statement: db.keyIndex.create,
+    });
+  }
+  return owed;
+}
+
+function hasManyRows(source: Sql): Sql {
+  return sql`(select 1 from ${source} limit 1 offset ${MANY_ROWS}) is not null`;
+}
