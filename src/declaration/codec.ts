@@ -2,20 +2,32 @@ import { isDirectInstance, isError, isPlainObject, isPromise } from "../util/rea
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
 import type { SchemaIssue, SchemaResult } from "./schema.ts";
+import { describeExtraFields, extraFieldsOf } from "./extra_fields.ts";
+import { pathOfIssue } from "./payload_paths.ts";
+import { validate } from "./validate.ts";
 
 /** A stored payload cannot be decoded. Retrying cannot help, so the delivery is dead immediately. */
 export class PayloadUndecodable extends Error {
   override readonly name = "PayloadUndecodable";
   /** Where in the payload; empty for the payload itself. */
   readonly path: string;
-  /** The expected and the actual type. */
+  /** The path in the message. Empty if the reason names the fields itself. */
+  readonly shownPath: string;
+  /** The expected and the actual type, or the fields that are not allowed. */
   readonly reason: string;
   /** The validator's issues. Non-enumerable, because they may quote payload values. */
   declare readonly issues: readonly SchemaIssue[];
 
-  constructor(eventName: string, path: string, reason: string, issues: readonly SchemaIssue[] = []) {
-    super(`Cannot decode event "${eventName}": the payload${path === "" ? "" : ` at ${path}`} ${reason}`);
+  constructor(
+    eventName: string,
+    path: string,
+    reason: string,
+    issues: readonly SchemaIssue[] = [],
+    shownPath: string = path,
+  ) {
+    super(`Cannot decode event "${eventName}": the payload${shownPath === "" ? "" : ` at ${shownPath}`} ${reason}`);
     this.path = path;
+    this.shownPath = shownPath;
     this.reason = reason;
     Object.defineProperty(this, "issues", { value: issues });
   }
@@ -43,7 +55,7 @@ export function decodeJson(
     // An upgrade may have added non-JSON values, even if it returned the same object.
     return definition.upgrade === undefined ? freezeJson(payload) : deepFreeze(raw);
   }
-  const result = definition.schema["~standard"].validate(raw);
+  const result = validate(definition.schema, raw);
   // Promise.resolve gives callers a promise of this realm.
   if (isPromise(result)) return Promise.resolve(result).then((settled) => valueOf(definition, raw, settled));
   return valueOf(definition, raw, result);
@@ -75,18 +87,24 @@ function valueOf(definition: AnyEventDefinition, raw: unknown, result: SchemaRes
   const [first] = result.issues;
   if (first === undefined) throw new PayloadUndecodable(definition.name, "", "was refused by its schema");
   const { path, at } = locateIssue(first, raw);
+  const extraFields = result.issues.flatMap(extraFieldsOf);
+  const extra = extraFields.length === 0 ? "" : describeExtraFields(definition, raw, extraFields);
+  const unnamed = result.issues.slice(1).filter((issue) => extraFieldsOf(issue).length === 0).length;
+  const more = unnamed > 0 ? ` (and ${unnamed} more)` : "";
+  if (extraFieldsOf(first).length > 0) {
+    throw new PayloadUndecodable(definition.name, path, extra + more, result.issues, "");
+  }
   // Do not use the validator's message: some quote the value.
   const { expected } = first as { expected?: unknown };
   const wanted = typeof expected === "string" && expected !== "" ? expected : "what its schema says";
-  const more = result.issues.length > 1 ? ` (and ${result.issues.length - 1} more)` : "";
-  throw new PayloadUndecodable(definition.name, path, `must be ${wanted}, got ${typeOf(at)}${more}`, result.issues);
+  const reason = `must be ${wanted}, got ${typeOf(at)}${more}${extra && `; the payload also ${extra}`}`;
+  throw new PayloadUndecodable(definition.name, path, reason, result.issues);
 }
 
 function locateIssue(issue: SchemaIssue, payload: unknown): { path: string; at: unknown } {
   let path = "";
   let at = payload;
-  for (const part of issue.path ?? []) {
-    const key = typeof part === "object" ? part.key : part;
+  for (const key of pathOfIssue(issue)) {
     path += typeof key === "number" ? `[${key}]` : `${path === "" ? "" : "."}${String(key)}`;
     at = typeof at === "object" && at !== null && Object.hasOwn(at, key)
       ? (at as Record<PropertyKey, unknown>)[key]

@@ -1,10 +1,8 @@
 import { isPlainObject } from "../util/realm.ts";
 import type { AnyEventDefinition } from "./event.ts";
+import { FIELD_NAME } from "./payload_paths.ts";
 import { redact } from "./redact.ts";
 import { watchValidation } from "./watched_validation.ts";
-
-/** Matches keys that look like field names and so may be logged. Rules out most addresses, ids, dates and tokens. */
-const FIELD_NAME = /^(?!.*(?:\d.*){4})[\p{L}_$][\p{L}\d_$-]{0,39}$/u;
 
 /**
  * Lists the paths of the fields that an event's schema drops, such as `lines[].cost`. A field that a transform renames or

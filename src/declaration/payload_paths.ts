@@ -1,9 +1,18 @@
 /** Addresses the parts of a payload, so that its readings can be compared and mixed. */
 import { isDeepStrictEqual } from "node:util";
 import { isDirectInstance } from "../util/realm.ts";
+import type { SchemaIssue } from "./schema.ts";
 
 /** The keys that lead to a part of a payload. An array's are numbers. */
 export type Path = readonly PropertyKey[];
+
+/** Matches keys that look like field names and so may be logged. Rules out most addresses, ids, dates and tokens. */
+export const FIELD_NAME: RegExp = /^(?!.*(?:\d.*){4})[\p{L}_$][\p{L}\d_$-]{0,39}$/u;
+
+/** The part of a payload that a validator's issue is about. */
+export function pathOfIssue({ path }: SchemaIssue): Path {
+  return Array.from(path ?? [], (part) => typeof part === "object" ? part.key : part);
+}
 
 /** Whether a value is an array or a plain object. Anything else, such as a date, is treated as one value. */
 export function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
-import { copyOf, fieldOf, idOf, isContainer, type Path } from "./payload_paths.ts";
+import { copyOf, fieldOf, idOf, isContainer, type Path, pathOfIssue } from "./payload_paths.ts";
 import type { Decimals } from "../util/exact_json.ts";
 import { isDirectInstance } from "../util/realm.ts";
 
@@ -151,7 +151,7 @@ async function firstAccepted(
 /** Where a schema rejected a payload. Empty for any other error. */
 export function rejectedPaths(error: unknown): Path[] {
   const issues = error instanceof PayloadUndecodable ? error.issues : [];
-  return issues.map(({ path = [] }) => Array.from(path, (part) => typeof part === "object" ? part.key : part));
+  return issues.map(pathOfIssue);
 }
 
 function distanceFromSchema(error: unknown): number {

@@ -6,6 +6,7 @@
  */
 import { isInstance, isPlainObject, isPromise } from "../util/realm.ts";
 import type { StandardSchema } from "./schema.ts";
+import { validate } from "./validate.ts";
 
 /** How a schema used one object of a payload. */
 export interface Usage {
@@ -25,8 +26,8 @@ type Detail = "reads" | "reads and keys";
 /** Validates a copy of the payload once or twice, and returns the usage of each of the payload's objects. */
 export async function watchValidation(schema: StandardSchema, payload: unknown): Promise<ReadonlyMap<object, Usage>> {
   const reads = await validateCopy(schema, payload, "reads");
-  // A proxy can make a transform throw, as `structuredClone` does. If the transform is asynchronous, Zod leaves that
-  // rejection unhandled, which ends the process.
+  // A proxy can make a transform throw, as `structuredClone` does. An asynchronous validator may leave that rejection
+  // unhandled, which ends the process.
   if (reads.isAsync) return reads.usages;
   return (await validateCopy(schema, payload, "reads and keys").catch(() => reads)).usages;
 }
@@ -37,7 +38,7 @@ async function validateCopy(
   detail: Detail,
 ): Promise<{ readonly usages: Usages; readonly isAsync: boolean }> {
   const usages: Usages = new Map();
-  const validation = schema["~standard"].validate(watched(payload, usages, detail));
+  const validation = validate(schema, watched(payload, usages, detail));
   const result = await validation;
   if (result.issues === undefined) readAll(result.value, new Set());
   return { usages, isAsync: isPromise(validation) };

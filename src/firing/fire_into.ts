@@ -276,6 +276,6 @@ export async function decodeForFire(definition: AnyEventDefinition, payload: str
     return await decodePayload(definition, payload, definition.version);
   } catch (error) {
     if (!(error instanceof PayloadUndecodable)) throw error;
-    throw new PayloadRefused(definition.name, error.path, error.reason, error.issues);
+    throw new PayloadRefused(definition.name, error.path, error.reason, error.issues, error.shownPath);
   }
 }

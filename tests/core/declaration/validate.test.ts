@@ -1,0 +1,86 @@
+// An unhandled rejection fails these tests under every runtime.
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { z } from "zod";
+import * as mini from "zod/mini";
+import { z as z3 } from "zod/v3";
+import type { StandardSchema } from "../../../src/declaration/schema.ts";
+import { validate } from "../../../src/declaration/validate.ts";
+import { turn } from "../../support/wait_for.ts";
+
+const DOWN = { message: "lookup failed" };
+const rejecting = (): Promise<never> => Promise.reject(new Error(DOWN.message));
+const throwing = (): never => {
+  throw new Error(DOWN.message);
+};
+
+function itRejects(fields: Record<string, StandardSchema>, objectOf: (field: never) => StandardSchema): void {
+  for (const [name, field] of Object.entries(fields)) {
+    it(`reports the error of ${name} only to the caller`, async () => {
+      const schema = objectOf(field as never);
+      // Zod 3 behaves differently once it knows that a schema is asynchronous.
+      for (let run = 0; run < 2; run++) {
+        await assert.rejects(async () => await validate(schema, { from: "a", to: ["b", "c"] }), DOWN);
+        await turn();
+      }
+    });
+  }
+}
+
+for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as typeof z })) {
+  describe(`validation with ${name}`, () => {
+    itRejects({
+      "a refinement": zod.string().refine(rejecting),
+      "two refinements": zod.string().refine(rejecting).refine(rejecting),
+      "a refinement beside one that throws": zod.string().refine(rejecting).refine(throwing),
+      "a synchronous refinement": zod.string().refine(throwing),
+      "superRefine": zod.string().superRefine(rejecting),
+      "a transform": zod.string().transform(rejecting),
+      "a later step": zod.string().transform((text) => Promise.resolve(text)).refine(rejecting),
+      "a custom type": zod.custom(rejecting),
+      "a union's member": zod.union([zod.number(), zod.string().refine(rejecting)]).optional(),
+      "a lazy schema": zod.lazy(() => zod.string().refine(rejecting)),
+    }, (field) => zod.object({ from: field, to: zod.array(field) }));
+
+    it("keeps a synchronous schema synchronous, and calls each callback once", () => {
+      const calls: string[] = [];
+      const schema = zod.object({
+        id: zod.string().refine(() => calls.push("refine")).transform(Number),
+        rank: zod.number().default(() => calls.push("default")),
+      });
+      assert.deepEqual(validate(schema, { id: "7" }), { value: { id: 7, rank: 2 } });
+      assert.deepEqual(calls, ["refine", "default"]);
+    });
+
+    it("gives concurrent validations their own results", async () => {
+      const schema = zod.string().refine((id) => id === "down" ? rejecting() : Promise.resolve(id === "known"), "who?");
+      const [down, known, unknown] = ["down", "known", "unknown"].map(async (id) => await validate(schema, id));
+      await assert.rejects(down!, DOWN);
+      assert.deepEqual(await known, { value: "known" });
+      assert.deepEqual((await unknown!).issues?.map(({ message }) => message), ["who?"]);
+    });
+
+    it("leaves the application's own calls alone, also inside a callback", async () => {
+      const inner = zod.string().refine(rejecting);
+      await assert.rejects(async () => await validate(inner, "a"), DOWN);
+      await assert.rejects(inner.parseAsync("a"), DOWN);
+      const outer = zod.string().transform((id) => inner.parseAsync(id).catch(() => "fallback"));
+      assert.deepEqual(await validate(outer, "a"), { value: "fallback" });
+    });
+
+    it("accepts a schema that builds itself again at every level", async () => {
+      const tree = (): z.ZodType => zod.object({ id: zod.string().refine(rejecting), next: zod.lazy(tree).optional() });
+      await assert.rejects(async () => await validate(tree(), { id: "a", next: { id: "b" } }), DOWN);
+      await turn();
+    });
+  });
+}
+
+describe("validation with Zod Mini", () => {
+  itRejects({
+    "a refinement": mini.string().check(mini.refine(rejecting)),
+    "a check function": mini.string().check(rejecting),
+    "a transform": mini.pipe(mini.string(), mini.transform(rejecting)),
+    "a codec": mini.codec(mini.string(), mini.string(), { decode: rejecting, encode: String }),
+  }, (field) => mini.object({ from: field, to: mini.array(field) }));
+});
