@@ -19,6 +19,7 @@ import type { TaskBackend, TaskMessage } from "../declaration/task.ts";
 import { TaskRefused } from "../errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { BODY_CONSUMED, readBody } from "../util/request_body.ts";
+import { withHttpStatus } from "../util/http_status.ts";
 
 const log = logger(["tasks"]);
 
@@ -69,10 +70,11 @@ export function httpTasks(options: HttpTasksOptions): TaskBackend {
         },
         body,
         signal,
-        redirect: "error",
+        redirect: "manual",
       });
       await response.body?.cancel();
-      if (!response.ok) throw new Error(`Cannot hand a task over: the worker answered ${response.status}`);
+      const { ok, status } = response;
+      if (!ok) throw withHttpStatus(new Error(`Cannot hand a task over: the worker answered ${status}`), status);
     },
   };
 }

@@ -5,6 +5,7 @@ import { describeCause, failureCauseOf } from "./failure_policy.ts";
 import { currentOutboxName } from "./outbox_name.ts";
 import { isError } from "./realm.ts";
 import { realTimers } from "./clock.ts";
+import { describeHttpStatus } from "./http_status.ts";
 
 export type { Logger } from "@logtape/logtape";
 
@@ -62,7 +63,10 @@ export function isLoggingSetUp(): boolean {
 /** Caps error names and codes, which user code controls. */
 const MAX_LENGTH = 200;
 
-/** Describes an error for logs by class, cause and code. Omits the message, which may contain a payload or password. */
+/**
+ * Describes an error for logs by class, cause, HTTP status and code. Omits the message, which may contain a payload or
+ * password.
+ */
 export function errorType(error: unknown): string {
   try {
     if (!isError(error)) return error === null ? "null" : `a thrown ${typeof error}`;
@@ -71,7 +75,11 @@ export function errorType(error: unknown): string {
     // Bun.sql uses one `code` for many server errors and puts the SQLSTATE in `errno`.
     const detail = typeof errno === "string" && /^[0-9A-Z]{5}$/.test(errno) ? errno : code;
     const cause = failureCauseOf(error);
-    const details = [cause && describeCause(cause), typeof detail === "string" && detail.slice(0, MAX_LENGTH)];
+    const details = [
+      cause && describeCause(cause),
+      describeHttpStatus(error),
+      typeof detail === "string" && detail.slice(0, MAX_LENGTH),
+    ];
     return details.some(Boolean) ? `${name} (${details.filter(Boolean).join(": ")})` : name;
   } catch {
     // Whatever a receiver throws, logging it must not throw.

@@ -8,6 +8,7 @@ import { show } from "../../util/validation.ts";
 import { unavailable } from "../shared/errors.ts";
 import { retryAfterSeconds } from "./retry_after.ts";
 import { signWebhook, type WebhookKeys } from "./signature.ts";
+import { withHttpStatus } from "../../util/http_status.ts";
 
 /** The delay of a deferral without a valid Retry-After header. */
 const DEFAULT_RETRY_AFTER_SECONDS = 30;
@@ -63,7 +64,11 @@ export function signedHeaders(message: OutgoingMessage, keys: WebhookKeys): Reco
 }
 
 /** Converts a response other than 2xx to the error that decides how the delivery is retried. */
-export function responseError(
+export function responseError(response: ResponseHead, action: string, destination: Destination): Error {
+  return withHttpStatus(errorForStatus(response, action, destination), response.status);
+}
+
+function errorForStatus(
   { status, headers }: ResponseHead,
   action: string,
   { broker, label, pauses, maxWaitSeconds = Infinity }: Destination,

@@ -20,6 +20,7 @@ import type { ReceiverState } from "../admission/receiver_state.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import type { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
+import { describeHttpStatus } from "../../util/http_status.ts";
 
 const log = logger(["delivery"]);
 
@@ -173,7 +174,7 @@ export class Suspensions {
     const properties = {
       receiver: receiverKey,
       error: errorClass(outcome.error),
-      cause: describeCause(cause ?? "unknown"),
+      cause: [describeCause(cause ?? "unknown"), describeHttpStatus(outcome.error)].filter(Boolean).join(", "),
       seconds: Math.round(ms / 100) / 10,
     };
     if (breaker === this.#breaker) {
