@@ -22,6 +22,7 @@ import { announce } from "./maintenance.ts";
 import { Interrupted } from "./timeout.ts";
 import { logStorageFailure } from "./storage_failure.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
+import { trackAcrossReloads } from "../util/hot_reload.ts";
 
 /** Options of {@linkcode runConsumer}. */
 export interface RunConsumerOptions {
@@ -116,6 +117,7 @@ async function startAndRun(
   requireFlag(waitForDatabase, "run a consumer", "waitForDatabase");
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   const graceMs = optional(options.grace, "the option grace");
+  using _reloads = trackAcrossReloads(`consumer "${bound.name}"`, signal);
   if (!waitForDatabase) await prepare(bound);
   else if (!await waitUntilPrepared(bound, signal)) return { ...NO_MESSAGES };
   onStarted();

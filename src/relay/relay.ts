@@ -16,6 +16,7 @@ import { warnOfUnservedLanes } from "./unserved_lanes.ts";
 import { transactionSlotsOf } from "../delivery/executor/transaction_slots.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { runSeveral } from "./several.ts";
+import { trackAcrossReloads } from "../util/hot_reload.ts";
 
 const log = logger(["relay"]);
 
@@ -114,6 +115,7 @@ async function runOne(
     using _connections = transactionSlotsOf(core).addWorker();
     return await runUntilStopped(core, { ...options, signal, onReady: onStarted });
   };
+  using _reloads = trackAcrossReloads("a relay", signal);
   using _readiness = core.liveness.watch(() => startup.error);
   return await core.liveness.workers.run(describeRelay(core, lane, startup), options.signal, async () => {
     const counts = await startup.run(start);
