@@ -48,7 +48,10 @@ export function isWorthWaitingFor(error: unknown): boolean {
 /** Whether the database is unavailable, and the connection's own settings are not known to be the reason. */
 export function isDatabaseDown(error: unknown): boolean {
   const isUnreachable = error instanceof DatabaseUnreachable;
-  if (!(isUnreachable || isFatal(error)) || failureCauseOf(error) === "credentialsRejected") return false;
+  const cause = failureCauseOf(error);
+  if (!(isUnreachable || isFatal(error)) || cause === "credentialsRejected" || cause === "databaseMissing") {
+    return false;
+  }
   const driverError = isUnreachable ? error.cause ?? {} : error;
   const { code, errno, message, syscall } = driverError as Partial<Record<string, unknown>>;
   // A system call's message holds the host's name, which could be anything.

@@ -9,6 +9,8 @@ export type FailureCause =
   /** No connection could be opened, so nothing was sent: DNS, TCP, TLS, or a proxy without a backend. */
   | "unreachable"
   | "credentialsRejected"
+  /** The server has no database of the configured name. */
+  | "databaseMissing"
   | "connectionLimit"
   /** The service accepted the credentials and then refused the connection, and its client does not say why. */
   | "loginRefused"
@@ -50,6 +52,7 @@ export type Blame = "outage" | "delivery" | "either";
 const POLICY: Readonly<Record<FailureCause, readonly [Blame, description: string]>> = {
   unreachable: ["outage", "no connection"],
   credentialsRejected: ["outage", "credentials rejected"],
+  databaseMissing: ["outage", "no such database"],
   connectionLimit: ["outage", "connection limit reached"],
   loginRefused: ["outage", "connection limit reached, or no access"],
   throttled: ["outage", "throttled"],

@@ -27,6 +27,9 @@ import type { MysqlTransaction } from "./transaction.ts";
 /** The key and its two guards. */
 const ROWS_PER_KEY = 3;
 
+/** Keeps a statement under 1 MiB, and so within the server's `max_allowed_packet`. */
+const LOCKS_PER_STATEMENT = 1_000;
+
 /**
  * Takes the events' dedupe keys, waiting for transactions that hold them. Maps the id of each duplicate to that of its
  * original. The caller must insert the other events before this transaction takes keys again, because a key without an
@@ -82,11 +85,16 @@ export async function lockKeys(
   { locks }: MysqlTables,
   keys: readonly string[],
 ): Promise<void> {
-  await insertWithGuards(tx, tx.sessionFor("serialize the keys"), {
-    table: locks,
-    valueByDigest: new Map(keys.map((key) => [digestOf(key), DATABASE_CLOCK])),
-    insert: (newKeys) => sql`insert into ${locks} ${newKeys} on duplicate key update used_at = new_key.value`,
-  });
+  // Sorted across statements too, so that two calls cannot deadlock.
+  const digests = keys.map(digestOf).sort();
+  for (let start = 0; start < digests.length; start += LOCKS_PER_STATEMENT) {
+    const batch = digests.slice(start, start + LOCKS_PER_STATEMENT);
+    await insertWithGuards(tx, tx.sessionFor("serialize the keys"), {
+      table: locks,
+      valueByDigest: new Map(batch.map((digest) => [digest, DATABASE_CLOCK])),
+      insert: (newKeys) => sql`insert into ${locks} ${newKeys} on duplicate key update used_at = new_key.value`,
+    });
+  }
 }
 
 /** Deletes the keys with these digests. */

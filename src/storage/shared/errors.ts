@@ -24,6 +24,7 @@ export interface DatabaseFailure {
 /** The state of the database and what to do about it, for the causes in which it has responded. */
 const STATES: Partial<Record<FailureCause, readonly [state: string, remedy: string]>> = {
   credentialsRejected: ["rejects the login", "check the user, its password or token, and the database's name"],
+  databaseMissing: ["does not exist", "correct the database's name, or create it: migrate creates only tables"],
   connectionLimit: [
     "has too many connections",
     "raise its limit, or lower maxConnections or the pool sizes of its clients",
@@ -89,6 +90,7 @@ const NO_CONNECTION: ReadonlySet<FailureCause> = new Set<FailureCause>(
   [
     "unreachable",
     "credentialsRejected",
+    "databaseMissing",
     "connectionLimit",
     "connectionLost",
     "noReply",

@@ -40,8 +40,9 @@ const CAUSES: readonly (readonly [FailureCause, readonly number[]])[] = [
 const CAUSES_WHEN_CONNECTING: typeof CAUSES = [
   // A bad handshake, a blocked host, no thread.
   ["unreachable", [1043, 1129, 1135]],
-  // Access denied, no such database, an unknown host, an expired password, a locked account, TLS required.
-  ["credentialsRejected", [1044, 1045, 1049, 1130, 1698, 1862, 3118, 3159, 3955]],
+  // Access denied, an unknown host, an expired password, a locked account, TLS required.
+  ["credentialsRejected", [1044, 1045, 1130, 1698, 1862, 3118, 3159, 3955]],
+  ["databaseMissing", [1049]],
 ];
 
 /** Errors whose cause is in the message, which names the option or the system's error number in every language. */

@@ -74,7 +74,8 @@ function bunSqlPool(sql: BunSqlClient<unknown>): DriverPool {
     return onconnect?.call(options, error);
   };
   options.onclose = (error) => {
-    const wasRefused = ["connectionLimit", "unreachable", "credentialsRejected"].includes(causeOf(error) ?? "");
+    const wasRefused = ["connectionLimit", "unreachable", "credentialsRejected", "databaseMissing"]
+      .includes(causeOf(error) ?? "");
     if (!wasRefused && size > 0) size--;
     return onclose?.call(options, error);
   };

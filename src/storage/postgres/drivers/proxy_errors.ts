@@ -13,7 +13,8 @@ const PGBOUNCER: CausesByMessage = [
   ["connectionLimit", /^(no more connections allowed|client connections exceeded)/],
   ["unreachable", /^(query_wait_timeout|client_login_timeout|server login has been failing)/],
   ["unreachable", /^(pgbouncer cannot connect to server|database ".*" is disabled)/],
-  ["credentialsRejected", /^(\S+ authentication failed$|no such (user|database)|login rejected)/],
+  ["credentialsRejected", /^(\S+ authentication failed$|no such user|login rejected)/],
+  ["databaseMissing", /^no such database/],
   ["connectionLost", /^server conn crashed/],
 ];
 
