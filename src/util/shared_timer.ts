@@ -29,6 +29,7 @@ export const nativeTimers: { setTimeout: typeof setTimeout; clearTimeout: typeof
 const pending = new SlotList<SharedTimer>();
 let timer: ReturnType<typeof setTimeout> | undefined;
 let firesAt = Infinity;
+let isReleaseRequested = false;
 
 // workerd drops a timer when the request that started it ends.
 const canShare = globalThis.navigator?.userAgent !== "Cloudflare-Workers";
@@ -46,6 +47,19 @@ export function startTimer(ms: number, onTimeout: () => void): SharedTimer {
 export function cancelTimer(entry: SharedTimer): void {
   if (entry.native !== undefined) nativeTimers.clearTimeout(entry.native);
   else if (pending.delete(entry.index, entry)) entry.onTimeout = undefined;
+  if (isReleaseRequested) releaseSharedTimer();
+}
+
+/**
+ * Clears the native timer as soon as no timeout is pending. A storage calls this when it closes, because Deno's test
+ * sanitizers report even an unref'd timer.
+ */
+export function releaseSharedTimer(): void {
+  isReleaseRequested = pending.size > 0;
+  if (isReleaseRequested || timer === undefined) return;
+  nativeTimers.clearTimeout(timer);
+  timer = undefined;
+  firesAt = Infinity;
 }
 
 /** The shared timer, for `withTimeout` and `completesWithin`. */
@@ -88,5 +102,5 @@ function fire(): void {
     cancelTimer(entry);
     onTimeout?.();
   }
-  if (next < firesAt) fireAt(next);
+  if (next < firesAt && pending.size > 0) fireAt(next);
 }

@@ -46,6 +46,7 @@ import type { MysqlSession } from "./session.ts";
 import { renew, settle, settleIn, type SettleOptions } from "./settle.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
+import { releaseSharedTimer } from "../../util/shared_timer.ts";
 
 /** MySQL has no notifications, so a wake-up reaches only the relays of this process. */
 const listeners = new Set<{ readonly channel: string; readonly onWake: () => void }>();
@@ -224,6 +225,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   async close(): Promise<void> {
     this.#sweeper.stop();
     await this.#connections.close();
+    releaseSharedTimer();
   }
 
   protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {

@@ -57,6 +57,8 @@ import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 import { errorType, logger } from "../../util/log.ts";
+import { releaseSharedTimer } from "../../util/shared_timer.ts";
+import { explainFullLockTable } from "./full_lock_table.ts";
 
 const log = logger(["storage"]);
 
@@ -153,6 +155,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     try {
       await query(runOn(joined, prepare), this.#statements.serialize, { keys, namespace: this.#channel, mark });
     } catch (error) {
+      explainFullLockTable(error, keys.length);
       throw await this.#runner.translateError("serialize the keys", error, false);
     }
   }
@@ -308,6 +311,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async close(): Promise<void> {
     await this.#connections.close();
+    releaseSharedTimer();
   }
 
   protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {

@@ -37,6 +37,7 @@ import { SqliteOperations } from "./operations.ts";
 import { SqliteRunner } from "./runner.ts";
 import { settleAll, settleAllIn, settleIn } from "./settle.ts";
 import { doomed, SqliteTransaction } from "./transaction.ts";
+import { releaseSharedTimer } from "../../util/shared_timer.ts";
 
 /** Implements `Storage` on SQLite. Methods that need more than a statement or two delegate to sibling modules. */
 export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
@@ -247,6 +248,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async close(): Promise<void> {
     await this.#database.close(this.#ownsClient);
+    releaseSharedTimer();
   }
 
   protected async claimNamed(request: ClaimOnlyRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {

@@ -1,5 +1,5 @@
 import { realSleep } from "../../../util/clock.ts";
-import { startTimer } from "../../../util/shared_timer.ts";
+import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import type { Begun, Client, FirstStatement, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
 import { causeOf } from "../drivers/errors.ts";
@@ -31,6 +31,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
   #limit = Infinity;
   #active = 0;
   #completed = 0;
+  #growthTimer: SharedTimer | undefined;
   #isClosed = false;
 
   /** `timeoutMs` is how long a request retries while the pool has no connection at all. */
@@ -72,6 +73,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
 
   end(cutAfterSeconds?: number): Promise<void> {
     this.#isClosed = true;
+    if (this.#growthTimer) cancelTimer(this.#growthTimer);
     this.#admit();
     return this.#client.end(cutAfterSeconds);
   }
@@ -115,13 +117,13 @@ export class LimitedClient<Tx> implements Client<Tx> {
   }
 
   #shrink(): void {
-    if (!this.isLimited) startTimer(GROWTH_INTERVAL_MS, () => this.#grow());
+    if (!this.isLimited && !this.#isClosed) this.#growthTimer = startTimer(GROWTH_INTERVAL_MS, () => this.#grow());
     this.#limit = Math.max(1, Math.min(this.#limit, this.#active - 1, this.max - 1));
   }
 
   #grow(): void {
-    if (++this.#limit > this.max || this.#isClosed) this.#limit = Infinity;
-    else startTimer(GROWTH_INTERVAL_MS, () => this.#grow());
+    if (++this.#limit > this.max) this.#limit = Infinity;
+    else this.#growthTimer = startTimer(GROWTH_INTERVAL_MS, () => this.#grow());
     this.#admit();
   }
 }

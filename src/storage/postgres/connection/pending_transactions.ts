@@ -1,6 +1,6 @@
 import { NoAnswer } from "../../shared/deadline.ts";
 import { SlotList } from "../../../util/slot_list.ts";
-import { startTimer } from "../../../util/shared_timer.ts";
+import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 
 /**
  * How long pending transactions may still wait for BEGIN after a connection loss. postgres.js drops what it sends while
@@ -17,6 +17,7 @@ export class PoolReplaced extends NoAnswer {}
  */
 export class PendingTransactions {
   readonly #waiting = new SlotList<(reason: NoAnswer) => void>();
+  readonly #timers = new Set<SharedTimer>();
   readonly #timeoutMs: number;
 
   constructor(timeoutMs = BEGIN_TIMEOUT_MS) {
@@ -38,10 +39,10 @@ export class PendingTransactions {
     };
     const begin = () => {
       if (isGivenUp) throw new NoAnswer();
-      this.#waiting.delete(index, giveUp);
+      this.#remove(index, giveUp);
     };
     const index = this.#waiting.add(giveUp);
-    return Promise.race([start(begin), aborted.promise]).finally(() => this.#waiting.delete(index, giveUp));
+    return Promise.race([start(begin), aborted.promise]).finally(() => this.#remove(index, giveUp));
   }
 
   /** Starts the timeout of all pending transactions, whose BEGIN may have been lost. */
@@ -55,11 +56,20 @@ export class PendingTransactions {
     else for (const giveUp of this.#waiting) giveUp(new PoolReplaced());
   }
 
+  #remove(index: number, giveUp: (reason: NoAnswer) => void): void {
+    this.#waiting.delete(index, giveUp);
+    if (this.#timers.size === 0 || this.#waiting.size > 0) return;
+    for (const timer of this.#timers) cancelTimer(timer);
+    this.#timers.clear();
+  }
+
   #giveUpAfter(ms: number, Reason: typeof NoAnswer): void {
     if (this.#waiting.size === 0) return;
     const waitingAtStart = new Set(this.#waiting);
-    startTimer(ms, () => {
+    const timer = startTimer(ms, () => {
+      this.#timers.delete(timer);
       for (const giveUp of this.#waiting) if (waitingAtStart.has(giveUp)) giveUp(new Reason());
     });
+    this.#timers.add(timer);
   }
 }
