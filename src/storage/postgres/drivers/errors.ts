@@ -15,7 +15,8 @@ const CAUSES: readonly (readonly [FailureCause, RegExp])[] = [
   // Class 08 is connection exceptions, and 57P is operator intervention.
   ["unreachable", /^(0800[14]|57P03)$/],
   ["connectionLost", /^(08\w{3}|57P0[1245])$/],
-  ["credentialsRejected", /^(28\w{3}|3D000)$/],
+  ["credentialsRejected", /^28\w{3}$/],
+  ["databaseMissing", /^3D000$/],
   ["readOnly", /^25006$/],
   // idle_in_transaction_session_timeout and transaction_timeout.
   ["sessionTimeout", /^25P0[34]$/],
