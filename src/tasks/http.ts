@@ -73,10 +73,16 @@ export function httpTasks(options: HttpTasksOptions): TaskBackend {
         redirect: "manual",
       });
       await response.body?.cancel();
-      const { ok, status } = response;
-      if (!ok) throw withHttpStatus(new Error(`Cannot hand a task over: the worker answered ${status}`), status);
+      if (!response.ok) throw withHttpStatus(errorForStatus(response.status), response.status);
     },
   };
+}
+
+function errorForStatus(status: number): Error {
+  const message = `Cannot hand a task over: the worker answered ${status}`;
+  if (![301, 302, 303, 307, 308].includes(status)) return new Error(message);
+  // The class with which `fetch` refuses a redirect.
+  return new TypeError(`${message}, and redirects are not followed; set url to where it leads`);
 }
 
 /** Options of {@linkcode handleTaskRequest}. */
