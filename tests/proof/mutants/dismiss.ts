@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const RECHECK = "delivery.status in ('dead', 'orphaned')";
-const STATES = "dismiss";
+const STATES = "states";
 
 /** The guards of `dismissDeliveries`. */
 export const dismissMutants: readonly Mutant[] = [
