@@ -18,6 +18,7 @@ import {
   receiver,
 } from "../../../mod.ts";
 import { withOrm } from "../../../src/adapters/mod.ts";
+import { missingTable, TRANSACTION_ENDED } from "../../support/database_errors.ts";
 import { startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
@@ -28,6 +29,17 @@ const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
 const failure = new Error("failed on purpose");
 const fail = () => Promise.reject(failure);
+
+/** Matches an error or its cause, because some ORMs wrap the driver's error. */
+const saying = (...patterns: RegExp[]) => (error: Error): boolean =>
+  patterns.some((pattern) => pattern.test(`${error}\n${error.cause}`));
+
+/** Either owed or the ORM may be the first to refuse an ended transaction. */
+const hasEnded = saying(
+  TRANSACTION_ENDED,
+  /not an open transaction|no transaction is open|has been committed or rolled back/,
+  /already (committed|rolled back|complete|closed|released)|has been called on this transaction/,
+);
 
 /** The ways to fire in a transaction that other code commits. */
 const FROM_INSIDE: Record<string, (outbox: Outbox, trx: unknown, id: number) => Promise<unknown>> = {
@@ -74,9 +86,19 @@ export function ormContract(name: OrmName): void {
         { orders: ids, events: ids, notified: ids },
       );
     const deliver = async (work: typeof handler) => {
-      handler = work;
+      let thrown: unknown;
+      handler = async (ctx) => {
+        try {
+          return await work(ctx);
+        } catch (error) {
+          thrown = error;
+          throw error;
+        }
+      };
       await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
       await deliverPending(outbox, { limit: 1 });
+      // Otherwise a failed assertion would pass for the failed delivery that a test expects.
+      if (thrown instanceof assert.AssertionError) throw thrown;
     };
 
     for (const hasAdapter of RECIPES.some((one) => one === name) ? [true] : [false, true]) {
@@ -168,11 +190,14 @@ export function ormContract(name: OrmName): void {
             target.joining((join) => fire(join(orm.root), Placed({ id: 1 }))),
             /not an open transaction/,
           );
-          await assert.rejects(target.joining(async (join) => {
-            let ended: unknown;
-            await orm.transaction((trx) => Promise.resolve(void (ended = trx)));
-            await fire(join(ended), Placed({ id: 1 }));
-          }));
+          await assert.rejects(
+            target.joining(async (join) => {
+              let ended: unknown;
+              await orm.transaction((trx) => Promise.resolve(void (ended = trx)));
+              await fire(join(ended), Placed({ id: 1 }));
+            }),
+            hasEnded,
+          );
           await assertStored([]);
         });
 
@@ -183,7 +208,7 @@ export function ormContract(name: OrmName): void {
               await assert.rejects(orm.transaction((trx) => place(trx, () => ended = join(trx)).then(fail)), failure);
               await orm.transaction(async (trx) => {
                 await place(trx, join, 2);
-                await assert.rejects(fire(ended, Placed({ id: 3 })));
+                await assert.rejects(fire(ended, Placed({ id: 3 })), hasEnded);
               });
             });
             await assertStored([2]);
@@ -272,14 +297,17 @@ export function ormContract(name: OrmName): void {
     });
 
     it("refuses an early commit and a late statement", async () => {
-      await assert.rejects(outbox.transaction(async ({ client }) => {
-        await orm.insert(client, 1);
-        await orm.raw(client, "commit", []);
-      }));
+      await assert.rejects(
+        outbox.transaction(async ({ client }) => {
+          await orm.insert(client, 1);
+          await orm.raw(client, "commit", []);
+        }),
+        saying(/Cannot run "commit"/),
+      );
       if (name !== "MikroORM") {
         // MikroORM's entity manager stays usable outside a transaction.
         const { client } = await outbox.transaction((tx) => tx);
-        await assert.rejects(async () => await orm.insert(client, 2));
+        await assert.rejects(async () => await orm.insert(client, 2), hasEnded);
       }
       await assertStored([]);
     });
@@ -287,7 +315,10 @@ export function ormContract(name: OrmName): void {
     it("commits a receiver's work with its acknowledgement, after a failure in a savepoint", async () => {
       await deliver(async (ctx) => {
         await write(ctx);
-        await assert.rejects((await ctx.transaction()).savepoint((inner) => orm.insert(inner.client, 1)));
+        await assert.rejects(
+          (await ctx.transaction()).savepoint((inner) => orm.insert(inner.client, 1)),
+          saying(/unique ?constraint|Duplicate entry/i),
+        );
       });
       assert.deepEqual([await orders(), await statuses()], [[1], ["succeeded"]]);
     });
@@ -296,7 +327,10 @@ export function ormContract(name: OrmName): void {
       await deliver(async (ctx) => {
         await write(ctx);
         const { client } = await ctx.transaction();
-        await assert.rejects(orm.nested(client, async (trx) => void await orm.raw(trx, "select * from missing", [])));
+        await assert.rejects(
+          orm.nested(client, async (trx) => void await orm.raw(trx, "select * from missing", [])),
+          saying(missingTable("missing")),
+        );
       });
       assert.deepEqual([await orders(), await statuses()], isSqlite ? [[], ["failed"]] : [[1], ["succeeded"]]);
     });
@@ -309,7 +343,10 @@ export function ormContract(name: OrmName): void {
     it("records no success after a caught statement error", async () => {
       await deliver(async (ctx) => {
         await write(ctx);
-        await assert.rejects(async () => await orm.raw((await ctx.transaction()).client, "select * from missing", []));
+        await assert.rejects(
+          async () => await orm.raw((await ctx.transaction()).client, "select * from missing", []),
+          saying(missingTable("missing")),
+        );
       });
       assert.deepEqual([await orders(), await statuses()], [[], ["failed"]]);
     });
