@@ -106,7 +106,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Consumer {{ $labels.consumer }} of {{ or $labels.outbox $labels.job }} has dead messages
-          description: List them with "owed messages dead", fix the cause, and run "owed messages replay".
+          description: >-
+            List them with "owed messages dead", fix the cause, and run "owed messages replay", or else
+            "owed messages discard".
 
       - alert: OwedMessageGaps
         expr: max by (job, outbox, consumer) (owed_messages_gaps) > 0

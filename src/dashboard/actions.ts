@@ -119,7 +119,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Dismissed",
     noun: "delivery",
     explanation: "Dead and orphaned deliveries are cancelled, so alerts and requeues leave them out. They keep their " +
-      "errors, and can be restored. A key that they block continues without them.",
+      "errors, and can be restored until their event is pruned. A key that they block continues without them.",
     isDestructive: true,
     reason: "required",
     offersRestore: true,
@@ -127,7 +127,8 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     async run(context, options) {
       const { outbox, fields } = context;
       const status = choiceOf(fields, "status", { dead: "Dead", orphaned: "Orphaned" });
-      const selected = { ...deliveriesOf(fields), status, fingerprint: fields.fingerprint };
+      const { fingerprint } = fields;
+      const selected = { ...deliveriesOf(fields), ...status && { status }, ...fingerprint && { fingerprint } };
       const { dismissed } = await dismissDeliveries(outbox, {
         ...selected,
         reason: reasonOf(context, options),
@@ -140,7 +141,9 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     verb: "Restore",
     pastTense: "Restored",
     noun: "delivery",
-    explanation: "Cancelled deliveries are owed again and run now, unless their event was erased or deleted.",
+    explanation:
+      "Cancelled deliveries are owed again, unless their event was erased or deleted. They run now, even if " +
+      "they were scheduled for later.",
     selectors: [...DELIVERY_SELECTORS, "fingerprint", "since"],
     async run(context, options) {
       const { outbox, fields } = context;

@@ -142,11 +142,11 @@ describe("the dashboard in Chromium", () => {
     await see("Restored 2 deliveries.");
     assert.deepEqual(await statuses(), ["cancelled", "dead", "pending", "pending"]);
 
-    await page.goto(`${server.url}?page=deliveries&receiver=mail&status=cancelled&error=mailbox`);
-    assert.equal(await page.getByRole("link", { name: "Restore all" }).count(), 0, "It would ignore the error filter");
+    await page.goto(`${server.url}?page=deliveries&receiver=mail&status=cancelled`);
+    assert.equal(await page.getByRole("link", { name: "Restore all" }).count(), 0, "Only a group can be restored");
     await page.locator("a[href*='page=delivery&']").first().click();
     await see("Dismissed: <b>mailbox</b> closed (on call)");
-    await page.goto(`${server.url}?page=deliveries&receiver=mail&status=cancelled`);
+    await page.getByRole("link", { name: /^[0-9a-f]{8}$/ }).click();
     await follow("Restore all");
     await press("Restore 1 delivery");
     await see("Restored 1 delivery.");

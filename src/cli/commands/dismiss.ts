@@ -9,6 +9,7 @@ import { changeDeliveries } from "../bulk_change.ts";
 import { bulkOptions, isUnfiltered, reasonOption, selectionOf } from "../bulk_options.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
+import { definedOptions } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
@@ -48,13 +49,14 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
       );
     }
     await warnUnknownReceivers(app, args.receivers);
+    const options = { reason, ...definedOptions({ ...selection, status }) };
     const kind = status ?? "dead or orphaned";
     const { count: dismissed, skipped, code } = await changeDeliveries(app, args, {
       action: "dismiss",
       match: { deliveryIds: selection.deliveryIds ?? [] },
       label: dryRun ? "deliveries counted" : "deliveries dismissed",
       limit,
-      run: async (more) => (await dismissDeliveries(outbox, { ...selection, status, reason, ...more })).dismissed,
+      run: async (more) => (await dismissDeliveries(outbox, { ...options, ...more })).dismissed,
       question: (count) => `Dismiss ${pluralize(count, `${kind} delivery`, `${kind} deliveries`)} in ${label}?`,
     });
     if (dismissed === 0 && limit !== 0 && fingerprint !== undefined) {

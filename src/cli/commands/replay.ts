@@ -146,6 +146,9 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     });
     const owed = await ineligibleDeliveries(outbox, "replay", { ...selection.ids, receiverKeys: receivers, target });
     const replayed = await change();
+    if (replayed.reopened === 0 && args.fingerprint !== undefined) {
+      printNotice(`owed: no matching delivery with fingerprint ${args.fingerprint} can be replayed`);
+    }
     const { excluded = 0 } = withRemainder(
       { notFound: unknown, ...owed },
       selection.ids.deliveryIds,

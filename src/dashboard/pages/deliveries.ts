@@ -73,10 +73,11 @@ export async function deliveriesPage(context: PageContext): Promise<Page> {
   };
 }
 
-/** Offers to restore a list of one receiver's cancelled deliveries, if that action can apply all of its filters. */
+/** Offers to restore a receiver's cancelled error group, if that action can apply all of the list's filters. */
 function restoreAll(context: PageContext, filters: readonly FilterField[]): Content {
   const { core, fields } = context;
-  if (fields.status !== "cancelled" || !core.registry.durableKeys.includes(fields.receiver ?? "")) return undefined;
+  const isCancelledGroup = fields.status === "cancelled" && fields.fingerprint !== undefined;
+  if (!isCancelledGroup || !core.registry.durableKeys.includes(fields.receiver ?? "")) return undefined;
   const selection = selectionOf(ACTIONS.restore!, fields);
   const isSameSelection = filters.every(({ name }) => name === "status" || selection[name] === fields[name]);
   return isSameSelection &&

@@ -1,6 +1,7 @@
 import { html } from "hono/html";
 import type { ShownDelivery } from "../../operations/inspect/show.ts";
 import { showDelivery } from "../../operations/inspect/show_delivery.ts";
+import { fingerprintOf } from "../../operations/shared/fingerprint.ts";
 import { currentUrl, type Fields, type PageContext, RequestError, required } from "../request.ts";
 import { failureSteps, step } from "../ui/attempts.ts";
 import {
@@ -25,11 +26,14 @@ import { isInTaskQueue } from "../../operations/inspect/queued_tasks.ts";
 export async function deliveryPage(context: PageContext): Promise<Page> {
   const delivery = await showDelivery(context.core, required(context.fields, "id").trim().replace(/^#/, ""));
   if (!delivery) throw new RequestError(404, "No delivery has this id. It may have been pruned.");
-  const { id, eventId, event, receiverKey: receiver, target, owedSince, dueAt } = delivery;
+  const { id, eventId, event, receiverKey: receiver, target, status, lastError, owedSince, dueAt } = delivery;
+  const fingerprint = fingerprintOf(lastError);
   const details = facts({
     Event: event ? link(event.name, "event", { id: eventId }) : [code(eventId), muted(" (deleted)")],
     Key: event?.key && link(event.key, "deliveries", { key: event.key }),
     Target: target && link(target, "targets", { receiver, target }),
+    "Error group": lastError && delivery.completedAt &&
+      link(code(fingerprint), "deliveries", { receiver, status, fingerprint }),
     "Owed since": owedSince.toISOString(),
     "Scheduled for": dueAt?.toISOString(),
   });

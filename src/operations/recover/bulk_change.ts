@@ -43,7 +43,7 @@ export function requireBulkOptions(options: BulkOptions, operation: string, extr
 /**
  * Passes the rows to `changeBatch` in batches, within the limit and rate. A dry run only counts them.
  *
- * @param changeBatch lets these rows or others of their keys run, and returns how many it changed
+ * @param changeBatch returns how many rows it changed
  * @returns the total
  */
 export async function changeInBatches<Row extends { readonly id: string }>(

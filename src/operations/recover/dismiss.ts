@@ -11,15 +11,15 @@ import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
 /** Options of {@linkcode dismissDeliveries}. At least one filter is required, and all given filters must match. */
 export interface DismissDeliveriesOptions {
   /** Only deliveries to these receivers, registered or not. An empty list selects none. */
-  readonly receivers?: readonly string[] | undefined;
+  readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Only these deliveries. An empty list selects none. */
-  readonly deliveryIds?: readonly string[] | undefined;
+  readonly deliveryIds?: readonly string[];
   /** Only deliveries with this error fingerprint, from `deadDeliveries`. */
-  readonly fingerprint?: string | undefined;
+  readonly fingerprint?: string;
   /** Only deliveries with this status. Default: both. */
-  readonly status?: "dead" | "orphaned" | undefined;
+  readonly status?: "dead" | "orphaned";
   /** Added to each delivery's last error, as a line `Dismissed: ...`. 1 to 1000 characters; do not include secrets. */
   readonly reason: string;
   /** At most this many; 0 means none. Default: all. */
@@ -51,7 +51,7 @@ const STATUSES = ["dead", "orphaned"] as const;
  * attempt history. Use `replayDeliveries` to run them after all. Commits in batches of 500.
  *
  * @returns the number dismissed
- * @throws {TypeError} for a missing reason or filter, an unknown option or status, or an invalid id or fingerprint
+ * @throws {TypeError} for a missing reason or filter, an unknown option, or a filter that is invalid or `undefined`
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -82,6 +82,11 @@ function requireOptions(options: DismissDeliveriesOptions): void {
   requireKeys(options.receivers, OPERATION);
   requireStatus(options.status, STATUSES, OPERATION);
   requireReason(options.reason, OPERATION);
+  // A target that is undefined by mistake must not select the deliveries of every target.
+  const unset = FILTERS.find((name) => name in options && options[name] === undefined);
+  if (unset !== undefined) {
+    throw new TypeError(`Cannot ${OPERATION}: ${unset} is undefined; give it a value, or leave it out`);
+  }
   if (FILTERS.every((name) => options[name] === undefined)) {
     throw new TypeError(
       `Cannot ${OPERATION}: give receivers, target, deliveryIds, fingerprint or status to select them`,

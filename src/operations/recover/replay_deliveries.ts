@@ -4,6 +4,7 @@ import { SETTLED } from "../../storage/states.ts";
 import { instantOf } from "../../util/instant.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit, requireStatus } from "../shared/filters.ts";
+import { requireFingerprint } from "../shared/fingerprint.ts";
 import { listDeliveries, type ListedDelivery } from "../inspect/list_deliveries.ts";
 import { isPreviewed } from "./reopen_preview.ts";
 import {
@@ -80,8 +81,9 @@ export async function previewReplayDeliveries(
   return await previewReplay(coreOf(outbox, OPERATION), eventIds, options, chosen);
 }
 
-function requireSelection({ deliveryIds, status, limit }: ReplayDeliveriesOptions): void {
+function requireSelection({ deliveryIds, status, fingerprint, limit }: ReplayDeliveriesOptions): void {
   requireDeliveryIds(deliveryIds, OPERATION);
+  requireFingerprint(fingerprint, OPERATION);
   requireLimit(limit);
   if (status === undefined && deliveryIds === undefined) {
     throw new TypeError(`Cannot ${OPERATION}: give deliveryIds or a status, such as "cancelled", to select them`);

@@ -18,9 +18,13 @@ const log = logger(["storage"]);
 /** With more rows than this to read, a search is slow enough to notice in a request. */
 const MANY_ROWS = 10_000;
 
+/** Reading this many events costs less than counting the owed deliveries to compare. */
+const FEW_EVENTS = 100;
+
 /**
  * Returns a row source of `delivery` that includes all of a key's owed deliveries to these receivers, and may include
- * others. It never reads a long history: a key with many stored events is searched as if there were no index.
+ * others. With the index, it starts from the smaller side, so that it does not read a key's long history to
+ * find a few owed deliveries.
  */
 export async function candidatesOfKey(
   reader: Reader,
@@ -37,8 +41,12 @@ export async function candidatesOfKey(
     sql: (columns) => sql`select ${columns}`,
     columns: {
       search: text<"by key" | "owed" | "owed, needs the index">(sql`case
-        when ${db.keyIndex.exists} then case when ${hasManyRows(eventsOfKey)} then 'owed' else 'by key' end
-        when ${hasManyRows(owed)} then 'owed, needs the index'
+        when ${db.keyIndex.exists} then case
+          when ${countUpTo(FEW_EVENTS, eventsOfKey)} < ${FEW_EVENTS} then 'by key'
+          when ${countUpTo(MANY_ROWS, eventsOfKey)} < ${countUpTo(MANY_ROWS, owed)} then 'by key'
+          else 'owed'
+        end
+        when ${countUpTo(MANY_ROWS + 1, owed)} > ${MANY_ROWS} then 'owed, needs the index'
         else 'owed'
       end`),
     },
@@ -53,6 +61,6 @@ export async function candidatesOfKey(
   return owed;
 }
 
-function hasManyRows(source: Sql): Sql {
-  return sql`(select 1 from ${source} limit 1 offset ${MANY_ROWS}) is not null`;
+function countUpTo(limit: number, source: Sql): Sql {
+  return sql`(select count(*) from (select 1 from ${source} limit ${limit}) counted)`;
 }

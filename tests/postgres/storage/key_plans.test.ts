@@ -37,8 +37,10 @@ const OWED = 2_000;
 const ROWS: readonly Reminders[] = [
   { first: 0, count: 30_000, status: "cancelled" },
   { first: 100_000, count: 30_000, status: "cancelled", key: "busy" },
-  { first: 200_000, count: OWED - 1, status: "pending" },
+  { first: 200_000, count: OWED - 2, status: "pending" },
   { first: 300_000, count: 1, status: "pending", key: "busy" },
+  { first: 400_000, count: 5_000, status: "cancelled", key: "regular" },
+  { first: 500_000, count: 1, status: "pending", key: "regular" },
 ];
 
 for (const { version, url } of postgresUrls()) {
@@ -60,7 +62,9 @@ for (const { version, url } of postgresUrls()) {
 
         await sql.unsafe(`create index events_key on ${schema}.events (key) where key is not null`);
         await assertReadsAtMost(10, "user-200007", place);
-        await assertReadsAtMost(10_010, "busy", place);
+        // These only count their events, up to 10,000.
+        await assertReadsAtMost(5_000 + OWED + 110, "regular", place);
+        await assertReadsAtMost(10_000 + OWED + 110, "busy", place);
       });
     }
   });

@@ -41,6 +41,13 @@ const EITHER_SEARCH: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
   },
 
+  "finds the deliveries of a key that has many events": async (given) => {
+    const outbox = given.outbox([remind]);
+    await given.fire(outbox, ...upTo(150).map(() => Invited("a")), Invited("b"));
+    assert.deepEqual(await cancelDeliveries(outbox, { ...reminders, key: "a", limit: 149 }), { cancelled: 149 });
+    assert.deepEqual(await cancelDeliveries(outbox, { ...reminders, key: "a" }), { cancelled: 1 });
+  },
+
   "a key combines with the other filters": async (given) => {
     const outbox = given.outbox([remind, welcome]);
     const eventIds = await given.fire(outbox, SignedUp("a"), Invited("a"), SignedUp("b"));

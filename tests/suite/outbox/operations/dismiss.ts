@@ -137,7 +137,8 @@ export const dismissCases: Cases = {
     const outbox = given.outbox([gone]);
     for (
       const [options, message] of [
-        [{ reason, target: undefined }, /give receivers, target, deliveryIds, fingerprint or status/],
+        [{ reason, receivers: ["hooks"], target: undefined }, /target is undefined/],
+        [{ reason }, /give receivers, target, deliveryIds, fingerprint or status/],
         [{ status: "dead", reason: " " }, /reason must be a non-empty string/],
         [{ status: "failed", reason }, /status must be "dead" or "orphaned", got "failed"/],
         [{ receivers: "hooks", reason }, /receivers must be a list/],
