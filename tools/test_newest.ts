@@ -1,6 +1,6 @@
 /**
- * Runs the tests of the guards against the newest release of each driver, in a temporary copy of this checkout. Users
- * install those releases, while all other tests use pinned ones. Arguments replace the list of test files.
+ * Runs tests against the newest release of each runtime, driver, ORM and library, in a temporary copy of this checkout.
+ * Users install those releases, while all other tests use pinned ones. Arguments replace the list of test files.
  * @module
  */
 import { execFileSync, spawnSync } from "node:child_process";
@@ -8,22 +8,39 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import process from "node:process";
+import { hasMicromamba } from "../tests/support/conda.ts";
 
-/** The packages to upgrade, by the folder of their package.json. Bun and Deno have built-in drivers. */
-const DRIVERS: Readonly<Record<string, readonly string[]>> = {
-  "tools": ["bun", "deno"],
-  ".": [
-    ...["postgres", "postgres4", "pg", "@electric-sql/pglite", "mysql2", "@libsql/client", "@tursodatabase/serverless"],
-    ...["amqplib", "ioredis", "@nats-io/jetstream", "@nats-io/transport-node", "zod"],
-  ],
-  "tests/suite/adapters/orms": [
-    ...["drizzle-orm", "knex", "kysely", "typeorm", "prisma", "@prisma/client", "@prisma/adapter-pg"],
-    ...["postgres", "pg", "mysql2", "@neondatabase/serverless"],
-  ],
+const ORMS = "tests/suite/adapters/orms";
+
+/** Every package follows npm's `latest`, except these. */
+const RANGES: Readonly<Record<string, string>> = {
+  // Older major versions that are still supported. Their successors are `postgres4` and `@prisma/orm-postgres`.
+  "postgres": "3",
+  "prisma": "7",
+  "@prisma/client": "7",
+  "@prisma/adapter-pg": "7",
+  // An alias must name its package.
+  "postgres4": "npm:postgres@latest",
 };
 
-/** Two major versions of postgres.js are supported. Prisma's generator must have its client's major version. */
-const RANGES: Readonly<Record<string, string>> = { postgres: "3", postgres4: "npm:postgres@latest", prisma: "7" };
+/** Only the tests and the build call these, so they stay pinned. */
+const TEST_TOOLS = /^(@types\/.*|@sinonjs\/fake-timers|esbuild|fast-check|playwright-core|typescript)$/;
+
+/** Drizzle's quick start installs its release candidate, so the ORMs' tests run on that too. */
+const DRIZZLE: readonly string[] = ["drizzle-orm", "drizzle-kit"];
+const ORM_TESTS: readonly string[] = ["postgres/adapters/orms.slow.bun", "mysql/orms.slow.bun"].map(testFile);
+
+const NODE_TESTS: readonly string[] = ["mysql/storage/transactions"].map(testFile);
+
+/** For the libraries that need no guard: Hono, Optique, LogTape, OpenTelemetry, and the clients of Kafka and AWS. */
+const LIBRARY_TESTS: readonly string[] = [
+  "core/dashboard/access",
+  "core/cli/any_arguments",
+  "core/declaration/imperative",
+  "core/telemetry/opentelemetry",
+  "brokers/kafka/topic",
+  "brokers/aws/topic",
+].map(testFile);
 
 const GUARD_TESTS: readonly string[] = [
   "core/adapters/driver_detection",
@@ -33,7 +50,6 @@ const GUARD_TESTS: readonly string[] = [
   "core/storage/sqlite/application_writes",
   "core/storage/sqlite/turso_serverless",
   "postgres/adapters/late_fire",
-  "postgres/adapters/orms.slow.bun",
   "postgres/compatibility/connection_settings",
   "postgres/firing/driver_savepoints",
   "postgres/firing/early_end",
@@ -49,7 +65,6 @@ const GUARD_TESTS: readonly string[] = [
   "postgres/storage/private_members.slow",
   "postgres/storage/unsent_queries",
   "postgres/storage/unawaited",
-  "mysql/orms.slow.bun",
   "mysql/storage/idle_connections",
   "mysql/storage/own_database_join",
   "mysql/storage/pooled_state.slow",
@@ -60,7 +75,7 @@ const GUARD_TESTS: readonly string[] = [
   "brokers/private_members.slow",
   "brokers/rabbitmq/connections",
   "brokers/rabbitmq/delivery_limit.slow",
-].map((name) => `tests/${name}.test.ts`);
+].map(testFile);
 
 const checkout = dirname(import.meta.dirname!);
 const copy = mkdtempSync(join(tmpdir(), "owed-newest-"));
@@ -68,11 +83,26 @@ const deno = join(copy, "tools/node_modules/.bin/deno");
 
 try {
   copyWithoutLockfiles();
-  for (const [folder, names] of Object.entries(DRIVERS)) installNewest(join(copy, folder), names);
-  const tests = Deno.args.length > 0 ? Deno.args : GUARD_TESTS;
-  process.exitCode = spawnSync(deno, ["task", "test", ...tests], { cwd: copy, stdio: "inherit" }).status ?? 1;
+  for (const folder of ["tools", ".", ORMS]) installNewest(join(copy, folder));
+  requireNewestPrisma();
+  const isFullRun = Deno.args.length === 0;
+  const tests = isFullRun ? [...GUARD_TESTS, ...ORM_TESTS, ...LIBRARY_TESTS] : Deno.args;
+  installNewestNode();
+  runTests(tests);
+  if (isFullRun) runTests([...NODE_TESTS, "--node"]);
+  const ormTests = ORM_TESTS.filter((file) => tests.some((part) => file.includes(part)));
+  if (ormTests.length > 0 && installCandidates(DRIZZLE)) runTests(ormTests);
 } finally {
   rmSync(copy, { recursive: true, force: true });
+}
+
+function testFile(name: string): string {
+  return `tests/${name}.test.ts`;
+}
+
+function runTests(args: readonly string[]): void {
+  const { status } = spawnSync(deno, ["task", "test", ...args], { cwd: copy, stdio: "inherit" });
+  if (status !== 0) process.exitCode = 1;
 }
 
 /** A lockfile would hold back the drivers' own dependencies, such as pg-pool. */
@@ -84,18 +114,66 @@ function copyWithoutLockfiles(): void {
   }
 }
 
-function installNewest(folder: string, names: readonly string[]): void {
+function installNewest(folder: string): void {
   const path = join(folder, "package.json");
   const manifest = JSON.parse(readFileSync(path, "utf8"));
+  const upgraded = new Set<string>();
   for (const group of [manifest.dependencies, manifest.devDependencies, manifest.optionalDependencies]) {
-    for (const name of names) if (group?.[name] !== undefined) group[name] = RANGES[name] ?? "latest";
+    for (const name of Object.keys(group ?? {}).filter((name) => !TEST_TOOLS.test(name))) {
+      group[name] = RANGES[name] ?? "latest";
+      upgraded.add(name);
+    }
   }
   writeFileSync(path, JSON.stringify(manifest));
-  const options = { cwd: folder, stdio: "inherit" } as const;
-  if (folder === copy) execFileSync(deno, ["install", "--quiet"], options);
-  else execFileSync("npm", ["install", "--no-audit", "--no-fund", "--loglevel=error"], options);
-  for (const name of names) {
-    const { version } = JSON.parse(readFileSync(join(folder, "node_modules", name, "package.json"), "utf8"));
-    console.log(`Installed ${name} ${version}`);
-  }
+  if (folder === copy) execFileSync(deno, ["install", "--quiet"], { cwd: folder, stdio: "inherit" });
+  else npmInstall(folder, []);
+  for (const name of upgraded) console.log(`Installed ${name} ${installedVersion(folder, name)}`);
+}
+
+/** Prisma 8 moved its client to a new package. If that happens again, `latest` of the old one would hide it. */
+function requireNewestPrisma(): void {
+  const newest = npmView<string>("prisma@latest", "version");
+  const tested = installedVersion(join(copy, ORMS), "@prisma/orm-postgres");
+  if (parseInt(newest) <= parseInt(tested)) return;
+  throw new Error(`Cannot test Prisma ${newest}: @prisma/orm-postgres is at ${tested}; add the new client to ${ORMS}`);
+}
+
+/** Node's makers do not publish it on npm. */
+function installNewestNode(): void {
+  if (process.env.OWED_TEST_NODE || !hasMicromamba()) return;
+  const prefix = join(copy, ".node");
+  const source = ["--override-channels", "--channel", "conda-forge"];
+  execFileSync("micromamba", ["create", "--quiet", "--yes", "--prefix", prefix, ...source, "nodejs"]);
+  const node = process.env.OWED_TEST_NODE = join(prefix, "bin/node");
+  console.log(`Installed node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
+}
+
+/** Installs the release candidates of these ORM packages' next major versions. Returns false if there are none. */
+function installCandidates(names: readonly string[]): boolean {
+  const folder = join(copy, ORMS);
+  const candidates = names.flatMap((name) => {
+    const major = parseInt(installedVersion(folder, name));
+    // Mirrors may lack the `rc` tag, and a range would also match snapshots such as 1.0.0-rc.2-203eab8.
+    const newest = npmView<string[]>(name, "versions")
+      .filter((version) => /-rc\.\d+$/.test(version) && parseInt(version) > major)
+      .sort(new Intl.Collator("en", { numeric: true }).compare)
+      .at(-1);
+    return newest === undefined ? [] : [`${name}@${newest}`];
+  });
+  if (candidates.length === 0) return false;
+  npmInstall(folder, ["--save-exact", ...candidates]);
+  console.log(`Installed ${candidates.join(" and ")}`);
+  return true;
+}
+
+function installedVersion(folder: string, name: string): string {
+  return JSON.parse(readFileSync(join(folder, "node_modules", name, "package.json"), "utf8")).version;
+}
+
+function npmInstall(cwd: string, args: readonly string[]): void {
+  execFileSync("npm", ["install", "--no-audit", "--no-fund", "--loglevel=error", ...args], { cwd, stdio: "inherit" });
+}
+
+function npmView<Value>(name: string, field: string): Value {
+  return JSON.parse(execFileSync("npm", ["view", "--json", name, field], { encoding: "utf8" }));
 }

@@ -1,6 +1,7 @@
 // One file, because test files run in parallel and these suites share an installation.
 import { drizzleOnBuiltinSqlite } from "../../suite/adapters/builtin_sqlite.ts";
 import { ormContract } from "../../suite/adapters/contract.ts";
+import { drizzleOwnDriver } from "../../suite/adapters/drizzle_driver.ts";
 import { BUILT_IN, ormsFolder, prepareOrms, RECIPES } from "../../suite/adapters/fixture.ts";
 import { ormGuide } from "../../suite/adapters/guide.ts";
 import { neonDriver } from "../../suite/adapters/neon.ts";
@@ -13,5 +14,6 @@ for (const name of [...BUILT_IN, ...RECIPES]) ormContract(name);
 prisma8Cases();
 prisma8UnderDeno();
 drizzleOnBuiltinSqlite();
+drizzleOwnDriver();
 neonDriver();
 ormGuide();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, globSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import postgres from "postgres";
@@ -29,7 +29,7 @@ function copyExample(): string {
 }
 
 function drizzleKit(cwd: string, url: string, ...args: string[]): Promise<void> {
-  const bin = `${ormsFolder}node_modules/drizzle-kit/bin.cjs`;
+  const bin = realpathSync(`${ormsFolder}node_modules/.bin/drizzle-kit`);
   return assertSucceeds(startProcess(bin, { cwd, args, env: { DATABASE_URL: url } }));
 }
 
@@ -63,7 +63,8 @@ export function ormGuide(): void {
       await using _ = { [Symbol.asyncDispose]: () => sql.end() };
       const storage = postgresStorage(sql);
       await drizzleKit(cwd, url, "generate", "--custom", "--name", "owed");
-      writeFileSync(`${cwd}/drizzle/0000_owed.sql`, storage.migrationScript().replace(/^(begin|commit);\n/gm, ""));
+      const [migration] = globSync(`${cwd}/drizzle/**/*.sql`);
+      writeFileSync(migration!, storage.migrationScript().replace(/^(begin|commit);\n/gm, ""));
       await drizzleKit(cwd, url, "migrate");
       await drizzleKit(cwd, url, "push", "--force");
       assert.deepEqual(await storage.pendingMigrations(), []);

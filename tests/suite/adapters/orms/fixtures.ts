@@ -1,16 +1,35 @@
 /** Each ORM is imported on demand, so that a child process loads only one. */
 import { Pool } from "pg";
 import { libsqlStorage } from "@owed/outbox/libsql";
-import { drizzleAdapter, knexAdapter, kyselyAdapter, prismaAdapter, typeormAdapter } from "@owed/outbox/orm";
+import {
+  drizzleAdapter,
+  type DrizzleDatabase,
+  knexAdapter,
+  kyselyAdapter,
+  prismaAdapter,
+  typeormAdapter,
+} from "@owed/outbox/orm";
 import { postgresStorage } from "@owed/outbox/postgres";
-import type { PgDatabase, PgQueryResultHKT } from "drizzle-orm/pg-core";
+import type { SQL } from "drizzle-orm";
+import type { PgTable } from "drizzle-orm/pg-core";
 import type { Storage } from "@owed/outbox";
 import { newBunSql } from "../../../support/bun_sql.ts";
 import type { Fixture, MysqlOrmName, OrmName } from "../fixture.ts";
 
 const typed = <Trx, Client>(fixture: Fixture<Trx, Client>) => fixture;
 
-async function drizzleOnPostgres(db: PgDatabase<PgQueryResultHKT>, storage: Storage, close: () => Promise<void>) {
+/** Drizzle's own base type for its Postgres drivers has different names in 0.45 and 1.0. */
+interface DrizzleTransaction {
+  transaction(work: (trx: DrizzleTransaction) => Promise<void>): Promise<unknown>;
+  insert(table: PgTable): { values(row: object): unknown };
+  execute(query: SQL): unknown;
+}
+
+async function drizzleOnPostgres(
+  db: DrizzleDatabase<DrizzleTransaction>,
+  storage: Storage,
+  close: () => Promise<void>,
+) {
   const { sql } = await import("drizzle-orm");
   const { integer, jsonb, pgTable } = await import("drizzle-orm/pg-core");
   const orders = pgTable("orders", { id: integer(), details: jsonb() });
@@ -18,7 +37,7 @@ async function drizzleOnPostgres(db: PgDatabase<PgQueryResultHKT>, storage: Stor
     root: db,
     storage,
     adapter: drizzleAdapter(db),
-    transaction: (work) => db.transaction(work),
+    transaction: async (work) => await db.transaction(work),
     nested: (trx, work) => trx.transaction(work),
     insert: (trx, id, details) => trx.insert(orders).values({ id, details }),
     raw: (trx, text, values) =>
@@ -100,7 +119,7 @@ export const fixtures = {
 
   async "Drizzle on Neon"(url) {
     const { pool, close } = (await import("./neon.ts")).neonPool(url);
-    const db = (await import("drizzle-orm/neon-serverless")).drizzle(pool);
+    const db = (await import("drizzle-orm/neon-serverless")).drizzle({ client: pool });
     return drizzleOnPostgres(db, postgresStorage(db.$client), close);
   },
 

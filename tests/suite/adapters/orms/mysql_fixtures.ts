@@ -11,7 +11,7 @@ export const fixtures = {
     const { int, mysqlTable } = await import("drizzle-orm/mysql-core");
     const orders = mysqlTable("orders", { id: int() });
     const pool = createPool(url).promise();
-    const db = (await import("drizzle-orm/mysql2")).drizzle(pool);
+    const db = (await import("drizzle-orm/mysql2")).drizzle({ client: pool });
     return typed({
       root: db,
       storage: mysqlStorage(db.$client),
