@@ -45,6 +45,7 @@ const LIBRARY_TESTS: readonly string[] = [
 const GUARD_TESTS: readonly string[] = [
   "core/adapters/driver_detection",
   "core/catalogue/catalogue",
+  "core/declaration/validate",
   "core/storage/builtin_sqlite",
   "core/storage/pglite",
   "core/storage/sqlite/application_writes",

@@ -16,6 +16,7 @@ import {
   type Outbox,
   receiveMessage,
   receiver,
+  type Tx,
 } from "../../../mod.ts";
 import { withOrm } from "../../../src/adapters/mod.ts";
 import { missingTable, TRANSACTION_ENDED } from "../../support/database_errors.ts";
@@ -27,6 +28,7 @@ import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
+const Due = event<{ user: string }>("due", { key: ({ user }) => user });
 const failure = new Error("failed on purpose");
 const fail = () => Promise.reject(failure);
 
@@ -64,6 +66,7 @@ export function ormContract(name: OrmName): void {
       const receivers = [
         receiver(Placed, "durable", async (_, ctx) => void await handler(ctx)),
         receiver(Placed, "notify", ({ id }) => void notified.push(id), { mode: "on-commit" }),
+        receiver(Due, "remind", () => {}, { due: { days: 1 } }),
         receiver(Checked, "inline", async (_, ctx) => void await handler(ctx), { mode: "inline" }),
       ];
       outbox = resources.use(createOutbox({ storage: withOrm(orm.storage, orm.adapter), receivers }));
@@ -262,6 +265,29 @@ export function ormContract(name: OrmName): void {
     if (!isSqlite && !isPglite) {
       it("rejects nested transactions that deadlock the pool", async () => {
         await assertBreaksDeadlock(outbox, () => outbox.transaction(() => {}));
+      });
+    }
+
+    const inTransaction: Record<string, (work: (tx: Tx) => Promise<void>) => Promise<unknown>> = {
+      "a joined transaction": (work) => orm.transaction((trx) => work(joinTransaction(outbox, trx))),
+      async "a receiver's transaction"(work) {
+        let working: Promise<void> | undefined;
+        await deliver(async (ctx) => await (working = work(await ctx.transaction())));
+        await working;
+      },
+    };
+    for (const [where, run] of Object.entries(inTransaction)) {
+      it(`cancels by key in ${where}, unless it rolls back`, async () => {
+        for (const user of ["ann", "bob", "ann"]) await outbox.transaction((tx) => fire(tx, Due({ user })));
+        const cancel = async (tx: Tx) => {
+          const result = await cancelDeliveries(tx, { key: "ann", receivers: ["remind"], reason: "withdrawn" });
+          assert.deepEqual(result, { cancelled: 2 });
+        };
+        const reminders = async () => (await statuses()).slice(0, 3);
+        await assert.rejects(run((tx) => cancel(tx).then(fail)), failure);
+        assert.deepEqual(await reminders(), ["pending", "pending", "pending"]);
+        await run(cancel);
+        assert.deepEqual(await reminders(), ["cancelled", "pending", "cancelled"]);
       });
     }
 
