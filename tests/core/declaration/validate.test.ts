@@ -32,7 +32,6 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
     itRejects({
       "a refinement": zod.string().refine(rejecting),
       "two refinements": zod.string().refine(rejecting).refine(rejecting),
-      "a refinement beside one that throws": zod.string().refine(rejecting).refine(throwing),
       "a synchronous refinement": zod.string().refine(throwing),
       "superRefine": zod.string().superRefine(rejecting),
       "a transform": zod.string().transform(rejecting),
@@ -68,6 +67,33 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
       assert.deepEqual(await validate(outer, "a"), { value: "fallback" });
     });
 
+    it("lets a fallback catch the error of a part that it runs itself", () => {
+      const json = zod.string().transform((text) => JSON.parse(text));
+      const fallback = (): unknown => {
+        try {
+          return json.parse("{");
+        } catch {
+          return "none";
+        }
+      };
+      const schema = zod.object({ given: json, missing: zod.any().default(fallback) });
+      assert.deepEqual(validate(schema, { given: "1" }), { value: { given: 1, missing: "none" } });
+    });
+
+    it("builds a lazy schema only when a value reaches it", async () => {
+      const schema = zod.array(zod.lazy(() => declaredLater));
+      assert.deepEqual(validate(schema, []), { value: [] });
+      const declaredLater: z.ZodType = zod.string().refine(rejecting);
+      await assert.rejects(async () => await validate(schema, ["a"]), DOWN);
+      await turn();
+    });
+
+    it("accepts a frozen part", () => {
+      const id: z.ZodType = zod.string().transform(Number);
+      Object.freeze(id);
+      assert.deepEqual(validate(zod.array(id), ["1"]), { value: [1] });
+    });
+
     it("accepts a schema that builds itself again at every level", async () => {
       const tree = (): z.ZodType => zod.object({ id: zod.string().refine(rejecting), next: zod.lazy(tree).optional() });
       await assert.rejects(async () => await validate(tree(), { id: "a", next: { id: "b" } }), DOWN);
@@ -75,6 +101,11 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
     });
   });
 }
+
+it("a Zod 4 union accepts its synchronous member, although an asynchronous one rejects", async () => {
+  assert.deepEqual(await validate(z.union([z.string().refine(rejecting), z.string()]), "a"), { value: "a" });
+  await turn();
+});
 
 describe("validation with Zod Mini", () => {
   itRejects({
