@@ -13,19 +13,19 @@ export type TransactionOf<S> = S extends Storage<infer Client> ? Client : never;
 /** `receiver` and `handle` with a fixed transaction type. */
 export interface TypedDeclarations<Client> {
   /** Declares a batch receiver; see {@linkcode receiver}. */
-  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent, FiringClient = unknown>(
+  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
     event: Event,
     key: string,
     handler: (payloads: PayloadOf<Event>[], ctx: BatchContext<Client>) => unknown,
-    options: ReceiverOptions<PayloadOf<Event>, FiringClient> & { readonly batch: Batching },
-  ): Receiver<Client & NoInfer<FiringClient>>;
+    options: ReceiverOptions<PayloadOf<Event>> & { readonly batch: Batching },
+  ): Receiver<Client>;
   /** Declares a receiver; see {@linkcode receiver}. */
-  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent, FiringClient = unknown>(
+  receiver<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
     event: Event,
     key: string,
     handler: (payload: PayloadOf<Event>, ctx: DeliveryContext<Client>) => unknown,
-    options?: ReceiverOptions<PayloadOf<Event>, FiringClient>,
-  ): Receiver<Client & NoInfer<FiringClient>>;
+    options?: ReceiverOptions<PayloadOf<Event>>,
+  ): Receiver<Client>;
   /** Declares a consumer's handler; see {@linkcode handle}. */
   handle<Input, Output>(
     event: EventDefinition<Input, Output>,

@@ -33,7 +33,7 @@ export async function register(db: Client, customer: string, url: string): Promi
 }
 
 /** Creates the receiver that sends each paid invoice to its customer's endpoints. */
-export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {}): Receiver<Transaction> {
+export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {}): Receiver {
   const broker = customerWebhookBroker(async (id) => {
     const { rows: [row] } = await db.execute("select url, secret from endpoints where id = ? and enabled", [id]);
     return row && { url: String(row.url), secret: String(row.secret) };

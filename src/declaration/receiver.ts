@@ -28,9 +28,6 @@ export type PayloadOf<Event> = Event extends AnyEvent ? unknown
 
 const declared = new WeakSet<object>();
 
-// `FiringClient` is the client in `targets` and `due`. Only an annotation there sets it: if it followed the handler's,
-// a cast from `unknown` such as `client as Sql` would stop compiling.
-
 // Must be the first overload: batch options passed in a variable would match the others too.
 /**
  * Declares a batch receiver, with one transaction per batch. Each delivery keeps its own attempts and outcome:
@@ -63,13 +60,12 @@ const declared = new WeakSet<object>();
 export function receiver<
   const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent,
   Client = unknown,
-  FiringClient = unknown,
 >(
   event: Event,
   key: string,
   handler: (payloads: PayloadOf<Event>[], ctx: BatchContext<Client>) => unknown,
-  options: ReceiverOptions<PayloadOf<Event>, FiringClient> & { readonly batch: Batching },
-): Receiver<Client & NoInfer<FiringClient>>;
+  options: ReceiverOptions<PayloadOf<Event>> & { readonly batch: Batching },
+): Receiver<Client>;
 /**
  * Declares a receiver for every event, including those declared later. The payload is the output of the event's schema,
  * or plain JSON if it has none.
@@ -87,12 +83,12 @@ export function receiver<
  * console.log(tail.policy.mode); // durable
  * ```
  */
-export function receiver<Client = unknown, FiringClient = unknown>(
+export function receiver<Client = unknown>(
   event: AnyEvent,
   key: string,
   handler: (payload: unknown, ctx: DeliveryContext<Client>) => unknown,
-  options?: ReceiverOptions<unknown, FiringClient>,
-): Receiver<Client & NoInfer<FiringClient>>;
+  options?: ReceiverOptions<unknown>,
+): Receiver<Client>;
 /**
  * Declares one receiver for several events. The payload type is the union of theirs.
  *
@@ -113,12 +109,12 @@ export function receiver<Client = unknown, FiringClient = unknown>(
  * console.log(count.policy.mode); // durable
  * ```
  */
-export function receiver<const Events extends readonly AnyEventDefinition[], Client = unknown, FiringClient = unknown>(
+export function receiver<const Events extends readonly AnyEventDefinition[], Client = unknown>(
   events: Events,
   key: string,
   handler: (payload: PayloadOf<Events[number]>, ctx: DeliveryContext<Client>) => unknown,
-  options?: ReceiverOptions<PayloadOf<Events[number]>, FiringClient>,
-): Receiver<Client & NoInfer<FiringClient>>;
+  options?: ReceiverOptions<PayloadOf<Events[number]>>,
+): Receiver<Client>;
 // The most common overload comes last, because TypeScript reports mismatches against the last one.
 /**
  * Declares a receiver for an event. It has no effect until it is listed in `createOutbox`.
@@ -146,12 +142,12 @@ export function receiver<const Events extends readonly AnyEventDefinition[], Cli
  * );
  * ```
  */
-export function receiver<Input, Output, Client = unknown, FiringClient = unknown>(
+export function receiver<Input, Output, Client = unknown>(
   event: EventDefinition<Input, Output>,
   key: string,
   handler: (payload: Output, ctx: DeliveryContext<Client>) => unknown,
-  options?: ReceiverOptions<Output, FiringClient>,
-): Receiver<Client & NoInfer<FiringClient>>;
+  options?: ReceiverOptions<Output>,
+): Receiver<Client>;
 export function receiver<Client>(
   event: AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent,
   key: string,

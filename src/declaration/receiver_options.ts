@@ -40,12 +40,9 @@ export interface TargetLimits {
   readonly rateLimit?: RateLimit;
 }
 
-/**
- * Options of `receiver`. All except `mode` apply only to durable receivers. `Client` is the driver's transaction that
- * `targets` and `due` ask for.
- */
+/** Options of `receiver`. All except `mode` apply only to durable receivers. */
 // deno-lint-ignore no-explicit-any -- whatever the event's payload is
-export interface ReceiverOptions<Payload = any, Client = unknown> {
+export interface ReceiverOptions<Payload = any> {
   /** Default `"durable"`. */
   readonly mode?: Mode;
   /** Attempts before the delivery is dead, 1 to 32767; fixed when the event is fired. Default: the outbox's setting. */
@@ -78,13 +75,13 @@ export interface ReceiverOptions<Payload = any, Client = unknown> {
    * Delays delivery: a duration after the event is recorded, or a function that returns a duration or an instant. The
    * delivery is written when the event is fired and cannot be claimed until it is due. Default: no delay.
    */
-  readonly due?: Duration | DueFunction<Payload, Client>;
+  readonly due?: Duration | DueFunction<Payload>;
   /**
    * Fans out to one delivery per returned string, each with its own attempts and outcome. Runs in the firing
    * transaction (`ctx.transaction()`); if it throws, `fire` fails. Duplicates are dropped, and an empty result creates
    * no delivery. To type the transaction's `client`, annotate `ctx` as `DeliveryContext<YourTransaction>`.
    */
-  readonly targets?: TargetsFunction<Payload, Client>;
+  readonly targets?: TargetsFunction<Payload>;
   /**
    * Delivers events with the same key one at a time in delivery id order, across retries and relays. A key waits while
    * its oldest delivery is owed, including during backoff; other keys are unaffected. Each fan-out target is ordered
@@ -125,17 +122,19 @@ export interface ReceiverOptions<Payload = any, Client = unknown> {
   readonly onFailure?: (failure: DeliveryFailure) => unknown;
 }
 
+// In the next two types, the first signature checks the payload. The second is a method's, whose parameters are
+// bivariant, so an annotation can narrow `ctx` to a driver's transaction. Inferring that type would break casts such as
+// `client as Sql`, and another type parameter would change which overload of `receiver` explicit type arguments select.
+
 /** Returns when a delivery is due; see {@linkcode ReceiverOptions.due}. */
-export type DueFunction<Payload, Client = unknown> = (
-  payload: Payload,
-  ctx: DeliveryContext<Client>,
-) => Duration | InstantLike | Promise<Duration | InstantLike>;
+export type DueFunction<Payload> =
+  & ((payload: Payload, ctx: never) => Duration | InstantLike | Promise<Duration | InstantLike>)
+  & { due(payload: Payload, ctx: DeliveryContext): Duration | InstantLike | Promise<Duration | InstantLike> }["due"];
 
 /** Returns the targets of a fan-out; see {@linkcode ReceiverOptions.targets}. */
-export type TargetsFunction<Payload, Client = unknown> = (
-  payload: Payload,
-  ctx: DeliveryContext<Client>,
-) => Iterable<string> | Promise<Iterable<string>>;
+export type TargetsFunction<Payload> =
+  & ((payload: Payload, ctx: never) => Iterable<string> | Promise<Iterable<string>>)
+  & { targets(payload: Payload, ctx: DeliveryContext): Iterable<string> | Promise<Iterable<string>> }["targets"];
 
 /** The argument of `onFailure`. It is a snapshot: another worker may already have claimed the delivery. */
 export interface DeliveryFailure {

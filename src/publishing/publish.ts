@@ -35,7 +35,7 @@ export interface PublishedEvent {
 
 /** Options of {@linkcode publish}. */
 // deno-lint-ignore no-explicit-any -- the payload type depends on the event
-export interface PublishOptions<Payload = any, Client = unknown> extends
+export interface PublishOptions<Payload = any> extends
   Pick<
     ReceiverOptions,
     | "maxAttempts"
@@ -86,7 +86,7 @@ export interface PublishOptions<Payload = any, Client = unknown> extends
    * transaction. Each target gets its own delivery and message id, and a message without trace context or the ids of
    * other events. Targets are stored and logged, so do not use URLs. Not with `alsoAs`.
    */
-  readonly targets?: TargetsFunction<Payload, Client>;
+  readonly targets?: TargetsFunction<Payload>;
 }
 
 const PUBLISHER_OPTIONS = ["receiverKey", "topic", "key", "ordered", "format", "source", "batch", "alsoAs"];
@@ -147,14 +147,11 @@ const FORMATS: readonly EnvelopeFormat[] = ["envelope", "cloudevents", "cloudeve
  * console.log(broker.published[0]?.topic, broker.published[0]?.key); // order.placed order-1
  * ```
  */
-export function publish<
-  const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent,
-  Client = unknown,
->(
+export function publish<const Event extends AnyEventDefinition | readonly AnyEventDefinition[] | AnyEvent>(
   broker: Broker,
   events: Event,
-  options: PublishOptions<PayloadOf<Event>, Client> = {},
-): Receiver<NoInfer<Client>> {
+  options: PublishOptions<PayloadOf<Event>> = {},
+): Receiver {
   if (typeof broker?.send !== "function" || typeof broker.name !== "string") {
     throw new TypeError(
       "Cannot publish: the first argument must be a broker, made by an adapter such as rabbitmqBroker()",
@@ -238,7 +235,7 @@ export function publish<
   });
 }
 
-function validateTargets(what: string, broker: Broker, { targets, alsoAs }: PublishOptions<never, never>): void {
+function validateTargets(what: string, broker: Broker, { targets, alsoAs }: PublishOptions): void {
   if (targets === undefined) {
     if (!broker.sendsToTargets) return;
     throw new TypeError(`Cannot declare ${what}: its broker requires targets, a function that returns recipients' ids`);

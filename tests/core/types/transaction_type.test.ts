@@ -74,12 +74,19 @@ it("an annotation types the client in targets and due, where it is otherwise unk
       ),
     ],
   });
-  const foreign = typed.receiver(Placed, "foreign", () => {}, {
-    targets: (_, _ctx: DeliveryContext<{ unsafe(): void }>) => [],
-  });
-  // @ts-expect-error its targets ask for another driver
-  void (() => createOutbox({ storage, receivers: [foreign] }));
+  // @ts-expect-error the payload is still checked
+  typed.receiver(Placed, "wrong", () => {}, { targets: ({ name }: { id: number; name: string }) => [name] });
 
   await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
   assert.deepEqual(await drainOutbox(outbox), { succeeded: 6 });
+});
+
+it("three type arguments select the receiver of one event", () => {
+  const declare = receiver<{ id: number }, { id: number }, Transaction>;
+  const select = declare(
+    Placed,
+    "select",
+    async ({ id }, ctx) => (await ctx.transaction()).client.execute(`select ${id}`),
+  );
+  assert.equal(select.key, "select");
 });
