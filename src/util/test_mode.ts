@@ -1,8 +1,10 @@
 /** Recognizes a test, in which the console shows handlers' errors in full. */
 import { readVariable } from "./environment.ts";
 
-/** The files that `deno test` finds. It sets no variable, but makes each of them the main module. */
-const DENO_TEST_FILE = /[/._]test\.[cm]?[jt]sx?$|\/__tests__\//;
+/** Set by `node --test`, Jest and Vitest. */
+const RUNNER_VARIABLES = ["NODE_TEST_CONTEXT", "JEST_WORKER_ID", "VITEST"];
+
+const TEST_FILE = /[/._](test|spec)\.[cm]?[jt]sx?$|\/__tests__\//;
 
 let hasTestOutbox = false;
 
@@ -16,18 +18,25 @@ export function isDeclaredTest(): boolean {
   return hasTestOutbox || readVariable("NODE_ENV") === "test";
 }
 
-/** Whether the process is a declared test, or a file of `node --test` or `deno test`. */
+/**
+ * Whether the process has called `testOutbox`, or runs under a test runner. Neither `NODE_ENV` nor a file's name is
+ * enough, because a staging relay or a load test must keep payloads out of its log.
+ */
 export function isTest(): boolean {
-  if (isDeclaredTest()) return true;
+  if (hasTestOutbox) return true;
   if (readVariable("NODE_ENV") === "production") return false;
-  return Boolean(readVariable("NODE_TEST_CONTEXT")) || DENO_TEST_FILE.test(denoMainModule());
+  return RUNNER_VARIABLES.some((name) => readVariable(name)) || isRunningTestFile();
 }
 
-function denoMainModule(): string {
+/** `bun test` and `deno test` have no variable of their own, but make each test file the main module. */
+function isRunningTestFile(): boolean {
+  const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: { mainModule: string; test: { name: string } } };
+  if (Bun) return readVariable("NODE_ENV") === "test" && TEST_FILE.test(Bun.main);
   try {
-    return (globalThis as { Deno?: { mainModule?: string } }).Deno?.mainModule ?? "";
+    // Under `deno run`, `Deno.test` is a stub with another name.
+    return Deno?.test.name === "test" && TEST_FILE.test(Deno.mainModule);
   } catch {
     // A host that embeds Deno may deny this, and logging a failure must not throw.
-    return "";
+    return false;
   }
 }

@@ -39,3 +39,17 @@ it("a test can fail on purpose in silence", async () => {
   assert.doesNotMatch(await outputOf({ SCENARIO: "on purpose" }), /RangeError/);
   assert.doesNotMatch(await outputOf({ OWED_LOG: "off" }), /RangeError/);
 });
+
+it("neither NODE_ENV nor a file's name makes a program print an error's message", async () => {
+  const commands = { deno: ["run", "-A", `--config=${root}deno.json`], bun: [], node: NODE_FLAGS };
+  for (const [name, NODE_ENV] of [["relay.mts", "test"], ["load_test.mts", ""]] as const) {
+    await using file = temporaryFile(name);
+    writeFileSync(file.path, `import "${new URL("staging_app.ts", import.meta.url)}";\n`);
+    const args = [...commands[thisRuntime], file.path];
+    const env = { NODE_ENV, NODE_TEST_CONTEXT: "", OWED_LOG: "warning" };
+    await using app = startExecutable(runtimePath(thisRuntime), { cwd: dirname(file.path), args, env });
+    await app.exited;
+    assert.match(app.stderr.join("\n"), /receiver mail failed .*\(RangeError\)/);
+    assert.doesNotMatch(app.stderr.join("\n"), /ann@example/);
+  }
+});
