@@ -100,9 +100,8 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): OpenTelemetry
       } catch (error) {
         if (isThrown(error, NotYet) || isThrown(error, NoLongerNeeded)) throw error; // not a failure
         // Record only the class: the message may contain payload data.
-        const type = errorType(error);
-        span.setAttribute(MESSAGING.errorType, type);
-        span.setStatus({ code: SpanStatusCode.ERROR, message: type });
+        span.setAttribute(MESSAGING.errorType, errorType(error, { httpStatus: false }));
+        span.setStatus({ code: SpanStatusCode.ERROR, message: errorType(error) });
         throw error;
       } finally {
         span.end();

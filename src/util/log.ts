@@ -67,7 +67,7 @@ const MAX_LENGTH = 200;
  * Describes an error for logs by class, cause, HTTP status and code. Omits the message, which may contain a payload or
  * password.
  */
-export function errorType(error: unknown): string {
+export function errorType(error: unknown, { httpStatus = true }: { readonly httpStatus?: boolean } = {}): string {
   try {
     if (!isError(error)) return error === null ? "null" : `a thrown ${typeof error}`;
     const { code, errno } = error as { code?: unknown; errno?: unknown };
@@ -77,7 +77,7 @@ export function errorType(error: unknown): string {
     const cause = failureCauseOf(error);
     const details = [
       cause && describeCause(cause),
-      describeHttpStatus(error),
+      httpStatus && describeHttpStatus(error),
       typeof detail === "string" && detail.slice(0, MAX_LENGTH),
     ];
     return details.some(Boolean) ? `${name} (${details.filter(Boolean).join(": ")})` : name;

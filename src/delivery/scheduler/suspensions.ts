@@ -171,21 +171,24 @@ export class Suspensions {
     const ms = breaker.trip(circuit, { receiverKey, cause, isRetry, isStreak: attempt.mayBeOutage });
     if (ms === undefined) return;
     if (attempt.mayBeOutage) return wasOpen ? undefined : this.#logOpened(attempt, outcome.error);
+    const response = describeHttpStatus(outcome.error);
+    const why = response ? "{cause}, {response}" : "{cause}";
     const properties = {
       receiver: receiverKey,
       error: errorClass(outcome.error),
-      cause: [describeCause(cause ?? "unknown"), describeHttpStatus(outcome.error)].filter(Boolean).join(", "),
+      cause: describeCause(cause ?? "unknown"),
+      ...response && { response },
       seconds: Math.round(ms / 100) / 10,
     };
     if (breaker === this.#breaker) {
       return log.warn(
-        "destination of receiver {receiver} is unavailable ({error}): {cause}; retrying in {seconds} s",
+        `destination of receiver {receiver} is unavailable ({error}): ${why}; retrying in {seconds} s`,
         properties,
       );
     }
     // A target's name may be a URL or personal data, so its delivery identifies it. Thousands can be down at once.
     log[this.#logThrottle.level(receiverKey, "warn")](
-      "the target of delivery {delivery} of receiver {receiver} is unavailable ({error}): {cause}; retrying it in {seconds} s",
+      `the target of delivery {delivery} of receiver {receiver} is unavailable ({error}): ${why}; retrying it in {seconds} s`,
       { ...properties, delivery: attempt.delivery.fence.id },
     );
   }

@@ -32,6 +32,7 @@ for (const [name, publisherTo] of Object.entries(PUBLISHERS)) {
       await deliverPending(outbox);
       assert.match(logs.problems().join("\n"), new RegExp(`HTTP ${status}`));
       assert.doesNotMatch(logs.everything, /s3cret/);
+      assert.doesNotMatch(logs.records.map(({ properties }) => properties.cause).join(), /HTTP/);
       const { rows } = await client.execute("select last_error from owed_deliveries");
       assert.match(String(rows[0]!.last_error), new RegExp(`answered ${status}`));
     });

@@ -31,6 +31,7 @@ import {
 import { openTelemetry } from "../../../src/telemetry/opentelemetry.ts";
 import { MESSAGING, OWED } from "../../../src/telemetry/attributes.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
+import { withHttpStatus } from "../../../src/util/http_status.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import "../../support/expected_failures.ts";
 
@@ -182,6 +183,16 @@ describe("OpenTelemetry", () => {
     assert.deepEqual(mail!.events, []);
     assert.deepEqual([expire!.status.code, remind!.status.code], [SpanStatusCode.UNSET, SpanStatusCode.UNSET]);
     assert.equal(expire!.attributes[MESSAGING.errorType], undefined);
+  });
+
+  it("names an HTTP status in the span's status, and keeps error.type the class", async () => {
+    await using outbox = outboxOf([
+      receiver(OrderPlaced, "hook", () => Promise.reject(withHttpStatus(new Error(), 500))),
+    ]);
+    await outbox.transaction((tx) => fire(tx, place()));
+    await deliverPending(outbox);
+    const [span] = named(exporter.getFinishedSpans(), "process orders.placed");
+    assert.deepEqual([span!.status.message, span!.attributes[MESSAGING.errorType]], ["Error (HTTP 500)", "Error"]);
   });
 
   it("surrounds the receiver, whose own spans are its children", async () => {
