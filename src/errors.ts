@@ -24,14 +24,8 @@ export class PayloadRefused extends TypeError {
   declare readonly issues: readonly SchemaIssue[];
 
   /** Built by the library. */
-  constructor(
-    eventName: string,
-    path: string,
-    reason: string,
-    issues: readonly SchemaIssue[] = [],
-    shownPath: string = path,
-  ) {
-    super(`Cannot fire "${eventName}": the payload${shownPath === "" ? "" : ` at ${shownPath}`} ${reason}`);
+  constructor(eventName: string, path: string, reason: string, issues: readonly SchemaIssue[] = []) {
+    super(`Cannot fire "${eventName}": the payload${path === "" ? "" : ` at ${path}`} ${reason}`);
     this.eventName = eventName;
     this.path = path;
     Object.defineProperty(this, "issues", { value: issues });

@@ -276,6 +276,7 @@ export async function decodeForFire(definition: AnyEventDefinition, payload: str
     return await decodePayload(definition, payload, definition.version);
   } catch (error) {
     if (!(error instanceof PayloadUndecodable)) throw error;
-    throw new PayloadRefused(definition.name, error.path, error.reason, error.issues, error.shownPath);
+    const { path, shownPath, reason, issues } = error;
+    throw Object.assign(new PayloadRefused(definition.name, shownPath, reason, issues), { path });
   }
 }
