@@ -4,7 +4,17 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { TransactionSql } from "postgres";
-import { createOutbox, event, fire, type Outbox, requeueDead, withTransactionType } from "../../../mod.ts";
+import {
+  createOutbox,
+  deliverPending,
+  event,
+  fire,
+  type Outbox,
+  pause,
+  receiver,
+  requeueDead,
+  withTransactionType,
+} from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { examples } from "../../support/doc_examples.ts";
@@ -79,4 +89,33 @@ it("the guide's rebuild applies each event once and in order, despite live traff
     { what: "the relays to catch up" },
   );
   assert.deepEqual([...await sql`select id, steps from ${sql(table)} order by id`], ids.map((id) => ({ id, steps })));
+});
+
+it("the guide's rebuild keeps the order of a delivery that a crashed relay held", async () => {
+  const rebuild = await documentedRebuild();
+  await using database = await freshSchema(postgresUrls().at(-1)!.url);
+  const { schema, url } = database;
+  const steps: number[] = [];
+  const Stepped = event<number>("account.stepped", { key: () => "account" });
+  await using outbox = createOutbox({
+    storage: postgresStorage(url, { schema }),
+    receivers: [receiver(Stepped, "project", (step) => steps.push(step), { ordered: true })],
+  });
+  await outbox.storage.migrate();
+  await outbox.transaction((tx) => fire(tx, Stepped(1)));
+  await deliverPending(outbox);
+  const eventId = await outbox.transaction((tx) => fire(tx, Stepped(2)));
+  const abandoned = await outbox.storage.claimOnly({
+    worker: "crashed",
+    receivers: [{ key: "project", leaseMs: 1 }],
+    ordered: [{ key: "project", blocksOnDead: false }],
+    only: { eventIds: [eventId!] },
+  });
+  assert.equal(abandoned.length, 1);
+  await pause(outbox, { receiver: "project" });
+  await using _relay = await startRelay(outbox);
+
+  await rebuild(outbox, "project", () => Promise.resolve(steps.length = 0));
+  await waitFor(() => steps.length === 2, { what: "the relay to catch up" });
+  assert.deepEqual(steps, [1, 2]);
 });
