@@ -25,8 +25,6 @@ export interface OrmAdapter<Trx, Client = LentConnection> {
    * after the outbox has committed, and rejects if it has not.
    */
   readonly transaction: (client: Client, work: (trx: Trx) => Promise<void>) => PromiseLike<unknown>;
-  /** Awaited before the outbox takes a connection for `transaction`, for setup that needs a connection of its own. */
-  readonly beforeConnect?: () => PromiseLike<unknown>;
   /** Converts a joined value to `Trx`, if `join` accepts several types. */
   readonly normalize?: (joined: unknown) => Trx;
   /** Writes changes that the ORM has buffered. Called before the commit, and around savepoints. */

@@ -3,6 +3,7 @@ import type { Answer, Settlement } from "../storage/settlement.ts";
 import type { Acknowledgement, Storage, StorageTransaction } from "../storage/storage.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { Loan } from "./loan.ts";
+import { afterSetup } from "./setup.ts";
 
 /**
  * Returns a storage whose `tx.client` is the ORM's own transaction: in `outbox.transaction`, receivers and consumers.
@@ -30,10 +31,7 @@ export function withOrm<Trx, Client>(
     throw new TypeError("Cannot use this ORM: pass a storage and an adapter, as in withOrm(storage, knexAdapter(db))");
   }
   const orm = adapter as OrmAdapter<Trx, unknown>;
-  const connect = async <R>(begin: () => Promise<R>): Promise<R> => {
-    if (orm.beforeConnect !== undefined) await orm.beforeConnect();
-    return await begin();
-  };
+  const connect = afterSetup(orm, storage);
   const overrides: Partial<Storage<Trx>> = {
     orm: orm.name,
     async transaction(work) {

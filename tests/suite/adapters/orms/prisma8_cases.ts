@@ -13,6 +13,7 @@ import { createOutbox, deliverPending, event, fire, fireAll, joinTransaction, wi
 import { prismaAdapter, withOrm } from "@owed/outbox/orm";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { freshDatabase } from "../../../support/databases.ts";
+import { tcpProxy } from "../../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { contract } from "./prisma_contract.ts";
 
@@ -110,6 +111,52 @@ export function prisma8Cases(): void {
       for (const connection of held) connection.release();
       await Promise.all([...placing, reading]);
       assert.deepEqual(await app.billed(), ids);
+    });
+
+    it("does not deadlock a pool that stays busy for long at its first use", async () => {
+      await using app = await application();
+      const ids = [1, 2, 3, 4, 5, 6];
+      const held = await Promise.all(Array.from({ length: app.pool.options.max }, () => app.pool.connect()));
+      const placing = ids.map((id) => app.outbox.transaction(({ client }) => app.place(client, id)));
+      await waitFor(() => app.pool.waitingCount > ids.length, { what: "the end of the first wait for Prisma" });
+      for (const connection of held) connection.release();
+      await Promise.all(placing);
+      assert.deepEqual(await app.billed(), ids);
+    });
+
+    it("reports an outage at its first use, and recovers", async () => {
+      await using app = await application();
+      await using resources = new AsyncDisposableStack();
+      const proxy = resources.use(await tcpProxy(app.url));
+      const pool = resources.adopt(new Pool({ connectionString: proxy.url }), (pool) => pool.end());
+      const db = resources.use(postgres({ contract, pg: pool, log, cursor: {} }));
+      const storage = withOrm(postgresStorage(pool), prismaAdapter(db, pool));
+      const outbox = resources.use(createOutbox({ storage, receivers: [bill] }));
+      const place = (id: number) => outbox.transaction((tx) => fire(tx, Placed({ id })));
+
+      proxy.refuse();
+      await assert.rejects(place(1), { name: "DatabaseUnreachable", message: /no connection to the database/ });
+      proxy.heal();
+      proxy.loseAnswerTo(/DateStyle|pg_class/, "cut");
+      await place(2);
+      assert.deepEqual(await app.billed(), [2]);
+    });
+
+    it("holds no connection and spends no attempt while its first query hangs", async () => {
+      await using app = await application();
+      await app.db.transaction((trx) => app.place(trx, 1));
+      const hung = Promise.withResolvers<void>();
+      const db = { ...app.db, connect: () => hung.promise.then(() => app.db.connect()) };
+      const storage = withOrm(app.storage, prismaAdapter(db, app.pool));
+      await using outbox = createOutbox({ storage, receivers: [bill] });
+      await Promise.all([
+        assert.rejects(outbox.transaction(() => {}), { name: "DatabaseUnreachable", message: /Prisma's first query/ }),
+        deliverPending(outbox, { limit: 1 }),
+      ]);
+      assert.equal(app.pool.idleCount, app.pool.totalCount);
+      assert.deepEqual((await storage.findDeliveries({})).map(({ attempts }) => attempts), [0]);
+      hung.resolve();
+      await outbox.transaction(({ client }) => app.place(client, 2));
     });
 
     it("keeps receiving after a connection has failed Prisma's liveness check", async () => {
