@@ -12,7 +12,7 @@ export interface Prisma8Client<Trx> {
 
 interface PgPool {
   connect(): unknown;
-  emit(event: "release", error: undefined, connection: LentConnection): unknown;
+  listeners(event: "release"): ((error: undefined, connection: LentConnection) => void)[];
 }
 
 /** The outbox's timeouts apply instead of the client's `transactionOptions`. */
@@ -20,7 +20,7 @@ const NO_TIMEOUT = { timeout: null } as const;
 
 /** @throws {TypeError} if the client cannot take its connections from a pool */
 export function prisma8Adapter<Trx>(prisma: Prisma8Client<Trx>, pool: unknown): OrmAdapter<Trx> & WithSetup {
-  if (!hasMethods(prisma, "transaction", "connect") || !hasMethods<PgPool>(pool, "connect", "query", "emit")) {
+  if (!hasMethods(prisma, "transaction", "connect") || !hasMethods<PgPool>(pool, "connect", "query", "listeners")) {
     throw new TypeError(
       "Cannot make a Prisma adapter: pass the result of postgres({ contract, pg: pool }) from " +
         "@prisma/orm-postgres/runtime, and that pg Pool; a client with a url, or a serverless one, can only fire " +
@@ -53,6 +53,11 @@ async function checkSignature<Trx>(prisma: Prisma8Client<Trx>): Promise<void> {
  */
 function surviveEviction(connection: LentConnection, pool: PgPool): void {
   connection.release = (eviction?: unknown): void => {
-    if (eviction) pool.emit("release", undefined, connection);
+    if (!eviction) return;
+    // The application's listeners expect a real client that has left its transaction. They are called only if Prisma's
+    // cannot be recognised, as in a minified bundle.
+    const all = pool.listeners("release");
+    const ofPrisma = all.filter((listener) => String(listener).includes("#lastUsed"));
+    for (const listener of ofPrisma.length > 0 ? ofPrisma : all) listener.call(pool, undefined, connection);
   };
 }

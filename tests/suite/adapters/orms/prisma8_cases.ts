@@ -8,7 +8,7 @@ import { createPostgresControlClient } from "@prisma/orm-postgres/control";
 import type { SqlMiddleware } from "@prisma/orm-postgres/family-runtime";
 import postgres, { type PostgresOptionsBase, type PostgresTransactionContext } from "@prisma/orm-postgres/runtime";
 import serverless from "@prisma/orm-postgres/serverless";
-import { Pool } from "pg";
+import { Client, Pool } from "pg";
 import { createOutbox, deliverPending, event, fire, fireAll, joinTransaction, withTransactionType } from "@owed/outbox";
 import { prismaAdapter, withOrm } from "@owed/outbox/orm";
 import { postgresStorage } from "@owed/outbox/postgres";
@@ -169,7 +169,10 @@ export function prisma8Cases(): void {
       app.pool.once("acquire", (client) => client.connection.stream.destroy());
       await app.db.transaction((trx) => app.place(trx, 2));
       assert.match(evictions.join(), /failed its liveness check/);
+      const released: unknown[] = [];
+      app.pool.on("release", (_error, client) => released.push(client));
       assert.deepEqual(await app.billed(), [1, 2]);
+      assert.deepEqual(released.filter((client) => !(client instanceof Client)), []);
     });
 
     it("applies its timeout to its own transactions, and not to the outbox's", async () => {
