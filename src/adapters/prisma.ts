@@ -2,7 +2,7 @@ import { hasMethods, joinPrisma, prismaOnMysql } from "../firing/join_orm.ts";
 import { isPrisma8, requirePrismaOnPostgres } from "../firing/prisma8.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { lendThrough } from "./loan.ts";
-import { prisma8Adapter, type Prisma8Client } from "./prisma8.ts";
+import { prisma8Adapter } from "./prisma8.ts";
 
 /** Prisma 7's `PrismaClient`, extended or not, whose interactive transactions are `Trx`. */
 export interface PrismaDatabase<Trx> {
@@ -14,17 +14,26 @@ export interface PrismaDatabase<Trx> {
 const UNLIMITED_MS = 2 ** 31 - 1;
 
 /**
- * The {@linkcode withOrm} adapter for Prisma on Postgres: version 8 with `@prisma/orm-postgres`, or version 7 with
- * `@prisma/adapter-pg`. The outbox's timeouts replace Prisma's transaction timeout.
+ * The {@linkcode withOrm} adapter for Prisma 8 with `@prisma/orm-postgres`. The outbox's timeouts replace Prisma's
+ * transaction timeout.
  *
- * @param prisma The result of `postgres({ contract, pg: pool })`, or version 7's `PrismaClient`.
- * @param pool The `pg` pool given to `postgres` or `PrismaPg`; see {@linkcode lendThrough}.
+ * @param prisma The result of `postgres({ contract, pg: pool })`.
+ * @param pool That `pg` pool; see {@linkcode lendThrough}.
  * @throws {TypeError} if an argument is of another library or database, or the client is a serverless one
  */
 export function prismaAdapter<Trx>(
-  prisma: PrismaDatabase<Trx> | { readonly orm: unknown; transaction(work: (trx: Trx) => Promise<void>): unknown },
+  prisma: { readonly orm: unknown; transaction(work: (trx: Trx) => Promise<void>): unknown },
   pool: { connect(): unknown },
-): OrmAdapter<Trx> {
+): OrmAdapter<Trx>;
+/**
+ * The {@linkcode withOrm} adapter for Prisma 7 with `@prisma/adapter-pg`. The outbox's timeouts replace Prisma's
+ * transaction timeout. Prisma is not supported on MySQL.
+ *
+ * @param pool The pool given to `PrismaPg`; see {@linkcode lendThrough}.
+ * @throws {TypeError} if an argument is of another library
+ */
+export function prismaAdapter<Trx>(prisma: PrismaDatabase<Trx>, pool: { connect(): unknown }): OrmAdapter<Trx>;
+export function prismaAdapter<Trx>(prisma: unknown, pool: { connect(): unknown }): OrmAdapter<Trx> {
   if (hasMethods<PrismaDatabase<Trx>>(prisma, "$transaction")) return prisma7Adapter(prisma, pool);
   if (!isPrisma8(prisma)) {
     throw new TypeError(
@@ -33,7 +42,7 @@ export function prismaAdapter<Trx>(
     );
   }
   requirePrismaOnPostgres(prisma);
-  return prisma8Adapter(prisma as Prisma8Client<Trx>, pool);
+  return prisma8Adapter(prisma, pool);
 }
 
 function prisma7Adapter<Trx>(prisma: PrismaDatabase<Trx>, pool: { connect(): unknown }): OrmAdapter<Trx> {

@@ -5,7 +5,7 @@ import { lendThrough } from "./loan.ts";
 import { SET_UP, type WithSetup } from "./setup.ts";
 
 /** The result of `postgres()` from `@prisma/orm-postgres/runtime`, whose transactions are `Trx`. */
-export interface Prisma8Client<Trx> {
+interface Prisma8Client<Trx> {
   connect(): Promise<{ connection(): Promise<{ release(): Promise<void> }> }>;
   transaction(work: (trx: Trx) => Promise<void>, options: { timeout: null }): Promise<unknown>;
 }
@@ -19,8 +19,11 @@ interface PgPool {
 const NO_TIMEOUT = { timeout: null } as const;
 
 /** @throws {TypeError} if the client cannot take its connections from a pool */
-export function prisma8Adapter<Trx>(prisma: Prisma8Client<Trx>, pool: unknown): OrmAdapter<Trx> & WithSetup {
-  if (!hasMethods(prisma, "transaction", "connect") || !hasMethods<PgPool>(pool, "connect", "query", "listeners")) {
+export function prisma8Adapter<Trx>(prisma: unknown, pool: unknown): OrmAdapter<Trx> & WithSetup {
+  if (
+    !hasMethods<Prisma8Client<Trx>>(prisma, "transaction", "connect") ||
+    !hasMethods<PgPool>(pool, "connect", "query", "listeners")
+  ) {
     throw new TypeError(
       "Cannot make a Prisma adapter: pass the result of postgres({ contract, pg: pool }) from " +
         "@prisma/orm-postgres/runtime, and that pg Pool; a client with a url, or a serverless one, can only fire " +
