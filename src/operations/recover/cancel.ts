@@ -21,6 +21,12 @@ import {
 import { otherCopyHint } from "../../util/copies.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
+import { INTAKE_KEY } from "../../storage/intake.ts";
+import { eventsNamedBy } from "../../declaration/receiver.ts";
+import { logger } from "../../util/log.ts";
+import { isFirstTime } from "../../util/once.ts";
+
+const log = logger(["operations"]);
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -190,7 +196,24 @@ async function cancel(
   const { receiverKeys = [] } = filter;
   const found = done > 0 && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
   await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
+  if (key !== undefined) warnOfKeylessReceivers(core, receiverKeys);
   return { cancelled: done };
+}
+
+function warnOfKeylessReceivers(core: Core, receiverKeys: readonly string[]): void {
+  const { receivers } = core.registry;
+  // An event that is fired from SQL can have a key that it does not declare.
+  if (receivers.has(INTAKE_KEY)) return;
+  for (const receiverKey of receiverKeys) {
+    const receiver = receivers.get(receiverKey);
+    const events = receiver === undefined ? [] : eventsNamedBy(receiver);
+    const isKeyless = events.length > 0 && events.every(({ key }) => key === undefined);
+    if (isKeyless && isFirstTime(core, `cancel by key of ${receiverKey}`)) {
+      log.warn("cancelling by key finds nothing for receiver {receiver}; give its events the option key", {
+        receiver: receiverKey,
+      });
+    }
+  }
 }
 
 // Splits long id lists into disjoint filters, oldest first, to avoid resending every id with each page.

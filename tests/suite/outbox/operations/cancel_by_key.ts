@@ -124,6 +124,16 @@ export const cancelByKeyCases: Cases = {
     assert.deepEqual(await statuses(given), ["pending"]);
   },
 
+  "warns once of a receiver whose events have no key": async (given) => {
+    const outbox = given.outbox([remind, receiver(Keyless, "track", () => {})]);
+    for (const key of ["a", "b"]) {
+      await cancelDeliveries(outbox, { key, receivers: ["remind", "track"], reason: "left" });
+    }
+    assert.deepEqual(given.logs.problems(), [
+      "warning: cancelling by key finds nothing for receiver track; give its events the option key",
+    ]);
+  },
+
   "warns once if it must read many owed deliveries, with a statement that builds the index": async (given) => {
     const many = receiver(Keyless, "many", () => {}, { targets: () => upTo(10_001).map(String) });
     const outbox = given.outbox([remind, many]);
