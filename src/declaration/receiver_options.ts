@@ -125,16 +125,21 @@ export interface ReceiverOptions<Payload = any> {
 // In the next two types, the first signature checks the payload. The second is a method's, whose parameters are
 // bivariant, so an annotation can narrow `ctx` to a driver's transaction. Inferring that type would break casts such as
 // `client as Sql`, and another type parameter would change which overload of `receiver` explicit type arguments select.
+// Without `NoInfer`, a function that accepts a wider payload would widen the inferred one.
 
 /** Returns when a delivery is due; see {@linkcode ReceiverOptions.due}. */
 export type DueFunction<Payload> =
   & ((payload: Payload, ctx: never) => Duration | InstantLike | Promise<Duration | InstantLike>)
-  & { due(payload: Payload, ctx: DeliveryContext): Duration | InstantLike | Promise<Duration | InstantLike> }["due"];
+  & {
+    due(payload: NoInfer<Payload>, ctx: DeliveryContext): Duration | InstantLike | Promise<Duration | InstantLike>;
+  }["due"];
 
 /** Returns the targets of a fan-out; see {@linkcode ReceiverOptions.targets}. */
 export type TargetsFunction<Payload> =
   & ((payload: Payload, ctx: never) => Iterable<string> | Promise<Iterable<string>>)
-  & { targets(payload: Payload, ctx: DeliveryContext): Iterable<string> | Promise<Iterable<string>> }["targets"];
+  & {
+    targets(payload: NoInfer<Payload>, ctx: DeliveryContext): Iterable<string> | Promise<Iterable<string>>;
+  }["targets"];
 
 /** The argument of `onFailure`. It is a snapshot: another worker may already have claimed the delivery. */
 export interface DeliveryFailure {
