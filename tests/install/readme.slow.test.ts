@@ -58,4 +58,16 @@ describe("the README", { concurrency: 2 }, () => {
       else await run(cwd, "node", "node_modules/typescript/bin/tsc", "--noEmit");
     });
   }
+
+  // The copied deno.json applies to the project's commands. It names our tests by a glob, because `deno test` fails on
+  // a missing folder.
+  it("leaves Deno's test, check, lint and fmt working", async () => {
+    const cwd = join(workspace, "deno_tools");
+    mkdirSync(cwd);
+    await run(cwd, "sh", "-ec", fences.find(({ kind }) => kind === "sh deno")!.text.replaceAll("/path/to/owed", clone));
+    const test = 'import { event } from "@owed/outbox";\n\nDeno.test("declares", () => void event("paid"));\n';
+    writeFileSync(join(cwd, "app.test.ts"), test);
+    assert.match(await run(cwd, "deno", "test", "-A"), /\b1 passed/);
+    await run(cwd, "sh", "-ec", "deno check; deno lint; deno fmt --check");
+  });
 });
