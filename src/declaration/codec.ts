@@ -13,7 +13,7 @@ export class PayloadUndecodable extends Error {
   readonly path: string;
   /** The path in the message. Empty if the reason names the fields itself. */
   readonly shownPath: string;
-  /** The expected and the actual type, or the fields that are not allowed. */
+  /** The expected and the actual type, that a custom check failed, or the fields that are not allowed. */
   readonly reason: string;
   /** The validator's issues. Non-enumerable, because they may quote payload values. */
   declare readonly issues: readonly SchemaIssue[];
@@ -94,11 +94,20 @@ function valueOf(definition: AnyEventDefinition, raw: unknown, result: SchemaRes
   if (extraFieldsOf(first).length > 0) {
     throw new PayloadUndecodable(definition.name, path, extra + more, result.issues, "");
   }
-  // Do not use the validator's message: some quote the value.
-  const { expected } = first as { expected?: unknown };
-  const wanted = typeof expected === "string" && expected !== "" ? expected : "what its schema says";
-  const reason = `must be ${wanted}, got ${typeOf(at)}${more}${extra && `; the payload also ${extra}`}`;
+  const reason = `${describeIssue(first, at)}${more}${extra && `; the payload also ${extra}`}`;
   throw new PayloadUndecodable(definition.name, path, reason, result.issues);
+}
+
+/** The `code` in Zod, or the `type` in Valibot, of an issue from the application's own predicate. */
+const CUSTOM_CHECKS = new Set<unknown>(["custom", "check", "check_items", "partial_check", "raw_check"]);
+
+/** Does not use the validator's message, which may quote the value. */
+function describeIssue(issue: SchemaIssue, value: unknown): string {
+  const { code, type, expected } = issue as { code?: unknown; type?: unknown; expected?: unknown };
+  if (typeof expected === "string" && expected !== "") return `must be ${expected}, got ${typeOf(value)}`;
+  return CUSTOM_CHECKS.has(code ?? type)
+    ? "failed a custom check of its schema, whose message is withheld because it may quote values"
+    : `must be what its schema says, got ${typeOf(value)}`;
 }
 
 function locateIssue(issue: SchemaIssue, payload: unknown): { path: string; at: unknown } {

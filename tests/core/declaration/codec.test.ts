@@ -101,6 +101,21 @@ describe("decoding with a schema", () => {
     });
   }
 
+  it("says that a custom check failed, without its message", () => {
+    const schemas = [
+      z.string().refine(() => false, "secret is taken"),
+      z.string().superRefine((value, ctx) => ctx.addIssue(`${value} is taken`)),
+      v.pipe(v.string(), v.check(() => false, "secret is taken")),
+      v.pipe(v.string(), v.rawCheck(({ addIssue }) => addIssue({ message: "secret is taken" }))),
+    ];
+    for (const schema of schemas) {
+      assert.equal(
+        undecodable({ schema }, '"secret"').reason,
+        "failed a custom check of its schema, whose message is withheld because it may quote values",
+      );
+    }
+  });
+
   it("gives the schema's output: defaults, transformed values", () => {
     const schema = z.object({
       at: z.string().transform((text) => new Date(text)),
@@ -120,7 +135,7 @@ describe("decoding with a schema", () => {
     await assert.rejects(async () => await decode({ schema }, '{"sku":"secret"}'), {
       name: "PayloadUndecodable",
       path: "sku",
-      reason: "must be what its schema says, got a string",
+      reason: "failed a custom check of its schema, whose message is withheld because it may quote values",
     });
     const rejecting = schemaOf(() => Promise.reject(new Error("the validator's database is away")));
     await assert.rejects(async () => await decode({ schema: rejecting }, "{}"), /database is away/);
