@@ -1,5 +1,5 @@
 import { errorClass, withCause } from "../retry/error_text.ts";
-import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
+import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/inbox.ts";
@@ -60,6 +60,8 @@ export function reportUnprocessed(
   const what = failure === undefined
     ? `did not handle message {message} of {topic}${because === undefined ? "" : " ({because})"}`
     : "failed to handle message {message} of {topic} on attempt {attempt} ({error})";
+  const isUndecodable = settlement.kind === "dead" && settlement.reason === "mismatched";
+  const cause = isUndecodable ? `: ${describeDecodeFailure(details.error)}` : "";
   const when = waitMs === undefined ? "later" : "in {retrySeconds} s";
   const next = outcome === "dead"
     ? IS_DEAD
@@ -67,7 +69,7 @@ export function reportUnprocessed(
   logFailure(log, consumer, {
     // `awaitOtherRelease` logs one warning for all of its messages.
     level: outcome === "dead" ? "error" : awaitsOtherRelease(settlement) ? "debug" : "warn",
-    template: `consumer {consumer} ${what}; the message ${next}`,
+    template: `consumer {consumer} ${what}${cause}; the message ${next}`,
     properties: {
       consumer: consumer.name,
       outcome,

@@ -1,3 +1,5 @@
+import { PayloadUndecodable, PayloadUpgradeFailed } from "../declaration/codec.ts";
+import { isThrown } from "./control_errors.ts";
 import type { ErrorDetail } from "../storage/failures.ts";
 import { isShown, type Properties, writeRecord } from "../util/console_log.ts";
 import { isCovered, type Logger, writesOnlyToTerminal } from "../util/log.ts";
@@ -59,6 +61,13 @@ function printInTest(owner: Owner, { level, template, properties, thrown }: Fail
     detail: formatErrorDetail(thrown),
   });
   return true;
+}
+
+/** Says why a payload could not be decoded. A schema's own error would otherwise look like the handler's. */
+export function describeDecodeFailure(error: unknown): string {
+  if (isThrown(error, PayloadUpgradeFailed)) return "the event's upgrade failed";
+  if (!isThrown(error, PayloadUndecodable)) return "the event's schema threw";
+  return error.issues.length > 0 ? "the event's schema rejected the payload" : "the payload is invalid";
 }
 
 /** A delay for a log record, in seconds with at most one decimal. */

@@ -10,7 +10,7 @@ import { columnsOf } from "../../storage/shared/settle.ts";
 import { isFirstTry } from "../admission/failure_streaks.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { errorClass, withCause } from "../../retry/error_text.ts";
-import { IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
+import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
@@ -105,10 +105,11 @@ export async function reportFailure(
   // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.mayBeOutage && isFirstTry(delivery));
+  const cause = outcome?.kind === "undecodable" ? `: ${describeDecodeFailure(outcome.error)}` : "";
   logFailure(log, core, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +
-      `({error}); delivery {delivery} ${next}`,
+      `({error})${cause}; delivery {delivery} ${next}`,
     properties: {
       ...names,
       attempt: attempt.number,

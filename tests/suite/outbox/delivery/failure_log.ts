@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import {
+  consumer,
   deliverOne,
   deliverPending,
   drainOutbox,
   event,
+  handle,
   NotYet,
   PermanentFailure,
+  receiveMessage,
   receiver,
   ReceiverTimeout,
   RetryAfter,
@@ -52,10 +55,37 @@ export const failureLogCases: Cases = {
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });
     await deliverPending(given.outbox([receiver(Stricter, "stock", () => {})]));
     assert.deepEqual(given.logs.problems(), [
-      `error: receiver stock failed to handle event orders.placed on attempt 1 of 5 (PayloadUndecodable); ` +
-      `delivery ${(await given.row()).id} is dead and will not be retried`,
+      `error: receiver stock failed to handle event orders.placed on attempt 1 of 5 (PayloadUndecodable): ` +
+      `the event's schema rejected the payload; delivery ${(await given.row()).id} is dead and will not be retried`,
     ]);
     assert.ok(!given.logs.everything.includes(String(Number.MAX_SAFE_INTEGER)));
+  },
+
+  "a schema or upgrade that throws is named in the log of a receiver and of a consumer": async (given) => {
+    function fail(): never {
+      throw new RangeError("s3cret");
+    }
+    const causes = [
+      [{ schema: z.object({}).refine(fail) }, "(RangeError): the event's schema threw"],
+      [{ version: 2, upgrade: fail }, "(PayloadUpgradeFailed): the event's upgrade failed"],
+    ] as const;
+    for (const [index, [options, cause]] of causes.entries()) {
+      const name = `stock${index}`;
+      await given.fire(given.outbox([onOrder(name)]), order());
+      const Broken = event("orders.placed", { schema: z.object({}), ...options });
+      const outbox = given.outbox([receiver(Broken, name, () => {})]);
+      assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+      const stock = consumer(name, { outbox, handlers: { orders: handle(Broken, () => {}) } });
+      const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload: {} }));
+      assert.equal(await receiveMessage(stock, { topic: "orders", id: null, key: null, headers: {}, body }), "dead");
+      assert.deepEqual(given.logs.problems().slice(-2), [
+        `error: receiver ${name} failed to handle event orders.placed on attempt 1 of 5 ${cause}; ` +
+        `delivery ${(await given.row(name)).id} is dead and will not be retried`,
+        `error: consumer ${name} failed to handle message 1 of orders on attempt 1 ${cause}; ` +
+        "the message is dead and will not be retried",
+      ]);
+    }
+    assert.ok(!given.logs.everything.includes("s3cret"));
   },
 
   "a row that was lost is logged as lost, not as an attempt": async (given) => {
