@@ -5,7 +5,6 @@ import type { FiringSource, TxScope } from "../firing/transaction.ts";
 import { logger } from "../util/log.ts";
 import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
-import { bindMethods } from "../util/bind_methods.ts";
 
 const log = logger(["consumer"]);
 
@@ -36,6 +35,8 @@ export interface ConsumedMessage {
 /**
  * A handler's message metadata and transaction. Writes through `client` commit atomically with the inbox record. If the
  * consumer has an outbox, `fire(ctx, ...)` fires in the same transaction.
+ *
+ * A copy such as `{ ...ctx }` cannot fire, and lacks `client`, `signal`, `log`, `headers` and `trace`.
  */
 export interface ConsumerContext<Client = unknown> extends ConsumedMessage, Tx<Client> {
   /** The consumer's name. */
@@ -76,6 +77,18 @@ interface ContextOwner {
 
 /** The context passed to handlers and to `current`. */
 export class HandlerContext implements ConsumerContext, FiringSource {
+  // Fields, so that `{ ...ctx }` copies them. Headers may hold credentials, so they stay a getter, which loggers skip.
+  readonly consumer: string;
+  readonly outboxName: string | undefined;
+  readonly messageId: string;
+  readonly topic: string;
+  readonly version: number;
+  readonly key: string | undefined;
+  readonly occurredAt: Date | undefined;
+  readonly correlationId: string | undefined;
+  readonly causationId: string | undefined;
+  readonly attempt: number;
+  readonly maxAttempts: number;
   readonly #consumer: ContextOwner;
   readonly #received: MessageAttempt;
   readonly #scope: TxScope | null;
@@ -87,48 +100,29 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     this.#consumer = consumer;
     this.#received = received;
     this.#scope = scope;
-    bindMethods(this, "savepoint");
+    const { envelope } = received;
+    this.consumer = consumer.name;
+    this.outboxName = consumer.core?.name;
+    this.messageId = envelope.messageId;
+    this.topic = envelope.topic;
+    this.version = envelope.version;
+    this.key = envelope.key ?? undefined;
+    this.occurredAt = envelope.occurredAt;
+    this.correlationId = envelope.correlationId;
+    this.causationId = envelope.causationId;
+    this.attempt = received.attempt;
+    this.maxAttempts = received.maxAttempts;
+    // Not enumerable, so that only a handler that reads the key fails, and not one that logs its context.
+    if (envelope.isKeyInexact) Object.defineProperty(this, "key", { get: rejectInexactKey, enumerable: false });
+    // Bound for destructuring.
+    this.savepoint = this.savepoint.bind(this);
   }
 
-  get consumer(): string {
-    return this.#consumer.name;
-  }
-  get outboxName(): string | undefined {
-    return this.#consumer.core?.name;
-  }
-  get messageId(): string {
-    return this.#received.envelope.messageId;
-  }
-  get topic(): string {
-    return this.#received.envelope.topic;
-  }
-  get version(): number {
-    return this.#received.envelope.version;
-  }
-  get key(): string | undefined {
-    if (this.#received.envelope.isKeyInexact) throw new PermanentFailure(inexactHeader().message);
-    return this.#received.envelope.key ?? undefined;
-  }
-  get occurredAt(): Date | undefined {
-    return this.#received.envelope.occurredAt;
-  }
-  get correlationId(): string | undefined {
-    return this.#received.envelope.correlationId;
-  }
-  get causationId(): string | undefined {
-    return this.#received.envelope.causationId;
-  }
   get trace(): Readonly<Record<string, string>> {
     return this.#received.envelope.trace;
   }
   get headers(): Readonly<Record<string, string>> {
     return this.#received.headers;
-  }
-  get attempt(): number {
-    return this.#received.attempt;
-  }
-  get maxAttempts(): number {
-    return this.#received.maxAttempts;
   }
   /** Created lazily, because most handlers never read it. */
   get signal(): AbortSignal {
@@ -192,4 +186,8 @@ export class HandlerContext implements ConsumerContext, FiringSource {
       `Cannot ${what} in consumer "${this.consumer}": its site is "outside", so no transaction surrounds its work`,
     );
   }
+}
+
+function rejectInexactKey(): never {
+  throw new PermanentFailure(inexactHeader().message);
 }

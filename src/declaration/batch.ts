@@ -17,7 +17,10 @@ export interface Batching {
 /** One delivery of a batch. `fire(delivery, event)` records this delivery's event as the new event's cause. */
 export type BatchDelivery = Omit<DeliveryContext, "transaction" | "acknowledge">;
 
-/** A batch handler's second argument: the deliveries and their shared transaction. */
+/**
+ * A batch handler's second argument: the deliveries and their shared transaction. A copy such as `{ ...ctx }` lacks
+ * `signal` and `log`.
+ */
 export interface BatchContext<Client = unknown> {
   /** The outbox's `name`, if it has one. */
   readonly outboxName?: string | undefined;

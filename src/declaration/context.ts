@@ -29,7 +29,12 @@ export interface DeliveryLog {
   error(message: string, properties?: Record<string, unknown>): void;
 }
 
-/** A handler's second argument: metadata of the event and delivery, and access to the delivery's transaction. */
+/**
+ * A handler's second argument: metadata of the event and delivery, and access to the delivery's transaction.
+ *
+ * A copy such as `{ ...ctx }` has the strings, numbers and methods. Use the original for `fire`, and for `signal`,
+ * `log`, `scope`, `trace`, `dueAt` and `occurredAt`.
+ */
 export interface DeliveryContext<Client = unknown> {
   /** The outbox's `name`, if it has one. */
   readonly outboxName?: string | undefined;

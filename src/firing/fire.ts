@@ -125,7 +125,7 @@ function fireEvents<R>(
         "Cannot fire: the first argument must be the tx of outbox.transaction, or a receiver's context; for a " +
           "transaction of your driver or ORM, use fire(joinTransaction(outbox, trx), event), or inside outbox.joining " +
           "use fire(join(trx), event)" +
-          otherCopyHint(into),
+          (otherCopyHint(into) || ". A copy such as { ...ctx } cannot fire, so pass the original"),
       ),
     );
   }

@@ -11,7 +11,6 @@ import { isThrown } from "../retry/control_errors.ts";
 import { checkReturned, rejectTransactionCallback } from "../retry/handler_mistakes.ts";
 import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
-import { bindMethods } from "../util/bind_methods.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 
 /** The context for inline and on-commit receivers, which have no delivery row. */
@@ -23,6 +22,14 @@ export class InlineContext implements DeliveryContext {
   readonly occurredAt: Date;
   readonly dueAt: Date;
   readonly receiverKey: string;
+  readonly outboxName: string | undefined;
+  readonly eventId: string;
+  readonly eventName: string;
+  readonly version: number;
+  readonly key: string | undefined;
+  readonly actor: string | undefined;
+  readonly correlationId: string | undefined;
+  readonly causationId: string | undefined;
   readonly #core: Core;
   readonly #event: NewEvent;
   readonly #scope: TxScope | undefined;
@@ -32,11 +39,21 @@ export class InlineContext implements DeliveryContext {
     this.#core = core;
     this.#event = event;
     this.#scope = scope;
+    this.outboxName = core.name;
+    this.eventId = event.id;
+    this.eventName = event.name;
+    this.version = event.version;
+    this.key = event.key ?? undefined;
+    this.actor = event.actor ?? undefined;
+    this.correlationId = event.correlationId ?? undefined;
+    this.causationId = event.causationId ?? undefined;
     this.receiverKey = receiverKey;
     const occurredAt = event.occurredAt ?? core.clock.now();
     this.occurredAt = occurredAt === undefined ? new Date() : dateOf(occurredAt);
     this.dueAt = this.occurredAt;
-    bindMethods(this, "transaction", "acknowledge");
+    // Bound for destructuring.
+    this.transaction = this.transaction.bind(this);
+    this.acknowledge = this.acknowledge.bind(this);
   }
 
   /** Never aborts. Created lazily, because an AbortController is expensive relative to a fire. */
@@ -44,40 +61,8 @@ export class InlineContext implements DeliveryContext {
     return this.#signal ??= new AbortController().signal;
   }
 
-  get outboxName(): string | undefined {
-    return this.#core.name;
-  }
-
-  get eventId(): string {
-    return this.#event.id;
-  }
-
-  get eventName(): string {
-    return this.#event.name;
-  }
-
-  get version(): number {
-    return this.#event.version;
-  }
-
-  get key(): string | undefined {
-    return this.#event.key ?? undefined;
-  }
-
-  get actor(): string | undefined {
-    return this.#event.actor ?? undefined;
-  }
-
   get scope(): Readonly<Record<string, unknown>> {
     return this.#event.scope === null ? {} : JSON.parse(this.#event.scope);
-  }
-
-  get correlationId(): string | undefined {
-    return this.#event.correlationId ?? undefined;
-  }
-
-  get causationId(): string | undefined {
-    return this.#event.causationId ?? undefined;
   }
 
   get trace(): Readonly<Record<string, string>> {

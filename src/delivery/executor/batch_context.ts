@@ -4,7 +4,6 @@ import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { type Logger, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
-import { bindMethods } from "../../util/bind_methods.ts";
 
 const log = logger(["receiver"]);
 
@@ -13,6 +12,9 @@ const log = logger(["receiver"]);
  * deliveries, and collects the errors of the ones that the handler fails individually. `Batch` reads them with `end`.
  */
 export class DurableBatchContext implements BatchContext {
+  readonly outboxName: string | undefined;
+  readonly receiverKey: string;
+  readonly deliveries: readonly BatchDelivery[];
   readonly #attempts: readonly Attempt[];
   readonly #failures = new Map<number, unknown>();
   #abort: AbortController | undefined;
@@ -20,19 +22,12 @@ export class DurableBatchContext implements BatchContext {
 
   constructor(attempts: readonly Attempt[]) {
     this.#attempts = attempts;
-    bindMethods(this, "transaction", "fail");
-  }
-
-  get outboxName(): string | undefined {
-    return this.#attempts[0]!.context!.outboxName;
-  }
-
-  get receiverKey(): string {
-    return this.#attempts[0]!.delivery.receiverKey;
-  }
-
-  get deliveries(): readonly BatchDelivery[] {
-    return this.#attempts.map(({ context }) => context!);
+    this.outboxName = attempts[0]!.context!.outboxName;
+    this.receiverKey = attempts[0]!.delivery.receiverKey;
+    this.deliveries = attempts.map(({ context }) => context!);
+    // Bound for destructuring.
+    this.transaction = this.transaction.bind(this);
+    this.fail = this.fail.bind(this);
   }
 
   get log(): Logger {

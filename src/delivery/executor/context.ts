@@ -33,8 +33,23 @@ const log = logger(["receiver"]);
  * outcome, further calls are rejected.
  */
 export class DurableContext implements AttemptContext, FiringSource {
-  readonly core: Core;
-  readonly ambient: ReceiverAmbient;
+  // Fields, so that `{ ...ctx }` copies them. Objects stay getters on the prototype: they are costly to build or unsafe
+  // to log, and defining getters on each instance would add about a microsecond to every delivery.
+  readonly outboxName: string | undefined;
+  readonly eventId: string;
+  readonly eventName: string;
+  readonly version: number;
+  readonly deliveryId: string;
+  readonly receiverKey: string;
+  readonly target: string;
+  readonly attempt: number;
+  readonly maxAttempts: number;
+  readonly key: string | undefined;
+  readonly actor: string | undefined;
+  readonly correlationId: string | undefined;
+  readonly causationId: string | undefined;
+  readonly #core: Core;
+  readonly #ambient: ReceiverAmbient;
   readonly #attempt: Attempt;
   readonly #options: ReceiverTransactionOptions;
   #tracker: Tracker | undefined;
@@ -44,15 +59,36 @@ export class DurableContext implements AttemptContext, FiringSource {
   #abort: AbortController | undefined;
 
   constructor(core: Core, attempt: Attempt, options: ReceiverTransactionOptions) {
-    this.core = core;
+    this.#core = core;
     this.#attempt = attempt;
     this.#options = options;
-    this.ambient = new ReceiverAmbient(core, attempt.delivery, options.within !== undefined);
-    // Handlers may destructure these. Assigning is cheaper than `bindMethods`, and this runs for every delivery.
+    this.#ambient = new ReceiverAmbient(core, attempt.delivery, options.within !== undefined);
+    const { delivery } = attempt;
+    const { event } = delivery;
+    this.outboxName = core.name;
+    this.eventId = event.id;
+    this.eventName = event.name;
+    this.version = event.version;
+    this.deliveryId = delivery.fence.id;
+    this.receiverKey = delivery.receiverKey;
+    this.target = delivery.target;
+    this.attempt = attempt.number;
+    this.maxAttempts = delivery.maxAttempts;
+    this.key = event.key ?? undefined;
+    this.actor = event.actor ?? undefined;
+    this.correlationId = event.correlationId ?? undefined;
+    this.causationId = event.causationId ?? undefined;
+    // Handlers may destructure these.
     this.transaction = this.transaction.bind(this);
     this.acknowledge = this.acknowledge.bind(this);
   }
 
+  get core(): Core {
+    return this.#core;
+  }
+  get ambient(): ReceiverAmbient {
+    return this.#ambient;
+  }
   /** The event as it was stored, for a publisher. */
   get event(): EventRecord {
     return this.#attempt.delivery.event;
@@ -61,33 +97,6 @@ export class DurableContext implements AttemptContext, FiringSource {
   get predecessorId(): string | undefined {
     return (this.#attempt.delivery as IntakeDelivery).predecessorId;
   }
-  get outboxName(): string | undefined {
-    return this.core.name;
-  }
-  get eventId(): string {
-    return this.#attempt.delivery.event.id;
-  }
-  get eventName(): string {
-    return this.#attempt.delivery.event.name;
-  }
-  get version(): number {
-    return this.#attempt.delivery.event.version;
-  }
-  get deliveryId(): string {
-    return this.#attempt.delivery.fence.id;
-  }
-  get receiverKey(): string {
-    return this.#attempt.delivery.receiverKey;
-  }
-  get target(): string {
-    return this.#attempt.delivery.target;
-  }
-  get attempt(): number {
-    return this.#attempt.number;
-  }
-  get maxAttempts(): number {
-    return this.#attempt.delivery.maxAttempts;
-  }
   get dueAt(): Date {
     const { dueAt, owedSince } = this.#attempt.delivery;
     return dateOf(dueAt ?? owedSince);
@@ -95,21 +104,9 @@ export class DurableContext implements AttemptContext, FiringSource {
   get occurredAt(): Date {
     return dateOf(this.#attempt.delivery.event.occurredAt);
   }
-  get key(): string | undefined {
-    return this.#attempt.delivery.event.key ?? undefined;
-  }
-  get actor(): string | undefined {
-    return this.#attempt.delivery.event.actor ?? undefined;
-  }
   get scope(): Readonly<Record<string, unknown>> {
     const { scope } = this.#attempt.delivery.event;
     return scope === null ? {} : JSON.parse(scope);
-  }
-  get correlationId(): string | undefined {
-    return this.#attempt.delivery.event.correlationId ?? undefined;
-  }
-  get causationId(): string | undefined {
-    return this.#attempt.delivery.event.causationId ?? undefined;
   }
   get trace(): Readonly<Record<string, string>> {
     const { trace } = this.#attempt.delivery.event;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { inspect } from "node:util";
 import { consumer, drainOutbox, fire, handle, PermanentFailure, receiveMessage, receiver } from "../../../mod.ts";
 import type { DeliveryContext, Outbox } from "../../../mod.ts";
 import { fired, messageOf, opened, order, OrderPlaced } from "../testing/given.ts";
@@ -53,3 +54,71 @@ for (const mode of ["durable", "inline"] as const) {
     assert.equal(calls, 2);
   });
 }
+
+const DELIVERY_MEMBERS = [
+  "outboxName",
+  "eventId",
+  "eventName",
+  "version",
+  "deliveryId",
+  "receiverKey",
+  "target",
+  "attempt",
+  "maxAttempts",
+  "key",
+  "actor",
+  "correlationId",
+  "causationId",
+  "transaction",
+  "acknowledge",
+];
+
+/** Asserts that a copy has exactly these members, so that a log shows no scope, headers or storage. */
+function assertCopies(ctx: object, members: readonly string[]): void {
+  assert.deepEqual({ ...ctx }, Object.fromEntries(members.map((name) => [name, Reflect.get(ctx, name)])));
+  assert.doesNotMatch(inspect(ctx, { depth: null }) + JSON.stringify(ctx), /s3cret/);
+}
+
+it("a copy of a receiver's context has its identifiers and methods", async () => {
+  const contexts: Record<string, object> = {};
+  function keep(_: unknown, ctx: Pick<DeliveryContext, "receiverKey">): string[] {
+    contexts[ctx.receiverKey] = ctx;
+    return [];
+  }
+  await using outbox = opened([
+    ...(["durable", "inline", "on-commit"] as const).map((mode) => receiver(OrderPlaced, mode, keep, { mode })),
+    receiver(OrderPlaced, "batch", keep, { batch: {} }),
+    receiver(OrderPlaced, "targets", () => {}, { targets: keep }),
+  ]);
+  await fired(outbox, order());
+  assert.deepEqual(await drainOutbox(outbox), { succeeded: 2 });
+  assertCopies(contexts.durable!, DELIVERY_MEMBERS);
+  assertCopies(contexts.batch!, ["outboxName", "receiverKey", "deliveries", "transaction", "fail"]);
+  for (const key of ["inline", "on-commit", "targets"]) {
+    assertCopies(contexts[key]!, [...DELIVERY_MEMBERS, "occurredAt", "dueAt"]);
+  }
+  await assert.rejects(fire({ ...contexts.durable as DeliveryContext }, order()), /A copy such as .* cannot fire/);
+});
+
+it("a copy of a consumer's context has its identifiers, and no headers or payload", async () => {
+  await using outbox = opened([]);
+  const contexts: object[] = [];
+  const handlers = { orders: handle(OrderPlaced, (_, ctx) => contexts.push(ctx)) };
+  const plain = messageOf("orders", { card: "s3cret" });
+  const message = { ...plain, headers: { ...plain.headers, authorization: "s3cret" } };
+  assert.equal(await receiveMessage(consumer("billing", { outbox, handlers }), message), "processed");
+  assertCopies(contexts[0]!, [
+    "consumer",
+    "outboxName",
+    "messageId",
+    "topic",
+    "version",
+    "key",
+    "occurredAt",
+    "correlationId",
+    "causationId",
+    "attempt",
+    "maxAttempts",
+    "savepoint",
+  ]);
+});
