@@ -11,7 +11,11 @@ import { sendReceipt } from "./receipts.ts";
 process.env.MAIL_URL = "https://mail.example/send";
 
 async function placeAndDeliver() {
-  await using outbox = testOutbox({ client: createClient({ url: ":memory:" }), receivers: [sendReceipt] });
+  await using outbox = testOutbox({
+    client: createClient({ url: ":memory:" }),
+    receivers: [sendReceipt],
+    settings: { logErrorDetails: false }, // These tests expect failures.
+  });
   await outbox.transaction((tx) => fire(tx, OrderPlaced({ id: 1, email: "ada@example.com", cents: 4200 })));
   return await drainOutbox(outbox);
 }

@@ -321,7 +321,9 @@ describe("the starter", { concurrency: 2 }, () => {
         if (source === "git" || runtime === "deno") it("type-checks", async () => void await project.run(check!));
 
         it("passes its tests without a database server", async () => {
-          assert.match(await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`), /\b3 pass/);
+          const output = await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`);
+          assert.match(output, /\b3 pass/);
+          assert.doesNotMatch(output, /owed (error|warn)/);
         });
 
         if (source === "git") {
