@@ -1,4 +1,5 @@
 /** The ORM guide prints Drizzle's program, and three lines for each other ORM. This module completes those programs. */
+import assert from "node:assert/strict";
 
 /** What the guide leaves to the reader: the ORM's imports and its own API. */
 interface Rest {
@@ -35,7 +36,7 @@ const REST: Readonly<Record<string, Rest>> = {
   "prisma.ts": {
     prelude: `import postgres, { type PostgresTransactionContext } from "@prisma/orm-postgres/runtime";
       import { prismaAdapter } from "@owed/outbox/orm";
-      import { contract } from "../prisma_contract.ts";
+      import { contract } from "./contract.ts";
       ${PG_POOL}`,
     transaction: "db.transaction(",
     insertOrder: "trx.orm.public.Order.create({ id })",
@@ -88,5 +89,10 @@ export function guidePrograms(guide: string): Map<string, string> {
     ];
     files.set(name, edits.reduce((program, [from, to]) => program.replace(from, () => to), files.get("drizzle.ts")!));
   }
+  assert.ok(
+    files.get("prisma.ts")!.includes(files.get("place_order.ts")!),
+    "The guide should show the tested transaction",
+  );
+  files.delete("place_order.ts");
   return files.set("schema.ts", DRIZZLE_SCHEMA);
 }
