@@ -7,9 +7,11 @@ export interface Mailer {
 }
 
 export class Throttled extends Error {
+  readonly retryAfter: Duration;
   override readonly name = "Throttled";
 
-  constructor(readonly retryAfter: Duration) {
+  constructor(retryAfter: Duration) {
     super("The mail provider's rate limit was exceeded");
+    this.retryAfter = retryAfter;
   }
 }

@@ -10,15 +10,24 @@ export type MetricLabels = Readonly<Record<string, string | number>>;
 
 /** A metric and its series. */
 export abstract class MetricFamily<Value = unknown> {
+  readonly name: string;
+  readonly type: "counter" | "gauge" | "histogram";
+  readonly help: string;
+  readonly labelNames: readonly string[];
   /** The values, keyed by their formatted labels, such as `receiver="mail"`. */
   protected readonly series: Map<string, Value> = new Map();
 
   constructor(
-    readonly name: string,
-    readonly type: "counter" | "gauge" | "histogram",
-    readonly help: string,
-    readonly labelNames: readonly string[],
-  ) {}
+    name: string,
+    type: "counter" | "gauge" | "histogram",
+    help: string,
+    labelNames: readonly string[],
+  ) {
+    this.name = name;
+    this.type = type;
+    this.help = help;
+    this.labelNames = labelNames;
+  }
 
   protected abstract lines(labels: string, value: Value): string[];
 
@@ -74,11 +83,13 @@ export class NumberMetric extends MetricFamily<number> {
 
 /** One series of a histogram. */
 export class HistogramSeries {
+  private readonly bounds: readonly number[];
   /** Observations per bucket, not cumulative. */
   readonly counts: number[];
   sum = 0;
 
-  constructor(private readonly bounds: readonly number[]) {
+  constructor(bounds: readonly number[]) {
+    this.bounds = bounds;
     this.counts = Array(bounds.length + 1).fill(0);
   }
 
@@ -92,8 +103,11 @@ export class HistogramSeries {
 
 /** A histogram whose buckets have ascending, inclusive upper bounds. */
 export class Histogram extends MetricFamily<HistogramSeries> {
-  constructor(name: string, help: string, labelNames: readonly string[], private readonly bounds: readonly number[]) {
+  private readonly bounds: readonly number[];
+
+  constructor(name: string, help: string, labelNames: readonly string[], bounds: readonly number[]) {
     super(name, "histogram", help, labelNames);
+    this.bounds = bounds;
   }
 
   /** Starts a series at zero. */

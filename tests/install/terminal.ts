@@ -19,8 +19,14 @@ export interface Program extends AsyncDisposable {
 }
 
 export class Terminal {
+  readonly cwd: string;
+  readonly profile: readonly string[];
+
   /** @param profile the lines that run before each command */
-  constructor(readonly cwd: string, readonly profile: readonly string[] = []) {}
+  constructor(cwd: string, profile: readonly string[] = []) {
+    this.cwd = cwd;
+    this.profile = profile;
+  }
 
   /** A terminal that also exports these variables. */
   with(variables: Readonly<Record<string, string | number>>): Terminal {

@@ -9,7 +9,6 @@ export type Runtime = "deno" | "bun" | "node";
 /** Makes Node run this repository's TypeScript instead of dist/. */
 export const NODE_FLAGS = [
   "--conditions=owed-source",
-  "--experimental-transform-types",
   "--disable-warning=ExperimentalWarning",
 ];
 

@@ -38,7 +38,11 @@ const { json } = fc.letrec<{ json: unknown }>((tie) => ({
 }));
 
 class Money {
-  constructor(readonly amount: string) {}
+  readonly amount: string;
+
+  constructor(amount: string) {
+    this.amount = amount;
+  }
 }
 const cycle: Record<string, unknown> = {};
 cycle.self = cycle;

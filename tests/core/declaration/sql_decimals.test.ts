@@ -20,7 +20,11 @@ async function read(json: string, declaration: object): Promise<{ payload: unkno
 }
 
 class Amount {
-  constructor(readonly value: unknown) {}
+  readonly value: unknown;
+
+  constructor(value: unknown) {
+    this.value = value;
+  }
 }
 
 describe("a long decimal from SQL", () => {

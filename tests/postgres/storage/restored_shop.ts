@@ -32,12 +32,16 @@ export const Changed = event<{ state: string }>("order.changed", { key: () => "o
 
 /** An application with the generated roles, for tests that move, restore or restrict its database. */
 export class Shop implements AsyncDisposable {
+  private readonly place: FreshSchema;
+  private readonly connect: Connect;
   /** The states that were delivered or consumed. The state "bad" fails permanently. */
   readonly seen: string[] = [];
   readonly schema: string;
   readonly #cleanups: (() => Promise<void>)[] = [];
 
-  private constructor(private readonly place: FreshSchema, private readonly connect: Connect) {
+  private constructor(place: FreshSchema, connect: Connect) {
+    this.place = place;
+    this.connect = connect;
     this.schema = place.schema;
   }
 

@@ -69,6 +69,7 @@ function capOf({ concurrency = Infinity, globalConcurrency = Infinity }: Limits)
 
 /** The state of a run at one instant. */
 export class Moment {
+  readonly at: number;
   readonly #history: History;
   readonly #started: readonly Call[];
   readonly running: readonly Call[];
@@ -76,7 +77,8 @@ export class Moment {
   readonly #holds = new Map<string, Rule | undefined>();
 
   /** @param started the calls so far, to tell apart those of one millisecond */
-  constructor(history: History, readonly at: number, started = history.calls.filter(({ start }) => start <= at)) {
+  constructor(history: History, at: number, started = history.calls.filter(({ start }) => start <= at)) {
+    this.at = at;
     this.#history = history;
     this.#started = started;
     this.running = started.filter(({ end }) => end > at);

@@ -57,6 +57,7 @@ export interface Pause extends Period {
 
 /** What happened in a run. Each list is in order of time. */
 export class History {
+  readonly scenario: Scenario;
   readonly workers: Worker[] = [];
   readonly deliveries: Delivery[] = [];
   readonly calls: Call[] = [];
@@ -66,7 +67,9 @@ export class History {
   readonly errors: unknown[] = [];
   end = 0;
 
-  constructor(readonly scenario: Scenario) {}
+  constructor(scenario: Scenario) {
+    this.scenario = scenario;
+  }
 }
 
 type Payload = { name: string; target: string; key: string };

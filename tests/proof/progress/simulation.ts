@@ -25,8 +25,14 @@ let immediates = 0;
 const current = new AsyncLocalStorage<Process | undefined>();
 
 class Timer {
+  readonly process: Process;
+  run: (() => unknown) | undefined;
+
   /** @param run undefined once the timer is cleared */
-  constructor(readonly process: Process, public run: (() => unknown) | undefined) {}
+  constructor(process: Process, run: (() => unknown) | undefined) {
+    this.process = process;
+    this.run = run;
+  }
   unref(): this {
     return this;
   }
@@ -84,9 +90,12 @@ function microtasks(): Promise<void> {
 
 /** A simulated process. After a crash its timers never fire and its storage calls never return. */
 export class Process {
+  readonly simulation: Simulation;
   hasCrashed = false;
 
-  constructor(readonly simulation: Simulation) {}
+  constructor(simulation: Simulation) {
+    this.simulation = simulation;
+  }
 
   run<R>(work: () => R): R {
     return current.run(this, work);

@@ -39,6 +39,9 @@ interface Stored {
 }
 
 export class Checker {
+  readonly production: Production;
+  readonly truth: Truth;
+  readonly log: readonly string[];
   /** How often the third question came up. */
   longWaits = 0;
   /** What `check` last printed. */
@@ -47,7 +50,11 @@ export class Checker {
   #askedAt = -Infinity;
 
   /** @param log grows as the processes log warnings and errors */
-  constructor(readonly production: Production, readonly truth: Truth, readonly log: readonly string[]) {}
+  constructor(production: Production, truth: Truth, log: readonly string[]) {
+    this.production = production;
+    this.truth = truth;
+    this.log = log;
+  }
 
   get violations(): string[] {
     return [...this.#examples].map(([kind, all]) => `${kind} (${all.length} ×): ${all[0]}`);

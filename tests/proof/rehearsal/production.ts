@@ -9,13 +9,16 @@ export const EVERY_ROLE: readonly Role[] = ["relay", "consumer", "tasks"];
 
 /** The deployed shop: a web process that fires, and processes that work. */
 export class Production implements AsyncDisposable {
+  readonly database: Database;
   readonly world: World = new World();
   release: Release = { version: 1, reads: 1 };
   web!: Shop;
   workers: Shop[] = [];
   #lastId = 0;
 
-  private constructor(readonly database: Database) {}
+  private constructor(database: Database) {
+    this.database = database;
+  }
 
   static async open(database: Database): Promise<Production> {
     for (const statement of SCHEMA) await database.query(statement);

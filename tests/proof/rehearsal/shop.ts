@@ -55,6 +55,9 @@ const placed = (version: number) =>
 
 /** One process of the shop. It is simulated, so that it can run in virtual time. */
 export class Shop {
+  readonly world: World;
+  readonly link: Link;
+  readonly release: Release;
   readonly outbox: Outbox;
   killedAt: number | undefined;
   readonly #Placed: ReturnType<typeof placed>;
@@ -63,7 +66,10 @@ export class Shop {
   /** The workers and requests that a graceful stop waits for. */
   readonly #running: Promise<unknown>[];
 
-  constructor(readonly world: World, readonly link: Link, readonly release: Release, roles: readonly Role[]) {
+  constructor(world: World, link: Link, release: Release, roles: readonly Role[]) {
+    this.world = world;
+    this.link = link;
+    this.release = release;
     const { version, without, orphanAfter } = release;
     this.#Placed = placed(version);
     this.#death.promise.catch(() => {});

@@ -241,6 +241,9 @@ async function countTimeout<S extends Site>(workers: Workers<S>, { cause, set, e
 
 /** The relay and consumers on one site, each with connections of its own. */
 class Workers<S extends Site> implements AsyncDisposable {
+  readonly site: S;
+  readonly name: string;
+  readonly logs: Logs;
   readonly stack: AsyncDisposableStack = new AsyncDisposableStack();
   readonly calls: string[] = [];
   readonly #stop = new AbortController();
@@ -248,7 +251,11 @@ class Workers<S extends Site> implements AsyncDisposable {
   readonly #outboxes: Outbox[] = [];
   #producer: Outbox | undefined;
 
-  constructor(readonly site: S, readonly name: string, readonly logs: Logs) {}
+  constructor(site: S, name: string, logs: Logs) {
+    this.site = site;
+    this.name = name;
+    this.logs = logs;
+  }
 
   /** Each handler gets a function that opens its transaction and returns the client. */
   async startRelay(handlers: Record<string, (open: () => Promise<unknown>) => Promise<unknown>>) {

@@ -32,16 +32,23 @@ const VARIABLES: Readonly<Record<string, string>> = {
 
 /** The parameters of a connection string, with libpq's environment variables as defaults. */
 export class ConnectionParameters {
+  private readonly given: ReadonlyMap<string, string>;
+  private readonly env: Environment;
+  private readonly source: string;
   /** Settings that were skipped or replaced, for the caller to log. */
   readonly warnings: string[] = [];
   readonly #read = new Set<string>();
 
   /** @param source What error messages call the connection string. */
   constructor(
-    private readonly given: ReadonlyMap<string, string>,
-    private readonly env: Environment,
-    private readonly source: string,
-  ) {}
+    given: ReadonlyMap<string, string>,
+    env: Environment,
+    source: string,
+  ) {
+    this.given = given;
+    this.env = env;
+    this.source = source;
+  }
 
   /** Whether the connection string itself sets the parameter. */
   isGiven(name: string): boolean {

@@ -43,15 +43,21 @@ const log = logger(["storage", "postgres"]);
 
 /** Lists and applies a schema's pending migrations. */
 export class Migrator {
+  readonly schema: string;
+  private readonly statements: Statements;
+  private readonly lockTimeoutMs: number;
   readonly steps: readonly Step[];
   readonly #label: string;
 
   constructor(
-    readonly schema: string,
-    private readonly statements: Statements,
-    private readonly lockTimeoutMs = LOCK_TIMEOUT_MS,
+    schema: string,
+    statements: Statements,
+    lockTimeoutMs = LOCK_TIMEOUT_MS,
     steps?: readonly Step[],
   ) {
+    this.schema = schema;
+    this.statements = statements;
+    this.lockTimeoutMs = lockTimeoutMs;
     this.steps = steps ?? migrationsOf(schema);
     this.#label = `schema "${schema}"`;
   }
@@ -196,8 +202,13 @@ async function execute(on: Session, text: Statement | string): Promise<void> {
 
 /** Where a migration failed. */
 class FailedStep extends Error {
-  constructor(readonly where: string, override readonly cause: unknown) {
+  readonly where: string;
+  override readonly cause: unknown;
+
+  constructor(where: string, cause: unknown) {
     super(where);
+    this.where = where;
+    this.cause = cause;
   }
 }
 

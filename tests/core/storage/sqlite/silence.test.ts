@@ -19,11 +19,15 @@ import { claim, fire } from "./given.ts";
 
 /** A storage on a server that can be silenced, and another one that goes past the proxy. */
 class Given implements AsyncDisposable {
+  readonly server: HranaServer;
+  readonly proxy: TcpProxy;
   readonly storage: Storage<Transaction>;
   readonly aside: Storage;
   readonly #closes: (() => PromiseLike<void>)[];
 
-  constructor(file: TemporaryFile, readonly server: HranaServer, readonly proxy: TcpProxy) {
+  constructor(file: TemporaryFile, server: HranaServer, proxy: TcpProxy) {
+    this.server = server;
+    this.proxy = proxy;
     const make = () => createClient({ url: proxy.url });
     this.storage = storageOf(() => new RemoteLibsql(make(), { recreate: make }));
     this.aside = storageOf(() => new RemoteLibsql(createClient({ url: server.url })));
