@@ -5,6 +5,7 @@ import type { FiringSource, TxScope } from "../firing/transaction.ts";
 import { logger } from "../util/log.ts";
 import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
+import { bindMethods } from "../util/bind_methods.ts";
 
 const log = logger(["consumer"]);
 
@@ -36,7 +37,7 @@ export interface ConsumedMessage {
  * A handler's message metadata and transaction. Writes through `client` commit atomically with the inbox record. If the
  * consumer has an outbox, `fire(ctx, ...)` fires in the same transaction.
  *
- * A copy such as `{ ...ctx }` cannot fire, and lacks `client`, `signal`, `log`, `headers` and `trace`.
+ * A copy such as `{ ...ctx }` has the strings and numbers. Use the original for `fire`, and for all other members.
  */
 export interface ConsumerContext<Client = unknown> extends ConsumedMessage, Tx<Client> {
   /** The consumer's name. */
@@ -114,8 +115,7 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     this.maxAttempts = received.maxAttempts;
     // Not enumerable, so that only a handler that reads the key fails, and not one that logs its context.
     if (envelope.isKeyInexact) Object.defineProperty(this, "key", { get: rejectInexactKey, enumerable: false });
-    // Bound for destructuring.
-    this.savepoint = this.savepoint.bind(this);
+    bindMethods(this, "savepoint");
   }
 
   get trace(): Readonly<Record<string, string>> {

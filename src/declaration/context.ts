@@ -32,8 +32,7 @@ export interface DeliveryLog {
 /**
  * A handler's second argument: metadata of the event and delivery, and access to the delivery's transaction.
  *
- * A copy such as `{ ...ctx }` has the strings, numbers and methods. Use the original for `fire`, and for `signal`,
- * `log`, `scope`, `trace`, `dueAt` and `occurredAt`.
+ * A copy such as `{ ...ctx }` has the strings and numbers. Use the original for `fire`, and for all other members.
  */
 export interface DeliveryContext<Client = unknown> {
   /** The outbox's `name`, if it has one. */

@@ -12,6 +12,7 @@ import { checkReturned, rejectTransactionCallback } from "../retry/handler_mista
 import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
+import { bindMethods } from "../util/bind_methods.ts";
 
 /** The context for inline and on-commit receivers, which have no delivery row. */
 export class InlineContext implements DeliveryContext {
@@ -51,9 +52,7 @@ export class InlineContext implements DeliveryContext {
     const occurredAt = event.occurredAt ?? core.clock.now();
     this.occurredAt = occurredAt === undefined ? new Date() : dateOf(occurredAt);
     this.dueAt = this.occurredAt;
-    // Bound for destructuring.
-    this.transaction = this.transaction.bind(this);
-    this.acknowledge = this.acknowledge.bind(this);
+    bindMethods(this, "transaction", "acknowledge");
   }
 
   /** Never aborts. Created lazily, because an AbortController is expensive relative to a fire. */

@@ -8,6 +8,7 @@ import { drizzleSession, joinAny } from "./join_orm.ts";
 import { Tracker } from "./tracker.ts";
 import { requireOwnDatabase } from "./own_database.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
+import { bindMethods } from "../util/bind_methods.ts";
 
 /** The internal interface behind the first argument of `fire`. */
 export interface FiringSource {
@@ -63,8 +64,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     this.#joined = joined;
     this.#ownKey = joined ? undefined : keyOf(storageTx.client);
     if (this.#ownKey) ownScopes.set(this.#ownKey, this as TxScope);
-    // Bound for destructuring.
-    this.savepoint = this.savepoint.bind(this);
+    bindMethods(this, "savepoint");
   }
 
   /** The scope whose client this is, if the outbox opened that transaction and has yet to end it. */

@@ -4,6 +4,7 @@ import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { type Logger, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import { bindMethods } from "../../util/bind_methods.ts";
 
 const log = logger(["receiver"]);
 
@@ -14,7 +15,6 @@ const log = logger(["receiver"]);
 export class DurableBatchContext implements BatchContext {
   readonly outboxName: string | undefined;
   readonly receiverKey: string;
-  readonly deliveries: readonly BatchDelivery[];
   readonly #attempts: readonly Attempt[];
   readonly #failures = new Map<number, unknown>();
   #abort: AbortController | undefined;
@@ -24,10 +24,11 @@ export class DurableBatchContext implements BatchContext {
     this.#attempts = attempts;
     this.outboxName = attempts[0]!.context!.outboxName;
     this.receiverKey = attempts[0]!.delivery.receiverKey;
-    this.deliveries = attempts.map(({ context }) => context!);
-    // Bound for destructuring.
-    this.transaction = this.transaction.bind(this);
-    this.fail = this.fail.bind(this);
+    bindMethods(this, "transaction", "fail");
+  }
+
+  get deliveries(): readonly BatchDelivery[] {
+    return this.#attempts.map(({ context }) => context!);
   }
 
   get log(): Logger {

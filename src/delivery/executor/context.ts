@@ -78,7 +78,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     this.actor = event.actor ?? undefined;
     this.correlationId = event.correlationId ?? undefined;
     this.causationId = event.causationId ?? undefined;
-    // Handlers may destructure these.
+    // Handlers may destructure these. Assigning is cheaper than `bindMethods`, and this runs for every delivery.
     this.transaction = this.transaction.bind(this);
     this.acknowledge = this.acknowledge.bind(this);
   }

@@ -69,8 +69,6 @@ const DELIVERY_MEMBERS = [
   "actor",
   "correlationId",
   "causationId",
-  "transaction",
-  "acknowledge",
 ];
 
 /** Asserts that a copy has exactly these members, so that a log shows no scope, headers or storage. */
@@ -79,7 +77,7 @@ function assertCopies(ctx: object, members: readonly string[]): void {
   assert.doesNotMatch(inspect(ctx, { depth: null }) + JSON.stringify(ctx), /s3cret/);
 }
 
-it("a copy of a receiver's context has its identifiers and methods", async () => {
+it("a copy of a receiver's context has its identifiers", async () => {
   const contexts: Record<string, object> = {};
   function keep(_: unknown, ctx: Pick<DeliveryContext, "receiverKey">): string[] {
     contexts[ctx.receiverKey] = ctx;
@@ -92,10 +90,11 @@ it("a copy of a receiver's context has its identifiers and methods", async () =>
   ]);
   await fired(outbox, order());
   assert.deepEqual(await drainOutbox(outbox), { succeeded: 2 });
-  assertCopies(contexts.durable!, DELIVERY_MEMBERS);
-  assertCopies(contexts.batch!, ["outboxName", "receiverKey", "deliveries", "transaction", "fail"]);
+  assertCopies(contexts.durable!, [...DELIVERY_MEMBERS, "transaction", "acknowledge"]);
+  assertCopies(contexts.batch!, ["outboxName", "receiverKey"]);
   for (const key of ["inline", "on-commit", "targets"]) {
     assertCopies(contexts[key]!, [...DELIVERY_MEMBERS, "occurredAt", "dueAt"]);
+    assert.deepEqual(structuredClone(contexts[key]), { ...contexts[key] });
   }
   await assert.rejects(fire({ ...contexts.durable as DeliveryContext }, order()), /A copy such as .* cannot fire/);
 });
@@ -119,6 +118,5 @@ it("a copy of a consumer's context has its identifiers, and no headers or payloa
     "causationId",
     "attempt",
     "maxAttempts",
-    "savepoint",
   ]);
 });
