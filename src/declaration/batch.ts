@@ -18,8 +18,8 @@ export interface Batching {
 export type BatchDelivery = Omit<DeliveryContext, "transaction" | "acknowledge">;
 
 /**
- * A batch handler's second argument: the deliveries and their shared transaction. A copy such as `{ ...ctx }` lacks
- * `signal` and `log`.
+ * A batch handler's second argument: the deliveries and their shared transaction. A copy such as `{ ...ctx }` has only
+ * the strings.
  */
 export interface BatchContext<Client = unknown> {
   /** The outbox's `name`, if it has one. */
