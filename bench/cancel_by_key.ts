@@ -21,6 +21,8 @@ import { median } from "./harness/statistics.ts";
 const [SCHEDULED, SETTLED] = [100_000, 1_000_000];
 const ROUNDS = 15;
 
+const SignedUp = event<{ id: number }>("users.signed_up", { key: ({ id }) => `user-${id}` });
+
 const DATABASES = {
   postgres: {
     prefix: "owed.",
@@ -58,7 +60,10 @@ async function open(
     const pool = cleanup.adopt(createPool(url), (pool) => pool.end());
     return { storage: mysqlStorage(pool), run: (statement) => pool.query(statement) };
   }
-  const client = cleanup.adopt(createClient({ url: cleanup.use(temporaryFile()).url }), (client) => client.close());
+  const client = cleanup.adopt(
+    createClient({ url: cleanup.use(temporaryFile()).url, timeout: 5000 }),
+    (client) => client.close(),
+  );
   return { storage: libsqlStorage(client), run: (statement) => client.execute(statement) };
 }
 
@@ -68,7 +73,7 @@ async function measure(name: DatabaseName): Promise<void> {
   const { prefix, analyze, createIndex, dropIndex } = DATABASES[name];
   await storage.migrate();
   const outbox = cleanup.use(
-    createOutbox({ storage, receivers: [receiver(event("users.signed_up"), "remind", () => {})] }),
+    createOutbox({ storage, receivers: [receiver(SignedUp, "remind", () => {})] }),
   );
 
   let user = SETTLED;
