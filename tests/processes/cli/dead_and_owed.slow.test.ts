@@ -124,7 +124,13 @@ it("exits with 2 for invalid arguments before changing anything", async () => {
     [/--limit/, "requeue", "--limit", "-1"],
     [/--rate/, "requeue", "--rate", "0"],
     [/--reason/, "cancel", "--receiver", "note", "--yes"],
-    [/cancel requires --receiver, --event, --event-id, --delivery-id or --target/, "cancel", "--reason", "x", "--yes"],
+    [
+      /cancel requires --receiver, --event, --event-id, --delivery-id, --key or --target/,
+      "cancel",
+      "--reason",
+      "x",
+      "--yes",
+    ],
     [/both read the standard input/, "cancel", "--reason", "x", "--event-id", "-", "--delivery-id", "-"],
     [/Expected one of "dead", "orphaned", and "cancelled"/, "dead", "--status", "failed"],
   ];
