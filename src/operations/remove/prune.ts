@@ -61,9 +61,9 @@ export interface PruneEventsOptions {
 /**
  * Deletes expired events and their deliveries. An event expires by its declared retention: `"succeeded"` once all
  * deliveries succeed, `"settled"` once none is owed, or a duration. Other events use the `retention` setting. Events
- * with owed deliveries are never deleted. After a delivery becomes dead or orphaned, an event that expires by age stays
- * for seven days, or for its retention if that is shorter. Another application's events on the same tables keep that
- * application's retention. Idle relays prune automatically; see the `prune` setting.
+ * with owed deliveries are never deleted. After a delivery becomes dead or orphaned, or is dismissed, an event that
+ * expires by age stays for seven days, or for its retention if that is shorter. Another application's events on the
+ * same tables keep that application's retention. Idle relays prune automatically; see the `prune` setting.
  *
  * Each batch commits separately. A partly deleted event cannot be replayed, and the next prune finishes it even if
  * retention has changed. Each receiver's last success time is preserved. It also finishes erasures and, unless `limit`
