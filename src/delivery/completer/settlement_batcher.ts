@@ -23,7 +23,7 @@ export interface SettlementBatcherOptions {
   readonly outage?: WriteOutage;
 }
 
-/** A class rather than an object literal: see "Memory" in docs/internals/delivery.md. */
+/** A class rather than an object literal: see "Memory" in docs/contributing/delivery.md. */
 class PendingSettlement implements FencedSettlement {
   readonly fence: Fence;
   readonly settlement: Settlement;

@@ -1,6 +1,6 @@
 /**
  * Helpers for claimed rows. Backends return class instances, not object literals, so that rows are garbage-collected
- * promptly; see "Memory" in docs/internals/delivery.md.
+ * promptly; see "Memory" in docs/contributing/delivery.md.
  */
 import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";

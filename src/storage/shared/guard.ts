@@ -80,7 +80,7 @@ const RUNNERS: ReadonlySet<PropertyKey> = new Set(["query", "unsafe", "execute",
 
 /**
  * The property through which a proxy returns the lazy query that it wraps. A `WeakMap` would keep each query, and with
- * it the whole transaction, in memory for too long; see "Memory" in docs/internals/delivery.md.
+ * it the whole transaction, in memory for too long; see "Memory" in docs/contributing/delivery.md.
  */
 const WRAPPED_QUERY = Symbol("wrapped query");
 

@@ -9,7 +9,7 @@ import { suiteOf, SUITES } from "../../support/selection.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
 
 describe("pages about the tests", () => {
-  for (const page of ["tests/conformance.md", "docs/internals/verification.md", "CONTRIBUTING.md"]) {
+  for (const page of ["tests/conformance.md", "docs/contributing/verification.md", "CONTRIBUTING.md"]) {
     it(`${page} names existing test files and tasks`, () => {
       const text = readText(page);
       const paths = text.match(/(?<=`)tests\/[^`]+/g) ?? [];

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Import, importsOf, packageOf, readText, sourceFiles } from "../../support/source_files.ts";
 
-// The table in docs/architecture.md is the rule: "| `folder` | purpose | `allowed`, `folders` |".
+// The table in docs/contributing/architecture.md is the rule: "| `folder` | purpose | `allowed`, `folders` |".
 const allowed = new Map(
-  [...readText("docs/architecture.md").matchAll(/^\| `([a-z/]+|\w+\.ts)` +\|[^|]+\|([^|]+)\|$/gm)].map((
+  [...readText("docs/contributing/architecture.md").matchAll(/^\| `([a-z/]+|\w+\.ts)` +\|[^|]+\|([^|]+)\|$/gm)].map((
     [, folder, imports],
   ) => [folder!, [...imports!.matchAll(/`([^`]+)`/g)].map(([, name]) => name!)]),
 );
@@ -63,7 +63,7 @@ describe("imports", () => {
     ) => [file.path, importsOf(file).flatMap(({ target }) => target ?? [])]),
   );
 
-  it("follow the table in docs/architecture.md", () => {
+  it("follow the table in docs/contributing/architecture.md", () => {
     assert.deepEqual(files.flatMap((file) => importsOf(file).flatMap((edge) => violation(file.path, edge) ?? [])), []);
   });
 

@@ -58,7 +58,7 @@ export function postgresJs(
       }),
     execute: async (tx, text) => await (tx as TransactionSql).unsafe(text),
     begin: async <R>(work: (client: unknown) => Promise<R>) => (await sql.begin(work)) as R,
-    // Version 3 cannot reopen a connection that closed with a write still buffered; see docs/internals/drivers.md.
+    // Version 3 cannot reopen a connection that closed with a write still buffered; see docs/contributing/drivers.md.
     mayBeDamaged: () => version === "postgres.js 3" && hasClosedConnection,
     end: () => sql.end({ timeout: 1 }),
   };

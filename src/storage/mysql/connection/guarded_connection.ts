@@ -12,7 +12,7 @@ const INDIRECT: ReadonlySet<PropertyKey> = new Set(["beginTransaction", "commit"
 
 /**
  * The property through which a guarded connection returns its scope. A `WeakMap` would keep each transaction in memory
- * for too long; see "Memory" in docs/internals/delivery.md.
+ * for too long; see "Memory" in docs/contributing/delivery.md.
  */
 export const SCOPE = Symbol("scope");
 
