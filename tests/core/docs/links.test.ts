@@ -15,7 +15,7 @@ function resolves(page: string, link: string): boolean {
 describe("documentation links", () => {
   it("point to existing files and headings", () => {
     const pages = findPages("*.md", "docs/**/*.md", "bench/*.md", "tests/*.md", "examples/*.md", "examples/*/*.md");
-    assert.ok(pages.includes("docs/operations/check.md"));
+    assert.ok(pages.includes("docs/operations/troubleshooting.md"));
     const broken = pages.flatMap((page) =>
       localLinks(readText(page)).filter((link) => !resolves(page, link)).map((link) => `${page}: ${link}`)
     );
