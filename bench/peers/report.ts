@@ -29,14 +29,15 @@ const TITLES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The figures in the main README, and their labels there. Each label names an activity and no unit, because a cell is
- * a multiple of the peer's speed whether a rate or a time was measured.
+ * The figures in the main README, in order, and their labels. Each label names an activity and no unit, because a cell
+ * is a multiple of the peer's speed whether a rate or a time was measured.
  */
 export const HEADLINES: Readonly<Record<string, string>> = {
   fire: "Writing a row and firing",
   drain: "Delivering to a no-op handler",
   hotkey: "Delivering in order, on one key",
   "drain-writes": "Delivering with an exactly-once write",
+  "drain-batches": "The same, in batches of 500",
   latency: "Starting a handler after the commit",
 };
 
@@ -62,8 +63,9 @@ export function summaryOf(all: readonly Measurement[]): string {
       (row) => advantageOf(row, runtime, "owed", peer),
     ])
   );
-  const rows = rowsOf(all).filter(({ figure }) => figure in HEADLINES)
-    .map((row): Row => ({ ...row, label: HEADLINES[row.figure]! }));
+  const rows = Object.entries(HEADLINES).flatMap(([figure, label]) =>
+    rowsOf(all).filter((row) => row.figure === figure).map((row): Row => ({ ...row, label }))
+  );
   const legend = `Each figure is owed's speed as a multiple of the peer's, so **higher is better**, and below 1 owed ` +
     `is slower. It is the median of ${roundsOf(all)} rounds, with their range. A range that includes 1 is a tie.`;
   return `${tableOf("Speed of", rows, columns)}\n\n${legend}`;

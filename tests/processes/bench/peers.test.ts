@@ -85,7 +85,7 @@ describe("the peer benchmark", () => {
   it("shows the same ratios in the README as in the full tables", () => {
     const ratiosIn = (page: string, label: string) =>
       readText(page).split("\n").filter((line) => line.startsWith(`| ${label} `))
-        .map((line) => line.match(/[\d.]+x \(.+?\)/g) ?? []);
+        .map((line) => line.match(/[\d.]+x \(.+?\)|n\/a/g) ?? []).filter((cells) => cells.length === 4);
     for (const [figure, headline] of Object.entries(HEADLINES)) {
       const label = workloads.find(({ labels }) => labels?.[figure])!.labels![figure]!;
       // The full tables go on to the ratios of owed on `pg`.
@@ -93,6 +93,14 @@ describe("the peer benchmark", () => {
       assert.equal(published.length, 4, label);
       assert.deepEqual(ratiosIn("README.md", headline), [published]);
     }
+  });
+
+  it("shows the same cold request in the README as in the table of round trips", () => {
+    const cellsIn = (page: string, label: string) =>
+      readText(page).split("\n").find((line) => line.startsWith(`| ${label} `))!.match(/[\d/]+/g)!;
+    const [graphile, pgboss, owed] = cellsIn("bench/README.md", "Write, fire and deliver, cold");
+    const rows = ["Sequential round trips", "Connections opened", "Statements"].map((row) => cellsIn("README.md", row));
+    assert.deepEqual([0, 1, 2].map((column) => rows.map((cells) => cells[column]).join("/")), [owed, graphile, pgboss]);
   });
 
   it("details both drivers, blocked peers and absent peers", () => {
