@@ -4,8 +4,10 @@ import { readText } from "./source_files.ts";
 
 type Database = "Postgres" | "MySQL" | "SQLite";
 
+const PAGES: readonly string[] = ["docs/reference/tables.md", "docs/contributing/schema.md"];
+
 /**
- * Asserts that docs/reference/tables.md lists exactly these columns for the database.
+ * Asserts that the pages together list exactly these columns for the database.
  *
  * @param columns rows with `table_name` (without a prefix), `column_name`, `type` and `is_nullable`
  */
@@ -32,9 +34,10 @@ export function sqlBlocks(markdown: string): string[] {
 /** Entries such as `events.key text?`. A heading may name several tables, and a row several columns. */
 function documentedColumns(database: Database): string[] {
   const columns: string[] = [];
-  for (const section of readText("docs/reference/tables.md").split(/^### /m).slice(1)) {
+  for (const section of PAGES.flatMap((page) => readText(page).split(/^### /m).slice(1))) {
     const [heading, ...lines] = section.split("\n");
     const [header, _rule, ...rows] = lines.filter((line) => line.startsWith("|")).map(cellsOf);
+    if (!header!.includes(database)) continue;
     for (const row of rows) {
       const type = row[header!.indexOf(database)];
       if (type === "–") continue;
