@@ -30,7 +30,7 @@ describe("test selection", () => {
   });
 
   it("runs every suite whole before a release", () => {
-    const release = /--release\)([^;]+);;/.exec(readText(".ci/run"))![1]!;
+    const release = /--release\)(.+?);;/s.exec(readText(".ci/run"))![1]!;
     const tasks = SUITES.map((suite) => suite === "core" ? "test" : `test:${suite}`);
     assert.deepEqual(tasks.filter((task) => !release.includes(`"${task} --all"`)), []);
   });
