@@ -1,5 +1,5 @@
 /**
- * Writes the API reference of every entry point to dist/docs, or to the folder given.
+ * Writes the API reference of every entry point for the site. The arguments are a folder and the manual's address.
  *
  * `deno doc` groups by `@category` only for a single declaration file, and reads the tag only at a symbol's declaration.
  * So this documents a copy of the source, in which each symbol is tagged with the category of the list that exports it.
@@ -18,7 +18,8 @@ interface ModuleDoc {
   readonly symbols: readonly { readonly declarations: readonly { location: { filename: string; line: number } }[] }[];
 }
 
-const output = resolve(process.argv[2] ?? "dist/docs");
+const [folder = "_site/api-reference", manualUrl = "/"] = process.argv.slice(2);
+const output = resolve(folder);
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const entryPoints = Object.entries(config.exports);
 // Inside the repository, so that the copy finds its dependencies.
@@ -51,6 +52,13 @@ try {
   denoDoc("--html", `--name=${config.name}`, "--category-docs=categories.json", `--output=${output}`, "all.d.ts");
 } finally {
   rmSync(copy, { recursive: true });
+}
+for (const page of globSync("**/*.html", { cwd: output })) linkToManual(join(output, page));
+
+/** Starts a page's breadcrumbs with a link to the manual, for which `deno doc` has no option. */
+function linkToManual(page: string): void {
+  const link = `<li style="margin-right: 1rem"><a href="${manualUrl}" class="contextLink">←&nbsp;Manual</a></li>`;
+  writeFileSync(page, readFileSync(page, "utf8").replace('<ul class="breadcrumbs">', (list) => list + link));
 }
 
 /** Adds the tag to the comment that ends above a line, counted from 0, unless it has one. */

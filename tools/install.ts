@@ -1,12 +1,13 @@
 /**
  * Installs the runtimes of this folder from npm, when they are missing or differ from the lockfile.
+ * An argument names another folder to install, such as `site`.
  * @module
  */
 import { execFileSync, type ExecFileSyncOptions } from "node:child_process";
 import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { posix } from "node:path";
-import { arch, execPath, platform } from "node:process";
+import { arch, argv, execPath, platform } from "node:process";
 import { fileURLToPath } from "node:url";
 
 const here = (name: string) => fileURLToPath(new URL(name, import.meta.url));
@@ -15,7 +16,7 @@ const here = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 export const bunPath: string = here("./node_modules/.bin/bun");
 
 /** Installs the packages of `tools/`, or of a folder relative to it, unless they are up to date. */
-export function installTools(folder: "" | "../bench/peers" | "../tests/suite/adapters/orms" = ""): void {
+export function installTools(folder: string = ""): void {
   const [lock, installed] = ["package-lock.json", "node_modules/.installed-lock.json"].map((name) =>
     here(`./${folder}/${name}`)
   ) as [string, string];
@@ -45,4 +46,4 @@ function copyBunBinary(): void {
   if (existsSync(binary)) copyFileSync(binary, here("./node_modules/bun/bin/bun.exe"));
 }
 
-if (import.meta.main) installTools();
+if (import.meta.main) installTools(argv[2]);
