@@ -1,0 +1,18 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { examples } from "./doc_examples.ts";
+import { root } from "./doc_pages.ts";
+import { readText } from "./source_files.ts";
+
+/** Saves a page's first TypeScript block as a module that imports this checkout. Disposal removes its folder. */
+export function writeExample(page: string): Disposable & { readonly folder: string; readonly path: string } {
+  const { code } = examples().find(({ title }) => title.startsWith(`${page}:`))!;
+  const { exports } = JSON.parse(readText("deno.json"));
+  const folder = mkdtempSync(join(root, "tests/.examples-"));
+  const path = join(folder, "example.ts");
+  writeFileSync(
+    path,
+    code.replace(/"@owed\/outbox([^"]*)"/g, (_, entry) => `"${join("../..", exports[`.${entry}`])}"`),
+  );
+  return { folder, path, [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+}
