@@ -14,7 +14,7 @@ import { isConnectionLoss } from "./drivers/errors.ts";
 import { quoted } from "./identifiers.ts";
 import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
-import { settlesWithin } from "./connection/timers.ts";
+import { settlesWithin } from "./drivers/timers.ts";
 
 /** Collects the database facts that `check` diagnoses, apart from those about receivers. */
 export async function inspect(

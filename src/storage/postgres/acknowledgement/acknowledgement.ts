@@ -6,7 +6,7 @@ import type { Answer, Settlement } from "../../settlement.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import { databaseError, leavesNoConnection } from "../../shared/errors.ts";
 import type { Acknowledgement } from "../../storage.ts";
-import { settlesWithin } from "../connection/timers.ts";
+import { settlesWithin } from "../drivers/timers.ts";
 import { TransactionSession } from "../connection/transaction_session.ts";
 import { failureOf } from "../drivers/errors.ts";
 import { PostgresTransaction } from "../transaction.ts";

@@ -31,7 +31,7 @@ import { LimitedClient } from "./limited_client.ts";
 import { DEFAULT_CONNECTIONS, type PoolSizes, poolSizes } from "./pool_sizes.ts";
 import { PrepareSetting } from "./prepare_setting.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
-import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
+import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { UrlSource } from "./url_source.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */

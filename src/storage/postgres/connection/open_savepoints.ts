@@ -1,6 +1,6 @@
 import { isPromise } from "../../../util/realm.ts";
 import type { SavepointTracker } from "../../shared/guard.ts";
-import { settlesWithin } from "./timers.ts";
+import { settlesWithin } from "../drivers/timers.ts";
 
 /** How long the end of a transaction waits for unawaited savepoints. */
 const END_TIMEOUT_MS = 1_000;

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { PING_TIMEOUT_MS, withDeadline } from "../../shared/deadline.ts";
 import type { Client, Statement } from "../drivers/client.ts";
 import { isConnectionLoss } from "../drivers/errors.ts";
-import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
+import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 
 /**
  * Which connection has each turn. A pooler that loses statements passes only if it happens to give each connection its

@@ -9,7 +9,7 @@ import { logger } from "../../../util/log.ts";
 import { PING_TIMEOUT_MS } from "../../shared/deadline.ts";
 import type { Client, Prepare } from "../drivers/client.ts";
 import { probePooler, type Verdict } from "./pooler_probe.ts";
-import { settlesWithin } from "./timers.ts";
+import { settlesWithin } from "../drivers/timers.ts";
 
 const log = logger(["storage", "postgres"]);
 

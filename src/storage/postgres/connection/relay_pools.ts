@@ -22,7 +22,7 @@ import {
 import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
 import { retrySerializationFailure } from "./retry.ts";
-import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "./timers.ts";
+import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { RELAY_LOCK_TIMEOUT } from "../drivers/startup_options.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { isPromise } from "../../../util/realm.ts";
 import { codeOf, isAborted, Uncommitted } from "./errors.ts";
 import { replanned } from "../replanned.ts";
-import { settlesWithin } from "../connection/timers.ts";
+import { settlesWithin } from "./timers.ts";
 import {
   type Begun,
   type Client,

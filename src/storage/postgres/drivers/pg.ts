@@ -5,7 +5,7 @@
 import { withDeadline } from "../../shared/deadline.ts";
 import { mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted, withLiterals } from "../identifiers.ts";
-import { settlesWithin } from "../connection/timers.ts";
+import { settlesWithin } from "./timers.ts";
 import {
   type Begun,
   type Client,

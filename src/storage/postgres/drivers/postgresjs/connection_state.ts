@@ -1,5 +1,5 @@
 import { isConnectionLoss } from "../errors.ts";
-import { settlesWithin } from "../../connection/timers.ts";
+import { settlesWithin } from "../timers.ts";
 
 /** How long to wait for a connection to close after one of its statements reports the loss. */
 const CLOSE_WAIT_MS = 250;

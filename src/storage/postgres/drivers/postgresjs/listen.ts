@@ -1,6 +1,6 @@
 /** Subscribes to notifications through postgres.js, which opens a separate connection for them. */
 import { realSleep } from "../../../../util/clock.ts";
-import { settlesWithin } from "../../connection/timers.ts";
+import { settlesWithin } from "../timers.ts";
 import type { AnyClient } from "./types.ts";
 import { versionOf } from "./versions.ts";
 
