@@ -6,7 +6,7 @@ import { encodePayload } from "../declaration/payload.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { requireName } from "../util/validation.ts";
 import { DuplicateEvent, PayloadRefused } from "../errors.ts";
-import { type InstantLike, instantOf } from "../util/instant.ts";
+import { instantOf } from "../util/instant.ts";
 import { logger } from "../util/log.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
 import { uuidv7 } from "../util/uuid.ts";
@@ -117,26 +117,29 @@ function prepare(
   const suppression = suppressionOf(scopeValues, definition.name);
   if (suppression && !suppression.record) return null;
   const payload = encodePayload(definition.name, event.payload, core.settings.payload);
-  if (payload.length > LARGE_PAYLOAD) {
-    log.warn("{event} was fired with a payload of {characters} characters: fire a fact, not a copy of the object", {
-      event: definition.name,
-      characters: payload.length,
-    });
-  }
+  warnIfLarge(definition.name, payload);
   const receivers = suppression ? [] : core.registry.receiversOf(definition.name);
   const prepared = (decoded: unknown): Prepared => {
     requireUsefulDedupeKey(definition, dedupeKey);
-    const row = rowOf(
-      core,
-      cause,
-      definition,
+    const row: NewEvent = {
+      id: uuidv7(),
+      name: definition.name,
+      version: definition.version,
+      key: keyOf(definition, decoded),
+      topic: definition.topic ?? null,
       payload,
-      decoded,
-      scopeValues,
-      occurredAt,
-      dedupeKey,
-      suppression?.reason,
-    );
+      occurredAt: occurredAt === undefined ? null : instantOf(occurredAt, "occurredAt"),
+      actor: scopeValues.actor ?? null,
+      actorLabel: scopeValues.actorLabel ?? null,
+      scope: encodeFacts(scopeValues),
+      correlationId: correlationOf(cause, scopeValues) ?? null,
+      causationId: cause?.eventId ?? null,
+      trace: core.traceContext(),
+      dedupeKey: dedupeKey ?? null,
+      suppressedReason: suppression?.reason ?? null,
+      retentionSeconds: definition.retention.retentionSeconds,
+      deleteWhen: definition.retention.deleteWhen,
+    };
     return { receivers, row, decoded, isOwed: false };
   };
   if (!needsDecoding(definition, receivers)) return prepared(undefined);
@@ -146,38 +149,17 @@ function prepare(
   });
 }
 
-function rowOf(
-  core: Core,
-  cause: Cause | undefined,
-  definition: AnyEventDefinition,
-  payload: string,
-  decoded: unknown,
-  scopeValues: ScopeValues,
-  occurredAt: InstantLike | undefined,
-  dedupeKey: string | undefined,
-  suppressedReason: string | undefined,
-): NewEvent {
-  return {
-    id: uuidv7(),
-    name: definition.name,
-    version: definition.version,
-    key: keyOf(definition, decoded),
-    topic: definition.topic ?? null,
-    payload,
-    occurredAt: occurredAt === undefined ? null : instantOf(occurredAt, "occurredAt"),
-    actor: scopeValues.actor ?? null,
-    actorLabel: scopeValues.actorLabel ?? null,
-    scope: scopeValues === NO_SCOPE || Object.keys(scopeValues.facts).length === 0
-      ? null
-      : JSON.stringify(scopeValues.facts),
-    correlationId: correlationOf(cause, scopeValues) ?? null,
-    causationId: cause?.eventId ?? null,
-    trace: core.traceContext(),
-    dedupeKey: dedupeKey ?? null,
-    suppressedReason: suppressedReason ?? null,
-    retentionSeconds: definition.retention.retentionSeconds,
-    deleteWhen: definition.retention.deleteWhen,
-  };
+function warnIfLarge(eventName: string, payload: string): void {
+  if (payload.length <= LARGE_PAYLOAD) return;
+  log.warn("{event} was fired with a payload of {characters} characters: fire a fact, not a copy of the object", {
+    event: eventName,
+    characters: payload.length,
+  });
+}
+
+function encodeFacts(scopeValues: ScopeValues): string | null {
+  if (scopeValues === NO_SCOPE || Object.keys(scopeValues.facts).length === 0) return null;
+  return JSON.stringify(scopeValues.facts);
 }
 
 function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {

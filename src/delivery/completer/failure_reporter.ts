@@ -29,6 +29,9 @@ const NOT_RUN: Partial<Record<Outcome["kind"], string>> = {
   lapsedTooOften: "it was claimed too often without an outcome",
 };
 
+/** The log properties that identify a delivery. */
+type Names = Readonly<Record<"receiver" | "delivery" | "eventId" | "eventName", string>>;
+
 /**
  * Logs a recorded failure and calls `onFailure`, or logs why the outcome was not recorded. Warnings that an outage
  * causes for many attempts are throttled.
@@ -42,7 +45,7 @@ export async function reportFailure(
   warnedOfDeferral: Set<string>,
 ): Promise<void> {
   const { answer, outcome, delivery } = attempt;
-  const names = {
+  const names: Names = {
     receiver: delivery.receiverKey,
     delivery: delivery.fence.id,
     eventId: delivery.event.id,
@@ -68,35 +71,67 @@ export async function reportFailure(
       { ...names, error: errorType(outcome.error) },
     );
   }
-  if (answer !== "applied" && answer !== "already") return;
-  const { status, error: stored } = columnsOf(attempt.settlement!);
-  if (attempt.settlement?.kind === "notYetUntil") {
+  if (answer === "applied" || answer === "already") await reportRecorded(core, attempt, names, warnedOfDeferral);
+}
+
+/** Logs what became of the delivery, and calls `onFailure` if it has failed or is dead. */
+async function reportRecorded(
+  core: Core,
+  attempt: Attempt,
+  names: Names,
+  warnedOfDeferral: Set<string>,
+): Promise<void> {
+  const settlement = attempt.settlement!;
+  const { status, error: stored } = columnsOf(settlement);
+  if (settlement.kind === "notYetUntil") {
     log.debug("receiver {receiver} rescheduled delivery {delivery} for {until}", {
       ...names,
-      until: dateOf(attempt.settlement.until).toISOString(),
+      until: dateOf(settlement.until).toISOString(),
     });
   }
+  if (status === "orphaned") warnOfOrphans(core, attempt, names);
+  const why = NOT_RUN[attempt.outcome!.kind];
+  if (why !== undefined) {
+    logNotRun(attempt, names, status, why);
+    if (status === "dead") await callOnFailure(attempt, status, stored!);
+  } else if (status === "cancelled") {
+    log.debug("receiver {receiver} cancelled delivery {delivery}", names);
+  } else if (status === "failed" || status === "dead") {
+    const retry = retryContextOf(core, attempt);
+    warnOfWait(attempt, retry, warnedOfDeferral);
+    logFailedAttempt(core, attempt, names, status, retry);
+    await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
+  }
+}
+
+function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
   // `drainOutbox` orphans at once, and a test often lists only some receivers.
-  if (status === "orphaned" && attempt.orphanAfterMs > 0 && isFirstTime(core, `orphans of ${names.receiver}`)) {
+  if (attempt.orphanAfterMs > 0 && isFirstTime(core, `orphans of ${names.receiver}`)) {
     log.warn(
       "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
         "list it again and replay them",
       names,
     );
   }
-  const why = NOT_RUN[outcome!.kind];
-  if (why !== undefined) {
-    const next = status === null ? "will be tried again" : status === "dead" ? describeDeath(attempt) : "is {status}";
-    log[status === "dead" ? "error" : status === null ? "debug" : "info"](
-      `receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery} ${next}`,
-      { ...names, why, status: status ?? "owed", ...status === "dead" && { hint: hintFor(status, names.delivery) } },
-    );
-    return status === "dead" ? await callOnFailure(attempt, status, stored!) : undefined;
-  }
-  if (status === "cancelled") return log.debug("receiver {receiver} cancelled delivery {delivery}", names);
-  if (status !== "failed" && status !== "dead") return;
-  const retry = retryContextOf(core, attempt);
-  warnOfWait(attempt, retry, warnedOfDeferral);
+}
+
+/** Logs why the handler did not run. `status` is null if the delivery is still owed. */
+function logNotRun(attempt: Attempt, names: Names, status: string | null, why: string): void {
+  const start = "receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery}";
+  const properties = { ...names, why, status: status ?? "owed" };
+  if (status === null) log.debug(`${start} will be tried again`, properties);
+  else if (status !== "dead") log.info(`${start} is {status}`, properties);
+  else log.error(`${start} ${describeDeath(attempt)}`, { ...properties, hint: hintFor(status, names.delivery) });
+}
+
+function logFailedAttempt(
+  core: Core,
+  attempt: Attempt,
+  names: Names,
+  status: "failed" | "dead",
+  retry: RetryContext,
+): void {
+  const { outcome, delivery } = attempt;
   const settlement = attempt.settlement!;
   const isUncounted = settlement.kind === "deferredUntil";
   const next = status === "dead"
@@ -121,7 +156,6 @@ export async function reportFailure(
     },
     thrown: "failure" in settlement ? settlement.failure?.error : undefined,
   });
-  await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
 }
 
 /** Says that the delivery is dead, and whether later ones now wait behind it. */

@@ -164,8 +164,9 @@ export class Fetcher {
     }
     const limit = Math.min(most - rows.length, allowance.freeSlots);
     const due = limit > 0 ? await this.#query(claim, { ...size, limit }, taken) : [];
+    rows.push(...due);
     allowance.freeSlots -= due.length;
-    allowance.rows -= rows.push(...due);
+    allowance.rows -= rows.length;
     return rows;
   }
 

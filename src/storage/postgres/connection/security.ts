@@ -5,7 +5,7 @@
  */
 import { createPrivateKey } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import type { ConnectionOptions } from "node:tls";
+import type { ConnectionOptions, SecureVersion } from "node:tls";
 import { type OpenSocket, optionalTls } from "./optional_tls.ts";
 import type { ConnectionParameters } from "./parameters.ts";
 
@@ -14,6 +14,19 @@ const TLS_VERSIONS = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
 const AUTH_METHODS = ["password", "md5", "gss", "sspi", "scram-sha-256", "none"];
 
 type Mode = typeof MODES[number];
+
+/** The validated settings that decide whether TLS is used, and how strictly. */
+interface TlsSettings {
+  readonly mode: Mode | undefined;
+  /** Prisma's `sslaccept`. */
+  readonly accept: "strict" | "accept_invalid_certs" | undefined;
+  readonly minVersion: SecureVersion | undefined;
+  readonly maxVersion: SecureVersion | undefined;
+  readonly usesSystemCas: boolean;
+  /** Whether `sslcert` names the server's CA, as in Prisma, instead of the client's certificate. */
+  readonly isPrismaCa: boolean;
+  readonly sendsCertificate: boolean;
+}
 
 /** The protection that was asked for, as options of postgres.js. */
 export interface Security {
@@ -108,44 +121,70 @@ function tlsOf(
   isNeeded: boolean,
   mustVerify: boolean,
 ): { ssl: Security["ssl"]; isOptional?: boolean } {
-  const mode = modeOf(parameters);
-  const accept = parameters.oneOf("sslaccept", ["strict", "accept_invalid_certs"]);
-  const minVersion = parameters.oneOf("ssl_min_protocol_version", TLS_VERSIONS);
-  const maxVersion = parameters.oneOf("ssl_max_protocol_version", TLS_VERSIONS);
-  const sendsCertificate = parameters.oneOf("sslcertmode", ["allow", "disable"]) !== "disable";
-  const [root, , key] = ["sslrootcert", "sslcert", "sslkey", "sslpassword"].map((name) => parameters.get(name));
+  const settings = tlsSettingsOf(parameters);
+  const { mode } = settings;
   // Postgres has no TLS on Unix sockets, and libpq ignores the mode there.
   if (mode === "disable" || hosts[0]?.startsWith("/")) return { ssl: false };
-  // Prisma names the server's CA in sslcert.
-  const isPrismaCa = !key && !root && parameters.isGiven("sslcert");
-  const ca = isPrismaCa ? readPem(parameters, "sslcert") : rootCertificate(parameters, mode);
-  const identity = sendsCertificate && !isPrismaCa ? clientIdentity(parameters) : undefined;
-  const isRequired = !(mode === undefined || mode === "allow" || mode === "prefer") ||
-    isNeeded || accept || minVersion || root === "system";
-  if (!isRequired && !ca && !identity) return { ssl: mode && "prefer" };
-  const isOptional = !isRequired && hosts.length === 1 && isLoopback(hosts) &&
-    !["sslrootcert", "sslcert", "sslkey"].some((name) => parameters.isGiven(name));
-  if (isOptional && !identity) {
-    parameters.skip("sslrootcert", "TLS is optional on loopback; set sslmode=verify-ca to verify the server");
-    return { ssl: "prefer" };
-  }
+  const ca = settings.isPrismaCa ? readPem(parameters, "sslcert") : rootCertificate(parameters, mode);
+  const identity = settings.sendsCertificate ? clientIdentity(parameters) : undefined;
+  const ssl = { ...verificationOf(settings, hosts, ca, mustVerify), ...identity, ...versionLimitsOf(settings) };
+  if (isNeeded || requiresTls(settings)) return { ssl, isOptional: false };
+  if (!ca && !identity) return { ssl: mode && "prefer" };
+  if (certificatesRequireTls(parameters, hosts)) return { ssl, isOptional: false };
+  if (identity) return { ssl, isOptional: true };
+  parameters.skip("sslrootcert", "TLS is optional on loopback; set sslmode=verify-ca to verify the server");
+  return { ssl: "prefer" };
+}
 
+function tlsSettingsOf(parameters: ConnectionParameters): TlsSettings {
+  // All four are read even if TLS is off, so that none is left over as an unknown parameter.
+  const [root, , key] = ["sslrootcert", "sslcert", "sslkey", "sslpassword"].map((name) => parameters.get(name));
+  const isPrismaCa = !key && !root && parameters.isGiven("sslcert");
+  return {
+    mode: modeOf(parameters),
+    accept: parameters.oneOf("sslaccept", ["strict", "accept_invalid_certs"]),
+    minVersion: parameters.oneOf("ssl_min_protocol_version", TLS_VERSIONS),
+    maxVersion: parameters.oneOf("ssl_max_protocol_version", TLS_VERSIONS),
+    usesSystemCas: root === "system",
+    isPrismaCa,
+    sendsCertificate: parameters.oneOf("sslcertmode", ["allow", "disable"]) !== "disable" && !isPrismaCa,
+  };
+}
+
+function requiresTls({ mode, accept, minVersion, usesSystemCas }: TlsSettings): boolean {
+  const isLenient = mode === undefined || mode === "allow" || mode === "prefer";
+  return !isLenient || accept !== undefined || minVersion !== undefined || usesSystemCas;
+}
+
+/** Certificates make TLS mandatory, unless only variables name them and the one host is on loopback. */
+function certificatesRequireTls(parameters: ConnectionParameters, hosts: readonly string[]): boolean {
+  const isLocal = hosts.length === 1 && isLoopback(hosts);
+  return !isLocal || ["sslrootcert", "sslcert", "sslkey"].some((name) => parameters.isGiven(name));
+}
+
+/** The options that decide how the server's certificate and name are checked. */
+function verificationOf(
+  { mode, accept, usesSystemCas }: TlsSettings,
+  hosts: readonly string[],
+  ca: string | undefined,
+  mustVerify: boolean,
+): ConnectionOptions {
   // Anyone can get a certificate from a public CA, so verify-ca without a CA file also checks the name.
-  const checksName = mustVerify || mode === "verify-full" || accept === "strict" || root === "system" ||
+  const checksName = mustVerify || mode === "verify-full" || accept === "strict" || usesSystemCas ||
     mode === "verify-ca" && !ca;
   const optsOut = mode === "no-verify" || accept === "accept_invalid_certs";
-  const ssl: ConnectionOptions = {
+  return {
     rejectUnauthorized: checksName || mode === "verify-ca" || ca !== undefined && !optsOut,
     ...!checksName && { checkServerIdentity: () => undefined },
     // postgres.js 3 passes no name for an IP address, so the certificate would be checked against "localhost".
     ...hosts.length === 1 && { host: hosts[0]! },
     ...ca && { ca },
-    ...identity,
-    // Every runtime already requires 1.2.
-    ...minVersion === "TLSv1.3" && { minVersion },
-    ...maxVersion && { maxVersion },
   };
-  return { ssl, isOptional };
+}
+
+function versionLimitsOf({ minVersion, maxVersion }: TlsSettings): ConnectionOptions {
+  // Every runtime already requires 1.2.
+  return { ...minVersion === "TLSv1.3" && { minVersion }, ...maxVersion && { maxVersion } };
 }
 
 function rootCertificate(parameters: ConnectionParameters, mode: Mode | undefined): string | undefined {
