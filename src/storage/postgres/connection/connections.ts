@@ -69,7 +69,7 @@ export class Connections<Tx> {
   readonly #sizes: PoolSizes;
   /** Whether the user set `maxConnections`, which the factory must then respect. */
   readonly #isCapped: boolean;
-  #work: Client<Tx>;
+  #work: LimitedClient<Tx>;
   readonly #relayPools: RelayPools<Tx> | null;
   /** The driver's client behind the work pool, if a factory made it. */
   #workDriver: unknown;
@@ -304,7 +304,7 @@ export class Connections<Tx> {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.failover.close();
-    if (this.#factory === null) return;
+    if (this.#factory === null) return this.#work.release();
     for (const pool of this.#draining) pool.end(1).catch(() => {});
     this.#draining.clear();
     // An unresponsive connection may never finish closing.
@@ -354,7 +354,11 @@ export class Connections<Tx> {
     return use;
   }
 
-  #createPool(options: { max: number; options?: string }, runsUserStatements: boolean, mayPrepare = true): Client<Tx> {
+  #createPool(
+    options: { max: number; options?: string },
+    runsUserStatements: boolean,
+    mayPrepare = true,
+  ): LimitedClient<Tx> {
     const factory = this.#factory!;
     const open = (loaded: Factory<Tx>): Client<Tx> =>
       this.#callFactory(loaded, options, runsUserStatements, mayPrepare);
@@ -414,7 +418,7 @@ export class Connections<Tx> {
    * If the server refuses a pool's only connection, the work pool retries for a while. A relay pool fails at once, so
    * that its statement can fall back to the work pool.
    */
-  #withinServerLimit(client: Client<Tx>, isWorkPool: boolean): Client<Tx> {
+  #withinServerLimit(client: Client<Tx>, isWorkPool: boolean): LimitedClient<Tx> {
     return new LimitedClient(client, isWorkPool ? this.deadlineMs / 4 : 0, (refusal) => this.#warnOfLimit(refusal));
   }
 

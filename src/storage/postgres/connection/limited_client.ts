@@ -33,6 +33,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
   #completed = 0;
   #growthTimer: SharedTimer | undefined;
   #isClosed = false;
+  #isReleased = false;
 
   /** `timeoutMs` is how long a request retries while the pool has no connection at all. */
   constructor(client: Client<Tx>, timeoutMs: number, onRefused: (refusal: unknown) => void) {
@@ -78,6 +79,21 @@ export class LimitedClient<Tx> implements Client<Tx> {
     return this.#client.end(cutAfterSeconds);
   }
 
+  /**
+   * Takes the place of `end` for a pool that stays open. Lifts the limit once no request is left, so that its timer
+   * does not outlive the storage.
+   */
+  release(): void {
+    this.#isReleased = true;
+    this.#liftLimitIfIdle();
+  }
+
+  #liftLimitIfIdle(): void {
+    if (this.#active > 0) return;
+    if (this.#growthTimer) cancelTimer(this.#growthTimer);
+    this.#limit = Infinity;
+  }
+
   async #request<R>(queue: (() => void)[], send: () => Promise<R>, isRefusal: (error: unknown) => boolean): Promise<R> {
     const deadline = performance.now() + this.#timeoutMs;
     for (let isRetry = false;; isRetry = true) {
@@ -102,6 +118,7 @@ export class LimitedClient<Tx> implements Client<Tx> {
       } finally {
         this.#active--;
         this.#admit();
+        if (this.#isReleased) this.#liftLimitIfIdle();
       }
     }
   }
