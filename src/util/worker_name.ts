@@ -17,7 +17,8 @@ export function workerName(id?: string, prefix = ""): string {
 
 /** The worker name without its nonce. */
 export function workerId(id?: string, prefix = ""): string {
-  return (id ?? `${prefix}${hostName()}:${process.pid}`).slice(0, 200);
+  // Claims are sent as JSON, in which Postgres rejects a NUL or a lone surrogate. Truncating can create the latter.
+  return (id ?? `${prefix}${hostName()}:${process.pid}`).slice(0, 200).toWellFormed().replaceAll("\0", "\ufffd");
 }
 
 let host: string | undefined;

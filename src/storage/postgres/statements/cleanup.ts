@@ -2,6 +2,7 @@
 import { ERASURE_MARKS } from "../../shared/erased.ts";
 import { type Probe, type Probes, selectStepsWithWork } from "../../sql/cleanup.ts";
 import { text } from "../../sql/columns.ts";
+import { readableState } from "./fragments/pauses.ts";
 import {
   expiryOf,
   hasOldId,
@@ -71,7 +72,7 @@ function probesOf(owed: string, firstRetainedId: string, retention: RetentionSql
     })),
     pruneTargets: [
       { rows: `${owed}.receiver_limits record`, isWork: `record.expires_at_ms <= ${nowSeconds} * 1000` },
-      { rows: `${owed}.pauses pause`, isWork: "pause.state -> 'target' is not null" },
+      { rows: `${owed}.pauses pause`, isWork: `${readableState("pause")} -> 'target' is not null` },
     ],
   };
 }

@@ -2,6 +2,7 @@
 import { flag } from "../../sql/columns.ts";
 import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import { literal } from "../identifiers.ts";
+import { readableState } from "./fragments/pauses.ts";
 import { isOwedWithTarget } from "./fragments/quotas.ts";
 import { holdsSlot } from "./limits.ts";
 import * as parameter from "./parameter.ts";
@@ -9,6 +10,7 @@ import { statement } from "./statement.ts";
 
 /** Builds the statements of `StorageTargets.prune`. `owed` is the schema's quoted name. */
 export function pruneTargetStatements(owed: string) {
+  const state = readableState("pause");
   return {
     /** Whether this role may delete from each table. Roles that were created for earlier releases may not. */
     mayPruneTargets: statement({
@@ -66,14 +68,14 @@ export function pruneTargetStatements(owed: string) {
       sql: ({ now }) => `
         delete from ${owed}.pauses pause
         where case
-          when pause.state -> 'target' is not null
-            and (pause.state ->> 'untilMs')::float8 <= extract(epoch from ${now}) * 1000
+          when ${state} -> 'target' is not null
+            and (${state} ->> 'untilMs')::float8 <= extract(epoch from ${now}) * 1000
           then (
             select delivery.id
             from ${owed}.deliveries delivery
-            where ${isOwedWithTarget("delivery", "(pause.state -> 'target' ->> 'receiverKey')")}
+            where ${isOwedWithTarget("delivery", `(${state} -> 'target' ->> 'receiverKey')`)}
               and delivery.target_digest = decode(right(pause.name, 64), 'hex')
-              and delivery.owed_since <= to_timestamp((pause.state ->> 'untilMs')::float8 / 1000)
+              and delivery.owed_since <= to_timestamp((${state} ->> 'untilMs')::float8 / 1000)
             order by delivery.available_at, delivery.id
             limit 1
           ) is null

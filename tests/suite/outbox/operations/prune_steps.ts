@@ -5,6 +5,7 @@ import {
   erase,
   event,
   type Outbox,
+  pause,
   PermanentFailure,
   pruneEvents,
   receiveMessage,
@@ -159,6 +160,20 @@ export const pruneStepCases: Cases = {
     });
     await pruneOnly("pruneTargets", given, given.outbox([]));
     assert.deepEqual((await pauses.read()).records, []);
+  },
+
+  "pauses are pruned whatever characters their reasons have": async (given) => {
+    // The key only looks like the escape of a NUL, and must still match its delivery.
+    const key = "hooks\\u0000";
+    const outbox = given.outbox([receiver(Changed, key, () => {}, { targets: () => ["owed"] })]);
+    await change(outbox, "zoe");
+    const options = { reason: "a\0 \\\0 \ud83d", for: { hours: 1 } };
+    await pause(outbox, { lane: "default" }, options);
+    for (const target of ["owed", "idle"]) await pause(outbox, { receiver: key, target }, options);
+    await pruneOnly("pruneTargets", given, outbox, later({ hours: 2 }));
+    const { records } = await given.storage.pauses!.read();
+    assert.deepEqual(records.map(({ target, name }) => target?.name ?? name), ["default", "owed"]);
+    for (const { reason } of records) assert.equal(reason, "a\0 \\\0 \ufffd");
   },
 
   "work behind the probed rows is found": async (given) => {

@@ -73,6 +73,16 @@ export const showCases: Cases = {
     assert.match(mail!.lastError!, /^Error: /);
   },
 
+  "outcomes are recorded whatever characters the worker's id has": async (given) => {
+    const outbox = given.outbox([onOrder("stock"), failing("sms", { maxAttempts: 1 })]);
+    // The last id is cut in the middle of its emoji.
+    for (const workerId of ["a\ud83d", "a\0", `${"a".repeat(199)}😀`]) {
+      const [id] = await given.fire(outbox, order());
+      assert.deepEqual(await deliverPending(outbox, { workerId }), { succeeded: 1, dead: 1 });
+      for (const { claimedBy } of (await shown(given, id!)).deliveries) assert.match(claimedBy!, /^a+\ufffd#/);
+    }
+  },
+
   "shows a running delivery as claimed, relative to the given time": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const [id] = await given.fire(outbox, order());
