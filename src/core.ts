@@ -111,7 +111,8 @@ export interface Outbox<Client = unknown> extends AsyncDisposable {
    * deliveries.
    *
    * @throws whatever the work throws, or the veto of an inline receiver
-   * @throws {TransactionEndedEarly} when an inner COMMIT or ROLLBACK ended a joined transaction; part of it may be stored
+   * @throws {TransactionEndedEarly} when an inner COMMIT or ROLLBACK ended a joined transaction; part of it may be
+   *   stored
    */
   joining<R>(work: (join: Join<Client>) => Promise<R>, options?: TransactionOptions): Promise<R>;
   /**

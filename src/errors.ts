@@ -86,8 +86,8 @@ export class WorkFailed extends Error {
 }
 
 /**
- * Thrown by `deliverTask` for a malformed or unsupported task message, or another outbox's. Retrying cannot help, so the
- * queue should reject the message. The delivery is claimed again when its lease lapses.
+ * Thrown by `deliverTask` for a malformed or unsupported task message, or another outbox's. Retrying cannot help, so
+ * the queue should reject the message. The delivery is claimed again when its lease lapses.
  */
 export class TaskRefused extends TypeError {
   /** The class, for code that cannot use `instanceof`. */
@@ -232,8 +232,8 @@ export class TransactionEndedEarly extends Error {
 }
 
 /**
- * Throw from a durable receiver to end its delivery as cancelled. Its transaction rolls back, its ordering key moves on,
- * and no failure is reported. The reason is stored, masked and erased like an error's message, and is never logged.
+ * Throw from a durable receiver to end its delivery as cancelled. Its transaction rolls back, its ordering key moves
+ * on, and no failure is reported. The reason is stored, masked and erased like an error's message, and is never logged.
  *
  * A consumer's handler that throws it is rolled back, and its message counts as processed. An on-commit receiver simply
  * ends. An inline receiver has no delivery to cancel, so its `fire` rejects with a `TypeError`.

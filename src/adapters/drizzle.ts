@@ -30,7 +30,8 @@ const CLIENT_WRAPPERS: Readonly<Record<string, ClientWrapper>> = {
   PgliteSession: (handle) => hasMethods(handle, "query", "exec", "sql") && { transaction: withBegin(handle).begin },
   PostgresJsSession(handle, original) {
     if (!hasMethods<PostgresJsHandle>(handle, "unsafe", "typed")) return false;
-    // Drizzle replaces its client's JSON and date conversions. A separate pool needs them too, or JSON is encoded twice.
+    // Drizzle replaces its client's JSON and date conversions. A separate pool needs them too, or JSON is encoded
+    // twice.
     const { options } = original as PostgresJsHandle;
     if (handle.options !== undefined && handle.options !== options) {
       Object.assign(handle.options.parsers, options.parsers);

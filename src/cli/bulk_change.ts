@@ -20,7 +20,9 @@ type ShownProgress = { readonly done: number; readonly total?: number | undefine
 interface BulkChange<Result, Stopped = Result> {
   /** Calls the operation. After each batch, it passes `report` the result so far and the progress to show. */
   run(options: RunOptions, report: (soFar: Stopped, progress?: ShownProgress) => void): Promise<Result>;
-  /** The prompt for what the preview found, such as "Delete 12 events from db/shop?"; null if there is nothing to do. */
+  /**
+   * The prompt for what the preview found, such as "Delete 12 events from db/shop?"; null if there is nothing to do.
+   */
   question(found: Result): string | null;
   /** The result if it is stopped before the first batch. */
   readonly nothing: Stopped;

@@ -45,7 +45,10 @@ const MYSQL_ADVICE: AdviceTable = [
   [/^ER_DBACCESS_DENIED_ERROR/, "check the database's name, and grant the user access to it"],
 ];
 
-/** Turns an error that a connection setting caused into a usage error that names the setting. Returns others as they are. */
+/**
+ * Turns an error that a connection setting caused into a usage error that names the setting. Returns others as they
+ * are.
+ */
 export function withConnectionAdvice(error: unknown): unknown {
   const seen = new Set<Error>();
   for (let cause = error; isError(cause) && !seen.has(cause); cause = cause.cause) {

@@ -45,8 +45,8 @@ const STARTUP_QUERY = /^\s*(select b\.oid, b\.typarray\s|show transaction_read_o
 const SOCKET_CODES: readonly unknown[] = ["ECONNRESET", "ECONNREFUSED", "EPIPE", "ETIMEDOUT", "ECONNABORTED"];
 
 /**
- * Whether postgres.js or a socket without a listener raised the error where no caller could catch it. A failed query is the
- * fault of the code that did not await it. Other errors are judged by the innermost frame outside the runtime.
+ * Whether postgres.js or a socket without a listener raised the error where no caller could catch it. A failed query is
+ * the fault of the code that did not await it. Other errors are judged by the innermost frame outside the runtime.
  */
 export function isDriverCrash(error: unknown): boolean {
   if (!isError(error)) return false;

@@ -71,8 +71,8 @@ export function expandVariables(
 const BUN_REFERENCE = /\\\$|\$(?<bare>\w+)|\$\{(?<braced>\w+)(?::-(?<fallback>(?:\$\{\w+\}|[^}])*))?\}/g;
 
 /**
- * Returns a file's variables as Bun expands them when it loads the file itself: with `$NAME` and `${NAME:-default}` too,
- * inside any quotes, and with nothing in place of an unknown name.
+ * Returns a file's variables as Bun expands them when it loads the file itself: with `$NAME` and `${NAME:-default}`
+ * too, inside any quotes, and with nothing in place of an unknown name.
  *
  * @param loaded looks a name up in the environment that Bun has filled
  */

@@ -27,8 +27,8 @@ export interface MysqlUrl {
 }
 
 /**
- * Parses `DATABASE_URL` as MySQL's clients, mysql2, Prisma and hosting providers write it, and reads the certificates it
- * names. mysql2's own parser ignores `ssl-mode` and would connect without TLS.
+ * Parses `DATABASE_URL` as MySQL's clients, mysql2, Prisma and hosting providers write it, and reads the certificates
+ * it names. mysql2's own parser ignores `ssl-mode` and would connect without TLS.
  *
  * @throws {ConnectionSettingError} naming the parameter to change
  */

@@ -60,7 +60,9 @@ export async function requireOrdered(app: App, receiver: string, what: string): 
   throw new UsageError(`Cannot ${what} receiver "${receiver}": it is not ordered, so its keys are never blocked`);
 }
 
-/** Warns about unknown receivers, with the closest match. Call it before the operation, which would log its own warning. */
+/**
+ * Warns about unknown receivers, with the closest match. Call it before the operation, which would log its own warning.
+ */
 export async function warnUnknownReceivers(app: App, receivers: readonly string[] | undefined): Promise<void> {
   const unlisted = takeUncheckedReceivers(coreOf(app.outbox, "look up receivers"), receivers);
   if (unlisted.length === 0) return;

@@ -108,8 +108,8 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
     // the message again without running the handler.
     if (failure && isNoLongerNeeded(error)) return await receiveInside(work, row, true);
     if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, DUE_NOW, { error });
-    // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and is
-    // a duplicate if it did commit.
+    // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and
+    // is a duplicate if it did commit.
     if (begun === undefined || isInterruption(error) || blame === "outage" || blame === "either") throw error;
     const decision = hasSessionEnded && blame === undefined ? DUE_NOW : decideOrRelease(work, error);
     return await storeUnprocessed(consumer, worker, row, decision, { error });

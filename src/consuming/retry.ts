@@ -171,7 +171,9 @@ async function retryOutside(work: PreparedMessage, claimed: ClaimedMessage): Pro
   return await runUnderClaim(work, claimed);
 }
 
-/** Gives a claim back, because a lapse would count against the message. A single call does not wait for the database. */
+/**
+ * Gives a claim back, because a lapse would count against the message. A single call does not wait for the database.
+ */
 async function postpone(work: PreparedMessage, { fence }: ClaimedMessage, error: unknown): Promise<void> {
   const { claims } = work.worker;
   if (claims.outage.stop) await claims.settle(fence, afterOutage(work, error));

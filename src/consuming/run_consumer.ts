@@ -39,9 +39,9 @@ export interface RunConsumerOptions {
   /** Called once every queue is bound and consuming has started. */
   readonly onReady?: () => void;
   /**
-   * Waits at startup, without a time limit, while the database is unreachable or lacks migrations, and takes no messages
-   * meanwhile. `signal` or closing the consumer's outbox ends the wait. A rejected login or certificate still throws, as
-   * does an unreachable broker. Default false.
+   * Waits at startup, without a time limit, while the database is unreachable or lacks migrations, and takes no
+   * messages meanwhile. `signal` or closing the consumer's outbox ends the wait. A rejected login or certificate still
+   * throws, as does an unreachable broker. Default false.
    */
   readonly waitForDatabase?: boolean;
 }

@@ -55,7 +55,8 @@ type App = Hono<{ Bindings: { server: unknown }; Variables: { viewer: Viewer; ch
  * Creates the dashboard as a request handler. Route GET and POST requests for one path to it; it needs no base path and
  * owns no timer or socket. Actions are logged under `["owed", "dashboard"]`.
  *
- * Under Bun, pass the handler the server (in Hono, `c.env`), or Bun closes the request for a page that takes 10 seconds.
+ * Under Bun, pass the handler the server (in Hono, `c.env`), or Bun closes the request for a page that takes 10
+ * seconds.
  *
  * Given several outboxes, such as `{ eu, us }`, it has a switcher, and each URL names one in the parameter `outbox`.
  *

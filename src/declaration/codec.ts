@@ -39,8 +39,8 @@ export class PayloadUpgradeFailed extends Error {
 }
 
 /**
- * Upgrades a parsed payload if it is older, applies the schema and deep-freezes the result. Returns a promise only if the
- * validator is asynchronous.
+ * Upgrades a parsed payload if it is older, applies the schema and deep-freezes the result. Returns a promise only if
+ * the validator is asynchronous.
  *
  * @throws {PayloadUndecodable} naming the path, what was expected and the type, never the value
  * @throws {PayloadUpgradeFailed} with the message of any error that `upgrade` threw, which may quote the payload

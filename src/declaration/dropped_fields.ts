@@ -5,8 +5,8 @@ import { redact } from "./redact.ts";
 import { watchValidation } from "./watched_validation.ts";
 
 /**
- * Lists the paths of the fields that an event's schema drops, such as `lines[].cost`. A field that a transform renames or
- * combines is not dropped. A key that may be data is shown as `*`. Runs the schema again.
+ * Lists the paths of the fields that an event's schema drops, such as `lines[].cost`. A field that a transform renames
+ * or combines is not dropped. A key that may be data is shown as `*`. Runs the schema again.
  *
  * @param decoded the schema's output for `payload`
  */

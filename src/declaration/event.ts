@@ -10,8 +10,8 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
   /** The payload's version, a whole number from 1 to 32767; stored on every row. Default 1. */
   readonly version?: number;
   /**
-   * Any Standard Schema. It validates at fire, and parses again for every attempt. Fields that it drops are still stored
-   * and published, with a warning; a strict schema refuses them. Default: any JSON.
+   * Any Standard Schema. It validates at fire, and parses again for every attempt. Fields that it drops are still
+   * stored and published, with a warning; a strict schema refuses them. Default: any JSON.
    */
   readonly schema?: Schema;
   /**

@@ -1,4 +1,6 @@
-/** Names the fields that a strict schema refused. Standard Schema has no code for that, so each validator has its own. */
+/**
+ * Names the fields that a strict schema refused. Standard Schema has no code for that, so each validator has its own.
+ */
 import { isPlainObject } from "../util/realm.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import { FIELD_NAME, type Path, pathOfIssue, valueAt } from "./payload_paths.ts";

@@ -1,10 +1,10 @@
 /**
  * Gives a schema the long decimals of a payload from SQL as numbers, wherever it accepts them.
  *
- * A consumer prefers the exact text, because a producer that sends so many digits means them. In SQL, any division makes
- * them, and a receiver with a loose schema expects a number: `net + 5` would concatenate text. So a decimal keeps its
- * text only where the schema rejects a number, or makes the same of both, as `z.coerce.string()` does. Integers may be
- * ids, and are left as a consumer reads them.
+ * A consumer prefers the exact text, because a producer that sends so many digits means them. In SQL, any division
+ * makes them, and a receiver with a loose schema expects a number: `net + 5` would concatenate text. So a decimal keeps
+ * its text only where the schema rejects a number, or makes the same of both, as `z.coerce.string()` does. Integers may
+ * be ids, and are left as a consumer reads them.
  *
  * @module
  */

@@ -16,7 +16,9 @@ import type { Json } from "./json.ts";
 import { acceptedBySchema, payloadFor } from "./readings.ts";
 import { withDecimalsAsNumbers } from "./sql_decimals.ts";
 
-/** Ends a marked payload. Neither `fire` nor the SQL function stores a trailing space, and earlier releases ignore it. */
+/**
+ * Ends a marked payload. Neither `fire` nor the SQL function stores a trailing space, and earlier releases ignore it.
+ */
 const MARK = " ";
 
 /** Marks a payload that was fired from SQL, if `JSON.parse` would change one of its numbers. */

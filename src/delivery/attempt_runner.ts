@@ -88,7 +88,9 @@ export class AttemptRunner implements Runner {
   readonly #transactions: ReceiverTransactionOptions;
   readonly #timeouts = new AttemptTimeouts();
   readonly #logThrottle = new LogThrottle();
-  /** The creator's async context. An attempt is often started by the end of another, whose context it must not inherit. */
+  /**
+   * The creator's async context. An attempt is often started by the end of another, whose context it must not inherit.
+   */
   readonly #isolate = captureContext();
 
   constructor(core: Core, options: AttemptRunnerOptions, dependencies: AttemptRunnerDependencies) {

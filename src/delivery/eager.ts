@@ -34,8 +34,8 @@ export function prepareEager(core: Core): void {
 }
 
 /**
- * Claims the rows just committed for eager receivers, and returns a function that delivers them. The claims are ordinary
- * leases, so the relay takes over after a failure or a crash.
+ * Claims the rows just committed for eager receivers, and returns a function that delivers them. The claims are
+ * ordinary leases, so the relay takes over after a failure or a crash.
  */
 export async function claimEager(
   core: Core,

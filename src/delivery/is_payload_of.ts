@@ -3,12 +3,12 @@ import type { DeliveryContext } from "../declaration/context.ts";
 import { type EventDefinition, isEvent } from "../declaration/event.ts";
 import { otherCopyHint, RELOAD_ADVICE } from "../util/copies.ts";
 
-// The symbol in the result is a brand, in the type only. Without it, a failed check would also rule out every other event
-// whose payload has the same fields. A built-in symbol needs no export, and stays out of an editor's completions.
+// The symbol in the result is a brand, in the type only. Without it, a failed check would also rule out every other
+// event whose payload has the same fields. A built-in symbol needs no export, and stays out of an editor's completions.
 /**
  * Narrows the payload in a receiver of several events or of `anyEvent`, or in its `targets` or `due`. It compares the
- * event's name, so events may have the same fields. An older version matches too, because its payload has been upgraded.
- * A false result narrows nothing, so check each event that you handle.
+ * event's name, so events may have the same fields. An older version matches too, because its payload has been
+ * upgraded. A false result narrows nothing, so check each event that you handle.
  *
  * @param _payload the payload to narrow, which is not read
  * @param ctx the context that came with the payload; in a batch, its element of `ctx.deliveries`

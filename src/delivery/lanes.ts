@@ -15,7 +15,9 @@ export function lanesOf(core: Core): string[] {
   return [...lanes].sort();
 }
 
-/** The keys of the durable receivers in the selected lanes. Lanes are not stored, so a change moves owed deliveries too. */
+/**
+ * The keys of the durable receivers in the selected lanes. Lanes are not stored, so a change moves owed deliveries too.
+ */
 export function receiversOf({ registry }: Core, lane: LaneSelection): readonly string[] {
   return registry.durableKeys.filter((key) => servesLane(lane, registry.receivers.get(key)!.policy.lane));
 }

@@ -215,7 +215,8 @@ export class DeliveryPipeline implements Disposable {
 
   /**
    * Whatever has kept this relay from claiming has probably kept the others from renewing. A claim that got through
-   * first would take their lapsed rows and repeat the work. So wait until the database takes writes, and let them renew.
+   * first would take their lapsed rows and repeat the work. So wait until the database takes writes, and let them
+   * renew.
    */
   async #yieldToLeaseHolders(): Promise<void> {
     await this.#claims.follow(deliveryStateOf(this.#core).writeProbe.run());

@@ -21,13 +21,14 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *
  * - `GET /livez`: 503 if a relay loop in this process has stalled or a worker has failed. Does not query the database.
  * - `GET /readyz` (alias `/healthz`): 200 if the database is reachable, fully migrated, and grants the privileges that
- *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503 otherwise,
- *   and during shutdown.
+ *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503
+ *   otherwise, and during shutdown.
  * - `GET /metrics`: Prometheus text. Counters start when the outbox's first app is created. It has no authentication,
  *   even with a `token`, so guard it on a public port.
  * - `POST /deliver`, only with a `token`: runs due deliveries within a deadline (`?deadline=25s`), for use with an
- *   external scheduler. Returns a {@linkcode DeliverAnswer} as JSON, or 401 without the token. Returns 503 if the outbox
- *   is not ready, or if work is still running at the deadline; that work continues, and `outbox.close()` waits for it.
+ *   external scheduler. Returns a {@linkcode DeliverAnswer} as JSON, or 401 without the token. Returns 503 if the
+ *   outbox is not ready, or if work is still running at the deadline; that work continues, and `outbox.close()` waits
+ *   for it.
  *
  * The app monitors the relays and consumers of the same outbox. After one ends with an error, both probes return 503
  * until another is started for the same lanes or consumer. It owns no timer or listening socket.

@@ -43,8 +43,8 @@ export class Metrics {
   }
 
   /**
-   * Updates the metrics for a scrape. If the query is slow, `owed_up` is 0 and the previous result is served with its age, so that a
-   * large backlog cannot silence its own alerts. If the query fails, its gauges are omitted.
+   * Updates the metrics for a scrape. If the query is slow, `owed_up` is 0 and the previous result is served with its
+   * age, so that a large backlog cannot silence its own alerts. If the query fails, its gauges are omitted.
    */
   async collect(gauges: CachedQuery<GaugeSnapshot>): Promise<readonly MetricFamily[]> {
     const { up, gaugesAge } = this.#instruments;

@@ -78,8 +78,8 @@ function findPermanentError(core: Core): string | undefined {
 }
 
 /**
- * Describes why the database is unusable, or returns undefined. `delivers` adds the relay's privilege check; either flag
- * requires a writable server.
+ * Describes why the database is unusable, or returns undefined. `delivers` adds the relay's privilege check; either
+ * flag requires a writable server.
  */
 export async function findDatabaseProblem(
   { schema, readOnly, rights }: ReadinessQueries,

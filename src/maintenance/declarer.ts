@@ -7,13 +7,15 @@ import { isFirstTime } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
-/** Declarations do not expire. They are repeated in case a process of the previous release has written its own since. */
+/**
+ * Declarations do not expire. They are repeated in case a process of the previous release has written its own since.
+ */
 const REPEAT_MS = 3_600_000;
 const RETRY_MS = 60_000;
 
 /**
- * Records in the database which events this process declares and how long it keeps them, so that no other application on
- * the same tables prunes them sooner. `prune_policy.ts` reads these declarations.
+ * Records in the database which events this process declares and how long it keeps them, so that no other application
+ * on the same tables prunes them sooner. `prune_policy.ts` reads these declarations.
  */
 export class Declarer {
   readonly #source: Declarant & Pick<Core, "storage" | "clock">;
@@ -29,8 +31,8 @@ export class Declarer {
   }
 
   /**
-   * Declares once `announcement` has succeeded, so that both use one connection, and only one waits out an outage. Never
-   * rejects, because deliveries do not depend on it.
+   * Declares once `announcement` has succeeded, so that both use one connection, and only one waits out an outage.
+   * Never rejects, because deliveries do not depend on it.
    */
   async declareAfter(announcement: Promise<void> | undefined, role: Role): Promise<void> {
     const { storage, identity, clock } = this.#source;

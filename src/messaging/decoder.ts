@@ -28,8 +28,8 @@ export interface DecodeContext {
 }
 
 /**
- * Reads a custom envelope, or returns undefined to use the built-in formats. It runs again on every retry, so it must be
- * synchronous and deterministic. If it throws, the message is dead as `unparseable` and can be replayed.
+ * Reads a custom envelope, or returns undefined to use the built-in formats. It runs again on every retry, so it must
+ * be synchronous and deterministic. If it throws, the message is dead as `unparseable` and can be replayed.
  *
  * @example A bare JSON payload with its id in a header
  * ```ts

@@ -126,7 +126,8 @@ export interface ConsumersSeenOptions {
  *
  * export async function readersOfVersion1(outbox: Outbox): Promise<string[]> {
  *   const seen = await consumersSeen(outbox);
- *   return seen.filter(({ topic, version }) => topic === "order.placed" && version === 1).map(({ consumer }) => consumer);
+ *   return seen.filter(({ topic, version }) => topic === "order.placed" && version === 1)
+ *     .map(({ consumer }) => consumer);
  * }
  * ```
  */

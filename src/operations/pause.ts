@@ -82,8 +82,8 @@ export interface Resumed {
 
 /**
  * Stops a receiver's, target's or lane's deliveries from starting: at once in this outbox, and within a poll elsewhere.
- * Running handlers finish, and events are still recorded. Waiting spends neither attempts nor `giveUpAfter` time. Pausing
- * again replaces the end.
+ * Running handlers finish, and events are still recorded. Waiting spends neither attempts nor `giveUpAfter` time.
+ * Pausing again replaces the end.
  *
  * @throws {RangeError} for a receiver or lane that the outbox does not list, or an end in the past
  * @throws {TypeError} for an invalid target or option

@@ -139,7 +139,9 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
   }
 }
 
-/** Runs the listener, the maintenance loop and the claim loop. When the claim loop ends, stops and awaits the others. */
+/**
+ * Runs the listener, the maintenance loop and the claim loop. When the claim loop ends, stops and awaits the others.
+ */
 async function runLoops(
   core: Core,
   loop: ClaimLoop,

@@ -1,8 +1,8 @@
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 
 /**
- * Implements `runRelay({ eu, us })`: runs the relays and adds up their counts. The first error aborts `otherFailed`, and
- * is thrown once all have ended.
+ * Implements `runRelay({ eu, us })`: runs the relays and adds up their counts. The first error aborts `otherFailed`,
+ * and is thrown once all have ended.
  */
 export async function runSeveral(
   relays: readonly ((otherFailed: AbortSignal) => Promise<DeliveryCounts>)[],

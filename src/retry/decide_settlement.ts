@@ -145,8 +145,8 @@ function failed(error: unknown, context: RetryContext, random: number): Settleme
 }
 
 /**
- * How long a deferral suspends the lane or target: the requested milliseconds without jitter, even if the row is now dead.
- * Undefined for other outcomes and for `pauses: false`.
+ * How long a deferral suspends the lane or target: the requested milliseconds without jitter, even if the row is now
+ * dead. Undefined for other outcomes and for `pauses: false`.
  */
 export function suspensionMs(outcome: Outcome, context: RetryContext): number | undefined {
   if (outcome.kind !== "failed" || !isThrown(outcome.error, RetryAfter)) return undefined;

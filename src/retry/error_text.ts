@@ -23,9 +23,9 @@ export function errorClass(error: unknown): string {
 }
 
 /**
- * Formats a thrown value for `last_error` as `Type: message` and a line per cause, in at most 2000 characters. The first
- * line determines the fingerprint, so it must not change between releases. Replaces NUL and lone surrogates, which
- * Postgres rejects. Never throws.
+ * Formats a thrown value for `last_error` as `Type: message` and a line per cause, in at most 2000 characters. The
+ * first line determines the fingerprint, so it must not change between releases. Replaces NUL and lone surrogates,
+ * which Postgres rejects. Never throws.
  *
  * @param whose who threw it, such as `Receiver "stock.reserve"`
  */
@@ -78,7 +78,9 @@ export function formatErrorDetail(detail: ErrorDetail): string {
   ].join("\n");
 }
 
-/** Adds the thrown value to a hook's argument. Not enumerable: hooks serialize the argument, and errors can be cyclic. */
+/**
+ * Adds the thrown value to a hook's argument. Not enumerable: hooks serialize the argument, and errors can be cyclic.
+ */
 export function withCause<T extends object>(argument: T, cause: unknown): T {
   return Object.defineProperty(argument, "cause", { value: cause });
 }

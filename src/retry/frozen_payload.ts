@@ -1,11 +1,15 @@
-/** Explains the error that the engine throws when a handler changes its payload, whose type does not say it is frozen. */
+/**
+ * Explains the error that the engine throws when a handler changes its payload, whose type does not say it is frozen.
+ */
 import { isDirectInstance } from "../util/realm.ts";
 
 /** Conditional, because no engine says which object was written to. */
 const ADVICE = "If this code changes the payload, use a copy, as from toSorted() or structuredClone(): " +
   "the payload is frozen.";
 
-/** The engines' messages for a write to a frozen object. Some name an existing property, or one that was to be added. */
+/**
+ * The engines' messages for a write to a frozen object. Some name an existing property, or one that was to be added.
+ */
 const REFUSED_WRITES: readonly RegExp[] = [
   // V8
   /^Cannot assign to read only property '(?<existing>.*)' of object '(?:#<Object>|\[object (?:Array|Object)\])'$/,
@@ -20,8 +24,8 @@ const REFUSED_WRITES: readonly RegExp[] = [
 ];
 
 /**
- * Adds a line of advice to an error that a write to this payload could have caused. The first line, which determines the
- * failure's fingerprint, stays the same. Never throws.
+ * Adds a line of advice to an error that a write to this payload could have caused. The first line, which determines
+ * the failure's fingerprint, stays the same. Never throws.
  *
  * @returns the same error, so that hooks and callers get what was thrown
  */

@@ -31,8 +31,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
     readonly erasure: Required<StorageErasure>;
     readonly deliveryLog: BackendDeliveryLog;
     /**
-     * Like `cancellable`, for the events that have this key. It is not a filter of that method, because an older storage
-     * would ignore the filter and cancel the deliveries of every key.
+     * Like `cancellable`, for the events that have this key. It is not a filter of that method, because an older
+     * storage would ignore the filter and cancel the deliveries of every key.
      */
     cancellableOfKey(key: string, filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]>;
     /**

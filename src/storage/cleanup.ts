@@ -33,7 +33,9 @@ export function registerCleanupFinder(storage: Storage, find: FindCleanup): void
   finders.set(storage.operations, { find, methods: methodsOfSteps(storage) });
 }
 
-/** Returns every step if a user has wrapped or replaced any, because the search cannot know what that code would find. */
+/**
+ * Returns every step if a user has wrapped or replaced any, because the search cannot know what that code would find.
+ */
 export async function stepsWithWork(storage: Storage, search: CleanupSearch): Promise<readonly CleanupStep[]> {
   const finder = finders.get(storage.operations);
   const isBuiltIn = finder && methodsOfSteps(storage).every((method, index) => method === finder.methods[index]);

@@ -1,6 +1,7 @@
 /**
  * Handles several copies of the library in one process, as under `bun --hot` or with two installed versions. Copies
- * share async context and error classes. They reject each other's outboxes and declarations, whose internals may differ.
+ * share async context and error classes. They reject each other's outboxes and declarations, whose internals may
+ * differ.
  * @module
  */
 

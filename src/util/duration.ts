@@ -114,8 +114,8 @@ const SPELLINGS: readonly (readonly [keyof Duration, RegExp])[] = [
 ];
 
 /**
- * Parses text such as `500ms`, `30 days` or `1h30m`, in any letter case. Returns undefined if it is invalid, zero or over
- * 100 years. It never guesses, because misreading "older than 30" or "6M" (months?) could delete too much.
+ * Parses text such as `500ms`, `30 days` or `1h30m`, in any letter case. Returns undefined if it is invalid, zero or
+ * over 100 years. It never guesses, because misreading "older than 30" or "6M" (months?) could delete too much.
  */
 export function durationFromText(text: string): Duration | undefined {
   const duration: { -readonly [Unit in keyof Duration]: number } = {};

@@ -9,7 +9,9 @@ const MAY_ROUND = /\d[\d.]{15}|\d[eE][+-]?\d{3,}(?![\w"-])/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const MAX_FLOAT_DIGITS = 17;
 
-/** How to read a decimal that a double cannot hold: as its source text, as the nearest number, or as that number's text. */
+/**
+ * How to read a decimal that a double cannot hold: as its source text, as the nearest number, or as that number's text.
+ */
 export type Decimals = "exact" | "rounded" | "rounded text";
 
 /**

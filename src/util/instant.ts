@@ -33,7 +33,8 @@ export function isoOf(instant: Instant): string {
 /**
  * Converts a user-supplied value to an instant.
  *
- * @throws {TypeError} when it is neither a valid `Date` nor has `epochMilliseconds` in a `Date`'s range; `what` names it.
+ * @throws {TypeError} when it is neither a valid `Date` nor has `epochMilliseconds` in a `Date`'s range; `what` names
+ *   it.
  */
 export function instantOf(value: InstantLike, what: string): Instant {
   const milliseconds = isDate(value)

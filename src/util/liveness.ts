@@ -129,7 +129,9 @@ export class Liveness {
     return this.#relays.size > 0 && this.relays.every((relay) => relay.isStopping);
   }
 
-  /** Registers a relay or consumer until disposed. `findError` returns the database error that keeps it from working. */
+  /**
+   * Registers a relay or consumer until disposed. `findError` returns the database error that keeps it from working.
+   */
   watch(findError: () => unknown): Disposable {
     this.#errorFinders.add(findError);
     return { [Symbol.dispose]: () => void this.#errorFinders.delete(findError) };

@@ -1,4 +1,6 @@
-/** Remembers the relays and consumers that ended with an error, so that the health probes fail until they are replaced. */
+/**
+ * Remembers the relays and consumers that ended with an error, so that the health probes fail until they are replaced.
+ */
 import { errorType } from "./log.ts";
 
 /** A relay or consumer, as the probes know it. */

@@ -23,7 +23,9 @@ export interface WriteRetry {
 export class WriteOutage {
   /** Aborts when the worker is asked to stop. Undefined for a single call, such as `deliverPending`. */
   readonly stop: AbortSignal | undefined;
-  /** The requests that are overdue, but have not failed; see `RequestWatch`. They show in `error`, but not in `over`. */
+  /**
+   * The requests that are overdue, but have not failed; see `RequestWatch`. They show in `error`, but not in `over`.
+   */
   readonly blocked: Map<object, unknown> = new Map();
   /** The latest error of each writer that is failing. */
   readonly #errors = new Map<object, unknown>();

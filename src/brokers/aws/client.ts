@@ -52,7 +52,9 @@ export function entryError({ Successful = [], Failed = [] }: BatchReply, id: str
   return Object.assign(new Error(Message), { name: Code });
 }
 
-/** Throws unless `client` has the service's methods. A bare client needs command classes, which owed does not import. */
+/**
+ * Throws unless `client` has the service's methods. A bare client needs command classes, which owed does not import.
+ */
 export function requireClient(client: any, service: "SNS" | "SQS", attempt: string): void {
   const method = service === "SNS" ? "publishBatch" : "sendMessageBatch";
   // Version 2 of the SDK has the same method names, but they take callbacks.

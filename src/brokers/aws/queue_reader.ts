@@ -81,7 +81,9 @@ export class QueueReader {
     return isFifo(this.#url) ? Attributes?.MessageGroupId ?? null : null;
   }
 
-  /** Handles a group's messages in order, and removes each from `held`. SQS withholds the group's later ones meanwhile. */
+  /**
+   * Handles a group's messages in order, and removes each from `held`. SQS withholds the group's later ones meanwhile.
+   */
   async #handle(held: SqsMessage[]): Promise<void> {
     const { receive, concurrency, signal } = this.#options;
     const deletions: Promise<void>[] = [];

@@ -35,9 +35,9 @@ export interface SqsSubscriptionOptions extends SnsTopicOptions {
 const ATTEMPT = "subscribe to SQS";
 
 /**
- * Consumes from Amazon SQS, with raw or SNS-wrapped messages. A worker keeps a message hidden until its outcome commits,
- * even through a database outage, and releases the ones that it has not started when it stops. Messages of one FIFO
- * group are handled one at a time. Tested against the emulator moto, not AWS.
+ * Consumes from Amazon SQS, with raw or SNS-wrapped messages. A worker keeps a message hidden until its outcome
+ * commits, even through a database outage, and releases the ones that it has not started when it stops. Messages of one
+ * FIFO group are handled one at a time. Tested against the emulator moto, not AWS.
  *
  * @param sqs an instance of `SQS`, which extends `SQSClient`; the caller destroys it
  * @throws {TypeError | RangeError} for another client, or an option that is missing, unknown or invalid
@@ -101,7 +101,9 @@ export function sqsSubscription(sqs: AwsSqs, options: SqsSubscriptionOptions): S
   };
 }
 
-/** Validates the options that locate queues. The result returns a queue's URL, and first declares it if owed owns it. */
+/**
+ * Validates the options that locate queues. The result returns a queue's URL, and first declares it if owed owns it.
+ */
 function queueFinder(sqs: AwsSqs, options: SqsSubscriptionOptions): (queue: Queue) => string | Promise<string> {
   const { sns, queueUrl, topicArn, prefix, fifo } = options;
   if (queueUrl !== undefined) {
@@ -127,7 +129,9 @@ function queueFinder(sqs: AwsSqs, options: SqsSubscriptionOptions): (queue: Queu
   };
 }
 
-/** Runs `work` for every reader. The first error aborts the signal of the others, and is thrown once they have ended. */
+/**
+ * Runs `work` for every reader. The first error aborts the signal of the others, and is thrown once they have ended.
+ */
 async function untilFirstError(
   readers: ReadonlyMap<string, QueueReader>,
   stop: AbortSignal,

@@ -162,8 +162,8 @@ export async function declareQueue(
 
 /**
  * Opens a second channel on the same connection, because a rejected declaration closes its channel and the caller's may
- * be irreplaceable. amqplib has no public way from a channel to `createChannel()`, so this repeats what that method does.
- * Returns undefined for a wrapped or patched channel, and when the connection cannot open another.
+ * be irreplaceable. amqplib has no public way from a channel to `createChannel()`, so this repeats what that method
+ * does. Returns undefined for a wrapped or patched channel, and when the connection cannot open another.
  */
 async function openProbe(channel: DeclaringChannel): Promise<ProbeChannel | undefined> {
   const connection = connectionOf(channel);

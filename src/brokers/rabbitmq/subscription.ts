@@ -207,8 +207,8 @@ class ChannelConsumer {
   }
 
   /**
-   * Ends the consumer and rejects if its connection goes silent, which the default heartbeat takes up to three minutes to
-   * notice. Resolves when the consumer stops.
+   * Ends the consumer and rejects if its connection goes silent, which the default heartbeat takes up to three minutes
+   * to notice. Resolves when the consumer stops.
    */
   async watch(): Promise<void> {
     const ping = () => replyWithin(timeouts.silenceMs, "a ping", this.#channel.prefetch(this.#options.concurrency));

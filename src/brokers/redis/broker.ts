@@ -37,9 +37,9 @@ export interface RedisBrokerOptions {
    */
   readonly maxMessageBytes?: number;
   /**
-   * Confirms a message only once `replicas` replicas have it (`WAIT`). With `fsync`, the primary and those replicas must
-   * have it on disk (`WAITAOF`; Redis 7.2 with `appendonly yes`). Taking over 5 seconds is an outage. Waiting blocks the
-   * connection, so use a dedicated client, not a pool or cluster client. Default: no waiting.
+   * Confirms a message only once `replicas` replicas have it (`WAIT`). With `fsync`, the primary and those replicas
+   * must have it on disk (`WAITAOF`; Redis 7.2 with `appendonly yes`). Taking over 5 seconds is an outage. Waiting
+   * blocks the connection, so use a dedicated client, not a pool or cluster client. Default: no waiting.
    */
   readonly wait?: { readonly replicas?: number; readonly fsync?: boolean };
 }
@@ -94,7 +94,9 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   requireInteger(maxMessageBytes, 1, Number.MAX_SAFE_INTEGER, "maxMessageBytes of a Redis broker");
   checkPrivateMembers(client);
   const writer = options.wait === undefined ? undefined : durableWriter(client, options.wait);
-  /** Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection. */
+  /**
+   * Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection.
+   */
   let connected: Promise<void> | undefined = Promise.resolve();
   return {
     name,

@@ -3,8 +3,8 @@ import { withFailureCause } from "../../util/failure_policy.ts";
 import { withTimeout } from "../../util/timeout.ts";
 
 /**
- * The time limits on a broker's connection, in milliseconds. With the longest wait between retries, they let work resume
- * within a minute of the broker's return. Tests shorten them.
+ * The time limits on a broker's connection, in milliseconds. With the longest wait between retries, they let work
+ * resume within a minute of the broker's return. Tests shorten them.
  */
 export const timeouts = {
   /** How often a connection that is waiting for messages or confirms is tested. */

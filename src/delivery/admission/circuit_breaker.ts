@@ -53,7 +53,9 @@ export interface Unavailability {
   readonly isStreak?: boolean;
 }
 
-/** Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver. */
+/**
+ * Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver.
+ */
 export function circuitOf({ key, policy }: Receiver): string {
   // No lane name contains NUL.
   return policy.publishes ? `\0${key}` : policy.lane;

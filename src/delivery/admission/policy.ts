@@ -76,7 +76,8 @@ interface Group {
  * targets. The plan has three queries: "oldest" for `mail` and `stock`, "ordered" for `ledger`, and "targets" for
  * `hooks`. If `mail` is paused or has no room for more rows, it is left out.
  *
- * @param claimsAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still queued
+ * @param claimsAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still
+ *   queued
  */
 export function planClaims(admission: Admission, size: number, claimsAhead: boolean = false): PlannedClaim[] {
   const groups = new Map<unknown, Group>();

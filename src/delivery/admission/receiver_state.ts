@@ -64,8 +64,8 @@ export class ReceiverState extends Share {
   /** Attempts that have given up their slot so far. */
   ended = 0;
   /**
-   * How many rows may be claimed beyond the free slots. A fast receiver gets a whole batch. A slow one gets only as many
-   * as start in time, so that its rows do not wait here while another relay could run them.
+   * How many rows may be claimed beyond the free slots. A fast receiver gets a whole batch. A slow one gets only as
+   * many as start in time, so that its rows do not wait here while another relay could run them.
    */
   prefetch = Infinity;
   /** The pool's `freedCount` when this receiver's rows last timed out in the queue. Shows if a slot was freed since. */

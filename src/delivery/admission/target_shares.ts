@@ -34,7 +34,9 @@ export class TargetState {
   speed: "unknown" | "fast" | "slow" = "unknown";
   /** Whether its last attempt timed out. */
   hasTimedOut = false;
-  /** Whether it has had a slot to itself since it became slow. Otherwise another target of its batch may be the cause. */
+  /**
+   * Whether it has had a slot to itself since it became slow. Otherwise another target of its batch may be the cause.
+   */
   wasTriedAlone = false;
   /**
    * Set for an untried target that was discovered together with more new targets than there are slots. They share this

@@ -1,4 +1,6 @@
-/** `ctx.acknowledge` records an outcome from inside a handler, so its wait for a lock looks like the handler's failure. */
+/**
+ * `ctx.acknowledge` records an outcome from inside a handler, so its wait for a lock looks like the handler's failure.
+ */
 import type { Answer } from "../../storage/settlement.ts";
 import { serverTimeoutOf } from "../../storage/shared/driver_errors.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -24,8 +26,8 @@ export async function followAcknowledgement(attempt: Attempt, write: Promise<Ans
 }
 
 /**
- * An unanswered acknowledgement may merely be queued behind the handler's own slow statement. It remains blocked only if
- * a write on another connection is held up too.
+ * An unanswered acknowledgement may merely be queued behind the handler's own slow statement. It remains blocked only
+ * if a write on another connection is held up too.
  */
 export async function confirmBlocked(attempt: Attempt, probe: WriteProbe): Promise<void> {
   if (await completesWithin(probe.run(), PROBE_TIMEOUT_MS).catch(() => false)) blocked.delete(attempt);

@@ -132,7 +132,8 @@ export class LeaseRenewer {
   async #renewAll(): Promise<boolean> {
     this.#endSuperseded();
     const startedAt = performance.now();
-    // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs one.
+    // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs
+    // one.
     const leases = [...this.#held].filter(({ outcome, renewedAt, leaseMs }) =>
       !outcome || startedAt - renewedAt >= leaseMs / 4
     );

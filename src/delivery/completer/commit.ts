@@ -30,7 +30,8 @@ const COMMIT_TIMEOUT_MS = 40_000;
 export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Promise<void> | void {
   const { context, transaction, interruption } = attempt;
   if (interruption) {
-    // The handler may be in the middle of a statement, so its connection is dropped and the batcher records the outcome.
+    // The handler may be in the middle of a statement, so its connection is dropped and the batcher records the
+    // outcome.
     transaction?.abandon().catch(() => {});
     // Time spent waiting for the outbox's database is not the receiver's failure.
     const { kind, reason } = interruption;

@@ -105,7 +105,9 @@ export class ReceiverTransaction implements AttemptTransaction {
     }
   }
 
-  /** None of the receiver's statements has run yet, so a failure is an outage, unless it is in a caller's transaction. */
+  /**
+   * None of the receiver's statements has run yet, so a failure is an outage, unless it is in a caller's transaction.
+   */
   async #tryToOpen(): Promise<Acknowledgement | null> {
     const { within, openings, writeProbe } = this.#options;
     try {
@@ -120,7 +122,8 @@ export class ReceiverTransaction implements AttemptTransaction {
 
   /** Resolves to null if a claim was lost or an attempt interrupted. */
   async #acknowledge(): Promise<Acknowledgement | null> {
-    // The handler's work covers all attempts. Committing it without one would let the next claim repeat that one's part.
+    // The handler's work covers all attempts. Committing it without one would let the next claim repeat that one's
+    // part.
     if (this.attempts.some(({ interruption }) => interruption)) return null;
     const { storage, settings } = this.#core;
     const { within, longTransactions } = this.#options;

@@ -78,8 +78,8 @@ export class Fetcher {
   }
 
   /**
-   * Runs the claims in order, until they have `limit` rows. Each gets an equal share of what is left, and those that fill
-   * theirs share what the others did not use.
+   * Runs the claims in order, until they have `limit` rows. Each gets an equal share of what is left, and those that
+   * fill theirs share what the others did not use.
    *
    * For example, with a limit of 90 and three claims, the first may take 30. If it finds only 10, the other two may
    * take 40 each. If the third then finds none, the second runs again for the remaining 40.
@@ -231,8 +231,8 @@ export class Fetcher {
 
   /**
    * Claims rows of receivers that no process has listed for `orphanAfter`, so that they can be marked as orphaned.
-   * Younger rows are left alone, so that an old relay in a rolling deploy does not orphan them. So are the rows of other
-   * applications on the same tables.
+   * Younger rows are left alone, so that an old relay in a rolling deploy does not orphan them. So are the rows of
+   * other applications on the same tables.
    */
   async fetchOrphans(limit: number): Promise<ClaimResult> {
     const { storage, registry, settings } = this.#core;
@@ -256,8 +256,9 @@ export class Fetcher {
   }
 
   /**
-   * Milliseconds until a row of these receivers is due, unpaused and within its limits: 0 when one is, null when none is
-   * owed or all wait for `resume`. Unless claims are exhaustive, it may ignore rows that are due after the next poll.
+   * Milliseconds until a row of these receivers is due, unpaused and within its limits: 0 when one is, null when none
+   * is owed or all wait for `resume`. Unless claims are exhaustive, it may ignore rows that are due after the next
+   * poll.
    */
   async nextDue(keys: readonly string[]): Promise<number | null> {
     const { pauses, limiter, now } = this.#options;

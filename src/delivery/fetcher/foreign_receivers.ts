@@ -25,8 +25,9 @@ export async function withoutForeignReceivers(core: Core, unserved: readonly str
  * Finds the receivers that belong to other applications on the same tables, and returns each one's application. Their
  * silence proves nothing, because such an application may run from a scheduler, so `app` must not orphan their rows.
  *
- * A receiver belongs to the application that announced it last. The exception is one that `app` has listed too, and that
- * the other has dropped since: a web process and its worker may have different names, and remove a receiver together.
+ * A receiver belongs to the application that announced it last. The exception is one that `app` has listed too, and
+ * that the other has dropped since: a web process and its worker may have different names, and remove a receiver
+ * together.
  */
 export function foreignReceivers(announcements: readonly LastAnnouncement[], app: string): Map<string, string> {
   // The SQL function fire() announces the intake under an app of that name, which is no application.

@@ -20,8 +20,8 @@ export class HeadLookup {
   }
 
   /**
-   * Returns the receivers that certainly have nothing to claim, each with the milliseconds until it has. That is Infinity
-   * if nothing becomes due before the next poll.
+   * Returns the receivers that certainly have nothing to claim, each with the milliseconds until it has. That is
+   * Infinity if nothing becomes due before the next poll.
    */
   async findIdle(keys: readonly string[], now: Instant | undefined): Promise<Map<string, number>> {
     const { storage: { targets }, clock, settings } = this.#core;

@@ -1,6 +1,6 @@
 /**
- * Fills in the ordering key of deliveries that lack one: rows that were written before their receiver became ordered, or
- * by a release in which it is not. An ordered claim searches by key, so it would never find those rows.
+ * Fills in the ordering key of deliveries that lack one: rows that were written before their receiver became ordered,
+ * or by a release in which it is not. An ordered claim searches by key, so it would never find those rows.
  */
 import type { Core } from "../../core.ts";
 import { RECENT_ROWS, targetedOf } from "./target_finder.ts";

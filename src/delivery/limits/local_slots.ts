@@ -30,7 +30,9 @@ export class LocalSlots {
     return batch ? Infinity : (limits?.concurrency ?? Infinity) - (this.#used.get(receiver) ?? 0);
   }
 
-  /** How many more of the target's deliveries may run, if `reserve` of the receiver's slots are kept for idle targets. */
+  /**
+   * How many more of the target's deliveries may run, if `reserve` of the receiver's slots are kept for idle targets.
+   */
   freeForTarget(receiver: Receiver, target: string, reserve: number = 0): number {
     const { limits, batch } = receiver.policy;
     if (batch) return Infinity;

@@ -116,7 +116,9 @@ export class Suspensions {
     }
   }
 
-  /** Whether an ordinary error opens the circuit. A single pass first looks for an untried delivery; see `Scheduler`. */
+  /**
+   * Whether an ordinary error opens the circuit. A single pass first looks for an untried delivery; see `Scheduler`.
+   */
   #opensCircuit({ delivery }: Attempt): boolean {
     const { streaks, options: { isSinglePass } } = this.#admission;
     return streaks.seemsDown(delivery) && !(isSinglePass && streaks.maySkip(delivery));

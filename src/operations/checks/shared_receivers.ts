@@ -4,12 +4,14 @@ import type { Inspection } from "../../storage/operations.ts";
 import { arePartsOfOne, type Declarant, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
 
-/** How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten. */
+/**
+ * How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten.
+ */
 const RECENT_MICROS = 25n * 3_600_000_000n;
 
 /**
- * Finds the receivers that are listed here, and that several applications deliver. Claims go by the receiver's key alone,
- * so each of them runs the others' deliveries. Another process that only fires does not count.
+ * Finds the receivers that are listed here, and that several applications deliver. Claims go by the receiver's key
+ * alone, so each of them runs the others' deliveries. Another process that only fires does not count.
  */
 export function sharedReceiverFindings(
   declarations: readonly DeclarationRecord[],

@@ -61,8 +61,8 @@ const OPERATION = "list dead deliveries";
 
 /**
  * Groups dead deliveries by receiver and error, ignoring numbers, ids, quoted strings, addresses and paths: "timeout
- * after 31 ms for order 17" and "timeout after 29 ms for order 18" are one group. HTTP status codes are kept. Reads only
- * rows of the given status, in pages.
+ * after 31 ms for order 17" and "timeout after 29 ms for order 18" are one group. HTTP status codes are kept. Reads
+ * only rows of the given status, in pages.
  *
  * @returns the groups, the largest first
  * @throws {TypeError} for an unknown option or status, or an invalid fingerprint

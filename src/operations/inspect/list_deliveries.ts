@@ -135,8 +135,8 @@ export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOpti
 }
 
 /**
- * Counts what `listDeliveries` would find in each status, at a bounded cost. Null if a filter has no such cost (`key`) or
- * no exact SQL, or if a storage wrapper hides the query.
+ * Counts what `listDeliveries` would find in each status, at a bounded cost. Null if a filter has no such cost (`key`)
+ * or no exact SQL, or if a storage wrapper hides the query.
  */
 export async function countDeliveries(
   outbox: Outbox,

@@ -133,9 +133,9 @@ export interface ListWorkersOptions {
 }
 
 /**
- * Lists the running relays and consumers, lost ones first. A worker appears five seconds after it starts and leaves when
- * it shuts down. One that was killed, froze or cannot write to the database is listed as lost for at least an hour.
- * Workers of releases up to 0.2.0, and calls such as `deliverPending`, write no heartbeat.
+ * Lists the running relays and consumers, lost ones first. A worker appears five seconds after it starts and leaves
+ * when it shuts down. One that was killed, froze or cannot write to the database is listed as lost for at least an
+ * hour. Workers of releases up to 0.2.0, and calls such as `deliverPending`, write no heartbeat.
  *
  * @returns null if the heartbeats cannot be read, because a migration or a grant is missing
  * @throws {TypeError} for an unknown option

@@ -61,7 +61,8 @@ const STATUSES = ["dead", "orphaned"] as const;
  * import { dismissDeliveries, type Outbox } from "@owed/outbox";
  *
  * export async function onAccountClosed(outbox: Outbox, target: string) {
- *   const { dismissed } = await dismissDeliveries(outbox, { receivers: ["webhooks"], target, reason: "account closed" });
+ *   const reason = "account closed";
+ *   const { dismissed } = await dismissDeliveries(outbox, { receivers: ["webhooks"], target, reason });
  *   console.log(`${dismissed} webhooks will not be sent`);
  * }
  * ```

@@ -19,8 +19,8 @@ export function isPreviewed(delivery: DeliveryIdentity, options: object, settled
 }
 
 /**
- * Counts what a reopen would do. A preview also records the deliveries that it would change: one that is still owed must
- * be left out, or it would run again if it finished before the confirmation.
+ * Counts what a reopen would do. A preview also records the deliveries that it would change: one that is still owed
+ * must be left out, or it would run again if it finished before the confirmation.
  *
  * @param changesOf how many of the counted deliveries the operation changes
  */

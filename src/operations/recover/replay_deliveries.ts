@@ -23,7 +23,9 @@ export interface ReplayDeliveriesOptions extends ReplayEventsOptions {
   readonly deliveryIds?: readonly string[] | undefined;
   /** Only deliveries with this status. */
   readonly status?: "succeeded" | "dead" | "orphaned" | "cancelled" | undefined;
-  /** Only deliveries with this error fingerprint, from `deadDeliveries`. Dismissing a delivery keeps its fingerprint. */
+  /**
+   * Only deliveries with this error fingerprint, from `deadDeliveries`. Dismissing a delivery keeps its fingerprint.
+   */
   readonly fingerprint?: string | undefined;
   /** Only deliveries that were settled, for example cancelled or dismissed, at or after this time. */
   readonly since?: Date | undefined;

@@ -38,8 +38,8 @@ export interface PruneProgress extends Progress {
 /** Options of {@linkcode pruneEvents}. */
 export interface PruneEventsOptions {
   /**
-   * Overrides the `retention` setting. Does not shorten an event's own retention. It shortens another application's only
-   * if this outbox declares no events.
+   * Overrides the `retention` setting. Does not shorten an event's own retention. It shortens another application's
+   * only if this outbox declares no events.
    */
   readonly olderThan?: Duration;
   /** The reference time, for tests. Default: the database's clock. */
@@ -183,8 +183,8 @@ async function previewPrune(
 type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "only">;
 
 /**
- * The scans of a prune, in order. `ordinary` applies the `retention` setting, and runs once more for each longer one that
- * another application has. `own` is an event's own period. It runs last, to finish events that an interrupted or
+ * The scans of a prune, in order. `ordinary` applies the `retention` setting, and runs once more for each longer one
+ * that another application has. `own` is an event's own period. It runs last, to finish events that an interrupted or
  * concurrent prune has left partly deleted.
  */
 function passesOf(core: Core, policy: PrunePolicy): Pass[] {
@@ -230,8 +230,8 @@ export interface CheckedPrune {
   /** Keeps the events for which this returns false. */
   readonly only?: ((eventId: string) => boolean) | undefined;
   /**
-   * Skips the pages in which earlier prunes deleted nothing, and records further ones. Their events are kept for owed or
-   * dead deliveries. Events that expire later sort after them, and so are still found.
+   * Skips the pages in which earlier prunes deleted nothing, and records further ones. Their events are kept for owed
+   * or dead deliveries. Events that expire later sort after them, and so are still found.
    */
   readonly cursors?: PruneCursors | undefined;
   readonly signal?: AbortSignal | undefined;

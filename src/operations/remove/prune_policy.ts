@@ -70,7 +70,9 @@ export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise
   };
 }
 
-/** Returns none if this role may not read them, because a cleanup role that was made for an earlier release must work. */
+/**
+ * Returns none if this role may not read them, because a cleanup role that was made for an earlier release must work.
+ */
 async function readAnnouncements(core: Core): Promise<LastAnnouncement[]> {
   try {
     return await core.storage.applications.lastAnnouncements("background");
@@ -110,7 +112,8 @@ function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): Oth
     };
     const declared = { app: stored.app, retentionMs: stored.retentionMs, appliesTo };
     if (relation === "alias" || !keepsEventsFrom(stored, own)) return [declared];
-    // It may prune from a scheduler. If two such applications kept the events that they share, neither would delete them.
+    // It may prune from a scheduler. If two such applications kept the events that they share, neither would delete
+    // them.
     const isOnlyTheirs = (name: string): boolean => theirEvents.has(name) && !core.registry.events.has(name);
     return [declared, { app: stored.app, retentionMs: Infinity, appliesTo: isOnlyTheirs }];
   });

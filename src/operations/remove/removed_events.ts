@@ -89,7 +89,10 @@ export class RemovedEventSweeper {
     return { hasMore: next !== null };
   }
 
-  /** Deletes or counts a page of the deliveries that have no event and ended longer ago than any application keeps events. */
+  /**
+   * Deletes or counts a page of the deliveries that have no event and ended longer ago than any application keeps
+   * events.
+   */
   async prune(
     plan: CleanupPlan,
     policy: PrunePolicy,

@@ -11,7 +11,9 @@ export const CHART_PERIODS = {
 /** The name of a period. */
 export type ChartPeriod = keyof typeof CHART_PERIODS;
 
-/** The deliveries whose latest outcome falls in one interval. `failed` ones will be retried; `dead` includes orphans. */
+/**
+ * The deliveries whose latest outcome falls in one interval. `failed` ones will be retried; `dead` includes orphans.
+ */
 export interface Bucket extends Readonly<Record<"succeeded" | "failed" | "dead" | "cancelled", number>> {
   /** The time from due to success, in milliseconds; null without successes. */
   readonly latency: { readonly meanMs: number; readonly maxMs: number } | null;

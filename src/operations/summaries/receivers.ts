@@ -17,7 +17,9 @@ export interface ReceiverSummary extends QueueSample {
   readonly pauses: readonly Pause[];
 }
 
-/** Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them. */
+/**
+ * Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them.
+ */
 export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
   const queues = await core.storage.samples.queues(ALL_ROWS, core.clock.now(), only);
   const allPauses = await activePauses(core);

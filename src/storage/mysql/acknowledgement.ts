@@ -1,9 +1,9 @@
 /**
  * A receiver's transaction, in which its work and the record of its success commit together. There are two strategies:
  *
- * - **Success first.** One statement checks the claim, locks the row and writes the success, which then commits with the
- *   work. After a failure everything is rolled back, and only the lease protects the row until the failure is recorded.
- *   This saves round trips in the usual case: a single delivery, whose lease is live and has never lapsed.
+ * - **Success first.** One statement checks the claim, locks the row and writes the success, which then commits with
+ *   the work. After a failure everything is rolled back, and only the lease protects the row until the failure is
+ *   recorded. This saves round trips in the usual case: a single delivery, whose lease is live and has never lapsed.
  * - **Savepoint.** The rows are locked, and the receiver runs in a savepoint. Rolling that back keeps the locks, so no
  *   other worker can claim the rows before the failure is recorded.
  */

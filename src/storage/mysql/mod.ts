@@ -24,8 +24,8 @@ export interface MysqlStorageOptions {
   /** The database's name in logs and errors. Default: its address without the user and password. */
   readonly address?: string;
   /**
-   * How many connections a factory's pools may open in total: 4 to 1,000. Default 20. Only `ctx.transaction()` waits for
-   * a connection, so this does not limit `concurrency`. Not for a shared pool.
+   * How many connections a factory's pools may open in total: 4 to 1,000. Default 20. Only `ctx.transaction()` waits
+   * for a connection, so this does not limit `concurrency`. Not for a shared pool.
    */
   readonly maxConnections?: number;
 }
@@ -60,7 +60,8 @@ export type MysqlPool<Tx> = MysqlPromisePool<Tx> | MysqlCallbackPool<Tx>;
  * that have not been needed for 10 to 20 seconds, unless you set `maxIdle` or `idleTimeout`.
  *
  * @param source A mysql2 pool, or a function that makes one.
- * @throws {TypeError} if the source or an option is invalid; on first use, if the server is not a supported MySQL, or an
+ * @throws {TypeError} if the source or an option is invalid; on first use, if the server is not a supported MySQL, or
+ *   an
  * outbox table is not InnoDB.
  * @throws {RangeError} if `maxConnections` is out of range.
  *

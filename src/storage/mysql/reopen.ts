@@ -104,8 +104,8 @@ export function requeue(
 }
 
 /**
- * The values that make a settled row owed again. Keeps `claimed_at`: the next claim must exceed it, or a late settlement
- * of the previous claim could pass the fence.
+ * The values that make a settled row owed again. Keeps `claimed_at`: the next claim must exceed it, or a late
+ * settlement of the previous claim could pass the fence.
  */
 const RESET_TO_PENDING = {
   status: "pending",
@@ -152,8 +152,8 @@ async function readClock(tx: MysqlSession): Promise<Instant> {
 }
 
 /**
- * Finds which wanted deliveries of these events are settled, and which have no row. Owed ones are in neither list. Reads
- * each event's deliveries once, because a lookup per target would be quadratic in the fan-out.
+ * Finds which wanted deliveries of these events are settled, and which have no row. Owed ones are in neither list.
+ * Reads each event's deliveries once, because a lookup per target would be quadratic in the fan-out.
  */
 async function classify(
   session: MysqlSession,

@@ -98,7 +98,8 @@ export function postgresDialect(owed: string): Dialect {
     keyIndex: {
       exists: sql`exists (select from pg_index where indexrelid = to_regclass(${`${owed}.events_key`}) and indisvalid)`,
       create: `create index concurrently events_key on ${owed}.events (key) where key is not null`,
-      // For a frequent key, the planner would scan the table. The order prevents that, and `=` would let it drop the order.
+      // For a frequent key, the planner would scan the table. The order prevents that, and `=` would let it drop the
+      // order.
       entries: (key) =>
         sql`(
           select from ${events} event where event.key between ${key} and ${key} order by event.key ${

@@ -59,7 +59,9 @@ export function expectedOf(migrations: readonly Migration[]): string[] {
   return [...expectedSchemaObjects(migrations), ...namedKeys, ...unnamedKeys];
 }
 
-/** Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema. */
+/**
+ * Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema.
+ */
 export async function storedColumns(
   runner: Runner,
   ownSchema: string,

@@ -117,8 +117,8 @@ export type PostgresClient<Tx> = PostgresJsClient<Tx> | PgPool<Tx> | BunSqlClien
  */
 export function postgresStorage<
   Tx,
-  // `Url` includes the object, which no value matches, unless the source is a URL. An overload would be simpler, but would
-  // stop inference wherever this function is passed as a value.
+  // `Url` includes the object, which no value matches, unless the source is a URL. An overload would be simpler, but
+  // would stop inference wherever this function is passed as a value.
   Url extends string | undefined | { notUrl: never } = { notUrl: never },
   DriverTx = unknown,
 >(

@@ -112,8 +112,8 @@ export async function nextDueInOrder(
 }
 
 /**
- * Runs an ordered claim. Repeats it if a receiver had no turn counter yet, or if a concurrent claim left it with nothing.
- * Returns the deliveries of all runs, and the reports of the last.
+ * Runs an ordered claim. Repeats it if a receiver had no turn counter yet, or if a concurrent claim left it with
+ * nothing. Returns the deliveries of all runs, and the reports of the last.
  */
 async function claimWithRetries<Arguments extends { readonly worker: string }, Progress>(
   run: Run,

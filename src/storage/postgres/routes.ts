@@ -41,9 +41,9 @@ export interface WorkPoolRoute extends SingleStatementRoute {
 }
 
 /**
- * A new transaction on the work pool, with the long timeout. It first changes the planner's settings, because with stale
- * statistics the planner would sort or scan a whole table for one page of rows. A query of several statements must take
- * such a route, since no other makes them atomic.
+ * A new transaction on the work pool, with the long timeout. It first changes the planner's settings, because with
+ * stale statistics the planner would sort or scan a whole table for one page of rows. A query of several statements
+ * must take such a route, since no other makes them atomic.
  */
 interface OwnTransactionRoute {
   readonly pool: "work";

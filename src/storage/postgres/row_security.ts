@@ -2,8 +2,8 @@
  * Checks whether row-level security keeps the current role from using our tables. A policy hides rows without an error,
  * so a relay could look healthy while it delivers nothing.
  *
- * The check reads none of our rows. It lists the policies' conditions from the catalogue, evaluates each on a made-up row,
- * and combines the results as Postgres does.
+ * The check reads none of our rows. It lists the policies' conditions from the catalogue, evaluates each on a made-up
+ * row, and combines the results as Postgres does.
  */
 import type { DatabaseFault, Workload } from "../operations.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -25,7 +25,9 @@ interface PolicyCheck {
   readonly conditions: readonly PolicyCondition[];
 }
 
-/** Which rows pass, from fewest to most. `likely` and `unlikely` are guesses about conditions that depend on the row. */
+/**
+ * Which rows pass, from fewest to most. `likely` and `unlikely` are guesses about conditions that depend on the row.
+ */
 type Access = typeof ACCESS[number];
 const ACCESS = ["none", "unlikely", "likely", "all"] as const;
 
@@ -39,7 +41,9 @@ interface Restriction extends PolicyCheck {
 /** The most severe comes first. */
 const LEVELS: readonly DatabaseFault["level"][] = ["fatal", "error", "warning", "info"];
 
-/** Commands for starting, announcing, pausing and pruning. Deliveries succeed without them, so a denial is not fatal. */
+/**
+ * Commands for starting, announcing, pausing and pruning. Deliveries succeed without them, so a denial is not fatal.
+ */
 const MAINTENANCE =
   /^(migrations|pauses|receivers |receiver_successes|consumers_seen|history (select|delete)|events (update|delete))/;
 

@@ -89,8 +89,8 @@ export class PostgresRunner implements Runner {
   }
 
   /**
-   * Like `inMessage`, and starts to watch the session for a silent failover. No handler has run that could have made the
-   * transaction read-only, so a rejected write is an outage.
+   * Like `inMessage`, and starts to watch the session for a silent failover. No handler has run that could have made
+   * the transaction read-only, so a rejected write is an outage.
    */
   beforeHandler(tx: StorageTransaction): Run {
     asPostgres(tx).tracker?.session?.watch();

@@ -10,7 +10,9 @@ import type { Statements } from "./statements/statements.ts";
 
 type LagTest = PostgresStatement<NoArguments, SequenceLag>;
 
-/** Finds sequences that would hand out ids that are already in use. Logical replication copies rows, but no sequences. */
+/**
+ * Finds sequences that would hand out ids that are already in use. Logical replication copies rows, but no sequences.
+ */
 export async function laggingSequences(
   connections: Connections<unknown>,
   statements: Statements,
@@ -84,8 +86,8 @@ function repairOf(owed: string, table: IdentityTable, sequence: string): string 
 }
 
 /**
- * Gives new ids to the deliveries that were fired since the database moved, so that they sort after the copied ones. They
- * are recognised by a low id (at most `used`) and an event that is newer than that of any higher id; event ids are
+ * Gives new ids to the deliveries that were fired since the database moved, so that they sort after the copied ones.
+ * They are recognised by a low id (at most `used`) and an event that is newer than that of any higher id; event ids are
  * time-ordered. A running delivery keeps its id, which its worker needs to record the outcome.
  */
 function renumberDeliveries(owed: string): string {

@@ -1,6 +1,6 @@
 /**
- * The one place that reads users' SQL: it finds transaction boundaries, savepoints and writes. A text may hold comments,
- * strings and several statements, so a pattern applied to it directly would miss commands or invent them.
+ * The one place that reads users' SQL: it finds transaction boundaries, savepoints and writes. A text may hold
+ * comments, strings and several statements, so a pattern applied to it directly would miss commands or invent them.
  */
 
 /** Whose SQL a text is. The databases differ in how they quote names and whether comments nest. */

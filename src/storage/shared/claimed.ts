@@ -126,7 +126,9 @@ export interface ClaimSize {
   readonly maxBytes: number;
 }
 
-/** What is left of `size` after claiming `rows`. A shared event counts once per row, because each decodes its own copy. */
+/**
+ * What is left of `size` after claiming `rows`. A shared event counts once per row, because each decodes its own copy.
+ */
 export function remainingAfter({ limit, maxBytes }: ClaimSize, rows: readonly ClaimedDelivery[]): ClaimSize {
   let bytes = 0;
   for (const { event } of rows) bytes += Buffer.byteLength(event.payload);

@@ -9,9 +9,9 @@ import { owedCommand } from "../../util/command_line.ts";
 const log = logger(["storage"]);
 
 /**
- * The tables that record applied migrations. A release refuses to start if `migrations` lists one that it does not know,
- * but ignores unknown ones in `migrations_additive`, which 0.1.0 never reads. Older relays can therefore restart during
- * a rolling deploy and after a rollback.
+ * The tables that record applied migrations. A release refuses to start if `migrations` lists one that it does not
+ * know, but ignores unknown ones in `migrations_additive`, which 0.1.0 never reads. Older relays can therefore restart
+ * during a rolling deploy and after a rollback.
  */
 export const MIGRATION_TABLES = ["migrations", "migrations_additive"] as const;
 
@@ -126,8 +126,8 @@ export interface ExistingSchema {
  * Whether a pending migration has already run and only lost its record, as after a schema-only dump or a test helper
  * that empties every table. The evidence is that its tables, columns or indexes exist.
  *
- * Two kinds of migration always run again, and must be safe to repeat: one that creates no new object, and one that says
- * `create index if not exists`, whose index may have been built beforehand.
+ * Two kinds of migration always run again, and must be safe to repeat: one that creates no new object, and one that
+ * says `create index if not exists`, whose index may have been built beforehand.
  *
  * @param required the objects that must exist, if the backend knows of more than the SQL names
  * @throws {MigrationsDiffer} if only some of its objects exist

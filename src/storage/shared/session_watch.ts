@@ -1,6 +1,6 @@
 /**
- * Detects a handler's transaction that a silent failover has cut off. Its connection stays open and never replies, which
- * looks like a slow statement, so only the server can tell the two apart.
+ * Detects a handler's transaction that a silent failover has cut off. Its connection stays open and never replies,
+ * which looks like a slow statement, so only the server can tell the two apart.
  * @module
  */
 import { cancelTimer, startTimer } from "../../util/shared_timer.ts";

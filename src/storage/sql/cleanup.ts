@@ -7,7 +7,9 @@ import type { Runner } from "./runner.ts";
 /** How many rows a probe examines. If it finds that many, the step must run to examine the rest. */
 export const PROBED_ROWS = 100;
 
-/** A look at the first rows that a step would read. It may report work that the step then declines, but must miss none. */
+/**
+ * A look at the first rows that a step would read. It may report work that the step then declines, but must miss none.
+ */
 export interface Probe {
   /** The SQL after `from`. It must read one range of an index, or a whole table, without discarding any row. */
   readonly rows: string;

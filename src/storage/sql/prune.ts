@@ -1,9 +1,9 @@
 /**
  * Chooses what one batch of a prune deletes.
  *
- * A prune makes a pass for each retention rule (`PruneArm`). Each batch scans the next `maxEvents` events of its rule, and
- * deletes at most `maxRows` rows, so that its transaction stays short. An event with 3 deliveries counts as 4 rows. An
- * event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
+ * A prune makes a pass for each retention rule (`PruneArm`). Each batch scans the next `maxEvents` events of its rule,
+ * and deletes at most `maxRows` rows, so that its transaction stays short. An event with 3 deliveries counts as 4 rows.
+ * An event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
  */
 import type { PruneArm, PruneCandidate, PruneRequest } from "../operations.ts";
 import type { PruneSettings } from "./queries/operations.ts";
@@ -17,8 +17,8 @@ import type { Now } from "./queries/query.ts";
 export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
 
 /**
- * How long an event stays after one of its deliveries became dead or orphaned, unless its retention is shorter. Retention
- * counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it. A
+ * How long an event stays after one of its deliveries became dead or orphaned, unless its retention is shorter.
+ * Retention counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it. A
  * dismissal starts this time again, so that it can be undone.
  */
 export const REPAIR_SECONDS = 7 * 86_400;

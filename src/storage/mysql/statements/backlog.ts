@@ -15,8 +15,8 @@ export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries
   const { deliveries } = tables;
   return {
     /**
-     * Counts each receiver's running deliveries without reading its whole backlog. Unordered ones are at the front of the
-     * queue. Leased ordered ones have `is_waiting = 0` in their index. `runningAmong` briefly locks expired claims.
+     * Counts each receiver's running deliveries without reading its whole backlog. Unordered ones are at the front of
+     * the queue. Leased ordered ones have `is_waiting = 0` in their index. `runningAmong` briefly locks expired claims.
      */
     async countClaimed(session, { receiverKeys, now }) {
       if (receiverKeys.length === 0) return [];

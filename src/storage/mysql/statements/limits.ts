@@ -2,9 +2,9 @@
  * The queries for limits that hold across processes. A row of `receiver_limits` is the usage record of a receiver or
  * target: `holders` lists the deliveries that were given a concurrency slot, and `starts` counts recent starts.
  *
- * A relay reads a record without a lock, decides what may start, and writes the record only if its version is unchanged.
- * An application that delivers inside its own transaction keeps the record locked until it commits. So a write that finds
- * its record locked does nothing, instead of waiting.
+ * A relay reads a record without a lock, decides what may start, and writes the record only if its version is
+ * unchanged. An application that delivers inside its own transaction keeps the record locked until it commits. So a
+ * write that finds its record locked does nothing, instead of waiting.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { epochMs, flag, integer, json, nullable, text } from "../../sql/columns.ts";
@@ -32,8 +32,8 @@ interface RecordWrite extends LimitWrite {
 export function limitQueries(tables: MysqlTables): MysqlQueries<LimitQueries> {
   return {
     /**
-     * Reads each key's record, and then which of its holders are still claimed. The two reads need no common snapshot: if
-     * a record is written between them, the caller's compare-and-set fails.
+     * Reads each key's record, and then which of its holders are still claimed. The two reads need no common snapshot:
+     * if a record is written between them, the caller's compare-and-set fails.
      */
     async readLimits(session, { receiverKeys, now }) {
       const records = await select(session, {
@@ -75,8 +75,8 @@ export function limitQueries(tables: MysqlTables): MysqlQueries<LimitQueries> {
 }
 
 /**
- * Those of the deliveries that still hold a slot, by id. A delivery keeps its slot after its lease has lapsed, because its
- * handler may still be running.
+ * Those of the deliveries that still hold a slot, by id. A delivery keeps its slot after its lease has lapsed, because
+ * its handler may still be running.
  */
 export async function holdersAmong(
   session: MysqlSession,
@@ -121,7 +121,9 @@ export async function versionsOf(
   return new Map(rows.map(({ receiverKey, version }) => [receiverKey, version]));
 }
 
-/** Updates the records that have their expected version, and creates the missing ones. Returns the writes it applied. */
+/**
+ * Updates the records that have their expected version, and creates the missing ones. Returns the writes it applied.
+ */
 function compareAndSet(
   session: MysqlSession,
   tables: MysqlTables,
@@ -161,8 +163,9 @@ async function updateRecords(tx: MysqlSession, { limits }: MysqlTables, writes: 
  * Inserts the records that no other transaction is inserting, and returns their writes.
  *
  * An insert cannot skip another transaction's uncommitted row, and would wait for it. So each writer first announces
- * itself with a row in `locks`, under the record's digest and a random slot, which conflicts with no other row. It gives
- * up a record if it then finds another writer's row. It deletes its own rows, which stay locked until its transaction ends.
+ * itself with a row in `locks`, under the record's digest and a random slot, which conflicts with no other row. It
+ * gives up a record if it then finds another writer's row. It deletes its own rows, which stay locked until its
+ * transaction ends.
  */
 async function createRecords(
   tx: MysqlSession,

@@ -1,4 +1,6 @@
-/** Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go. */
+/**
+ * Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go.
+ */
 import type { PauseRecord } from "../../pauses.ts";
 import { targetDigest } from "../../shared/keys.ts";
 import { instant, integer, json, text } from "../../sql/columns.ts";

@@ -36,8 +36,9 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         where ${when(name, (name) => sql`event.name = ${name}`)}`),
 
     /**
-     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. Grouping
-     * by the index's first columns allows a loose index scan: one lookup per receiver, however many deliveries it has.
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing.
+     * Grouping by the index's first columns allows a loose index scan: one lookup per receiver, however many deliveries
+     * it has.
      */
     async strangers(session, { known, graceMs, now }) {
       const graceStart = sql`${clock(now)} - ${micros(graceMs)}`;

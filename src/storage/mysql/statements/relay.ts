@@ -10,8 +10,8 @@ import { clock, micros, sql } from "../sql.ts";
 export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<PauseQueries & HeartbeatQueries> {
   return {
     /**
-     * Returns a row if the table of pauses exists. It tries to read the table, because `information_schema` hides a table
-     * that this user may not read. A missing grant would then make the relay ignore every pause.
+     * Returns a row if the table of pauses exists. It tries to read the table, because `information_schema` hides a
+     * table that this user may not read. A missing grant would then make the relay ignore every pause.
      */
     async hasPauses(session) {
       const result = await session.tryQuery(sql`select 1 from ${pauses} limit 0`, NO_SUCH_TABLE);

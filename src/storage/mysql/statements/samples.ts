@@ -1,7 +1,8 @@
 /**
  * The dashboard's summaries. Columns hold microseconds, and results are in milliseconds.
  *
- * The index `queue` holds `(phase, receiver_key, queue_at, id)`. A delivery's `phase` is `owed`, or else its final status.
+ * The index `queue` holds `(phase, receiver_key, queue_at, id)`. A delivery's `phase` is `owed`, or else its final
+ * status.
  */
 import type { QueueSample } from "../../samples.ts";
 import { countIf, epochMs, integer, mapped, nullable, text } from "../../sql/columns.ts";
@@ -19,8 +20,9 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
   const { events, deliveries, successes } = tables;
   return {
     /**
-     * Counts each receiver's deliveries by state, and finds the one that has been due longest. One statement returns a row
-     * for each receiver and phase, so that the counts share a snapshot. `runningAmong` briefly locks expired claims.
+     * Counts each receiver's deliveries by state, and finds the one that has been due longest. One statement returns a
+     * row for each receiver and phase, so that the counts share a snapshot. `runningAmong` briefly locks expired
+     * claims.
      */
     async sampleQueues(session, { receiverKey, now }) {
       const owedDeliveries = sql`${deliveries} delivery force index (queue)
@@ -147,7 +149,9 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
       });
     },
 
-    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    /**
+     * Reads the events that share a correlation id and the event that began their chain, and counts their deliveries.
+     */
     async sampleChain(session, { correlationId, rootEventId, limit }) {
       const chain = await select(session, {
         sql: (columns) =>

@@ -1,6 +1,6 @@
 /**
- * Tracks when each receiver last succeeded. An index finds that among the stored deliveries. The time of a success whose
- * row is deleted or reopened is saved in `receiver_successes`.
+ * Tracks when each receiver last succeeded. An index finds that among the stored deliveries. The time of a success
+ * whose row is deleted or reopened is saved in `receiver_successes`.
  */
 import type { Instant } from "../../../util/instant.ts";
 import { instant, nullable, text } from "../../sql/columns.ts";
@@ -19,8 +19,8 @@ export function successQueries(
     /**
      * Finds each receiver's last success. One more row, without a receiver, has the current time. Locks nothing.
      *
-     * A success's `queue_at` is its `completed_at`. The subquery sorts by the whole index, because MySQL does not treat a
-     * correlated column as a constant, and would otherwise sort all of the receiver's successes.
+     * A success's `queue_at` is its `completed_at`. The subquery sorts by the whole index, because MySQL does not treat
+     * a correlated column as a constant, and would otherwise sort all of the receiver's successes.
      */
     async lastSuccesses(session, { receiverKeys, now }) {
       const rows = await selectUnion(session, [{

@@ -102,8 +102,8 @@ function recentOf(
 }
 
 /**
- * The digests of the next `window` targets that are owed anything. Grouping by the index's first columns lets MySQL jump
- * from target to target (a loose index scan), however many deliveries each has.
+ * The digests of the next `window` targets that are owed anything. Grouping by the index's first columns lets MySQL
+ * jump from target to target (a loose index scan), however many deliveries each has.
  */
 async function nextDigests(
   session: MysqlSession,
@@ -129,8 +129,8 @@ async function nextDigests(
 }
 
 /**
- * The targets whose oldest unleased delivery is due. Both subqueries sort by the whole index, because MySQL does not treat
- * a correlated column as a constant, and would otherwise sort all of a target's rows.
+ * The targets whose oldest unleased delivery is due. Both subqueries sort by the whole index, because MySQL does not
+ * treat a correlated column as a constant, and would otherwise sort all of a target's rows.
  */
 function dueAmong(
   session: MysqlSession,

@@ -33,8 +33,9 @@ type State =
  *
  *     BEGIN; lock the rows; SAVEPOINT; the handler's work; RELEASE or ROLLBACK TO; write the outcomes; COMMIT
  *
- * Rolling back to the savepoint keeps the locks. So no other relay can claim the rows before a failure is recorded, even
- * if their leases have expired. In the application's transaction, another savepoint takes the place of BEGIN and COMMIT.
+ * Rolling back to the savepoint keeps the locks. So no other relay can claim the rows before a failure is recorded,
+ * even if their leases have expired. In the application's transaction, another savepoint takes the place of BEGIN and
+ * COMMIT.
  */
 export class LockFirst<Tx> implements Strategy<Tx> {
   readonly context: AcknowledgementContext<Tx>;

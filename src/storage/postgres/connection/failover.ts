@@ -7,8 +7,8 @@ import { mentionsReadOnly } from "../drivers/errors.ts";
 import { statement } from "../statements/statement.ts";
 
 /**
- * Returns a row if the server makes the session read-only: it is a standby, or is configured to refuse writes. A setting
- * that the client chose does not count, because reconnecting would not change it. Takes no locks.
+ * Returns a row if the server makes the session read-only: it is a standby, or is configured to refuse writes. A
+ * setting that the client chose does not count, because reconnecting would not change it. Takes no locks.
  */
 const READ_ONLY_SESSION: Statement = statement({
   name: "read_only_session",

@@ -70,7 +70,9 @@ export class OpenSavepoints implements SavepointTracker {
     if (failed) throw failed.reason;
   }
 
-  /** Like `cut`, after a connection loss. Also rejects the open savepoints, for which the handler would wait forever. */
+  /**
+   * Like `cut`, after a connection loss. Also rejects the open savepoints, for which the handler would wait forever.
+   */
   lost(reason: unknown): void {
     for (const reject of this.#open?.values() ?? []) reject(reason);
     this.cut();

@@ -61,8 +61,8 @@ async function takeTurns(
           return "untested";
         }
       }
-      // If the driver gives both statements one name, their texts differ, so that running the wrong one shows. Otherwise
-      // they have one text, of which a pooler that tracks statements prepares a single copy in a session.
+      // If the driver gives both statements one name, their texts differ, so that running the wrong one shows.
+      // Otherwise they have one text, of which a pooler that tracks statements prepares a single copy in a session.
       const label = reusesStatementNames ? String(turn) : id;
       try {
         const [[names, ranLabel] = []] = await withDeadline(
@@ -83,8 +83,8 @@ async function takeTurns(
 }
 
 /**
- * Selects the names under which the session has this statement, and its label. Bun.sql names a statement after its first
- * 40 characters, so the label comes later. Drivers may not prepare a statement that has no parameter.
+ * Selects the names under which the session has this statement, and its label. Bun.sql names a statement after its
+ * first 40 characters, so the label comes later. Drivers may not prepare a statement that has no parameter.
  */
 function probeText(label: string): string {
   return `select (select string_agg(name, ',') from pg_prepared_statements where statement = current_query()),

@@ -58,7 +58,9 @@ export function secureSource<Source>(source: Source, env: Environment = readVari
   return ((requested: object) => secure(source(requested), (more) => source({ ...requested, ...more }))) as Source;
 }
 
-/** Calls the factory again. postgres.js fixes `ssl` at construction, but a client that never connected needs no closing. */
+/**
+ * Calls the factory again. postgres.js fixes `ssl` at construction, but a client that never connected needs no closing.
+ */
 type Remake = (more?: MissingTls["options"]) => unknown;
 
 function optionsOf(client: unknown): DriverOptions | undefined {
@@ -135,8 +137,9 @@ function withoutTlsParameters(client: unknown): unknown {
 }
 
 /**
- * Makes a client that sees `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. The environment
- * is shared with other threads and is not written: `process.env` is a view of it during this synchronous call.
+ * Makes a client that sees `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. The
+ * environment is shared with other threads and is not written: `process.env` is a view of it during this synchronous
+ * call.
  *
  * @returns undefined if the driver does not read this `process.env`, as in some bundles
  */

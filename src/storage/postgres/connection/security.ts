@@ -43,7 +43,8 @@ export interface Security {
  * Reads every setting that asks for protection. Follows libpq, but certificates make TLS mandatory. The exception is
  * certificate variables on loopback, which are usually meant for another server.
  *
- * @param canBind Whether the driver has channel binding. If not, a verified certificate authenticates the server instead.
+ * @param canBind Whether the driver has channel binding. If not, a verified certificate authenticates the server
+ *   instead.
  * @throws {ConnectionSettingError} if a setting is invalid or cannot be enforced
  */
 export function securityOf(parameters: ConnectionParameters, hosts: readonly string[], canBind = true): Security {

@@ -74,8 +74,8 @@ function watchPg(client: PgClient): EndWatch | undefined {
 }
 
 /**
- * With pg the owner and a nested ORM send identical statements. So an end counts as early only if what follows shows that
- * someone still relied on the transaction: a write that it should have covered, or the opposite outcome.
+ * With pg the owner and a nested ORM send identical statements. So an end counts as early only if what follows shows
+ * that someone still relied on the transaction: a write that it should have covered, or the opposite outcome.
  */
 class PgWatch implements EndWatch {
   readonly seesEveryEnd = true;
@@ -249,7 +249,9 @@ function watchPglite(handle: PgliteHandle): EndWatch | undefined {
 
 type Query = Record<PropertyKey, unknown>;
 
-/** Rejects a query without sending it. It still works as a fragment, where `begin` is a column and `end` closes a CASE. */
+/**
+ * Rejects a query without sending it. It still works as a fragment, where `begin` is a column and `end` closes a CASE.
+ */
 function refused(query: Query, command: string): Query {
   const error = new TypeError(
     `Cannot run "${command}" in a joined transaction: the driver's begin() ends it; ` +

@@ -226,7 +226,9 @@ function refuseClose(): never {
   throw new TypeError("Cannot close this transaction: the outbox ends it; throw an error to roll it back");
 }
 
-/** Adds the `strings` and `executed` of a postgres.js query, from which a forgotten `await` is detected before COMMIT. */
+/**
+ * Adds the `strings` and `executed` of a postgres.js query, from which a forgotten `await` is detected before COMMIT.
+ */
 function trackable(query: unknown, strings: readonly string[]): unknown {
   // A handle that is joined again is instrumented again.
   if (!isPromise(query) || "executed" in query) return query;

@@ -159,7 +159,9 @@ export function isStartupOptionError(error: unknown): boolean {
   return STARTUP_OPTION_TEXTS.test(text);
 }
 
-/** Whether a pooler gave the statement a session that has not prepared it, or has prepared another one under its name. */
+/**
+ * Whether a pooler gave the statement a session that has not prepared it, or has prepared another one under its name.
+ */
 export function isPreparedElsewhere(error: unknown): boolean {
   const code = codeOf(error);
   return code === "26000" || code === "42P05";
@@ -175,7 +177,9 @@ export function isFollowUpError(error: unknown): boolean {
   return isAborted(error) || error instanceof Uncommitted;
 }
 
-/** Thrown when a transaction could not be committed because a statement in it had failed and the failure was swallowed. */
+/**
+ * Thrown when a transaction could not be committed because a statement in it had failed and the failure was swallowed.
+ */
 export class Uncommitted extends Error {
   override readonly name = "Uncommitted";
 

@@ -9,8 +9,8 @@ export interface Held<Handle> {
   /** Resolves when the scope ends, with the error if it failed or lost its connection. Never rejects. */
   readonly ended: Promise<unknown>;
   /**
-   * Commits if `keep` is true, and otherwise rolls back. Pass the causing error, if any, so that ROLLBACK is not sent on
-   * a lost connection. That error is then thrown again.
+   * Commits if `keep` is true, and otherwise rolls back. Pass the causing error, if any, so that ROLLBACK is not sent
+   * on a lost connection. That error is then thrown again.
    *
    * @throws the driver's error if the commit failed or the connection was lost.
    */

@@ -1,4 +1,6 @@
-/** Adapts PGlite, which runs Postgres in this process. It has one connection, and queues callers behind a transaction. */
+/**
+ * Adapts PGlite, which runs Postgres in this process. It has one connection, and queues callers behind a transaction.
+ */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { yieldIfDue } from "../../../util/event_loop.ts";
 import { quoted } from "../identifiers.ts";

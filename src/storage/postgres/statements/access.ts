@@ -1,11 +1,15 @@
-/** The statements that ask what the current role may do, by its privileges and by row-level security. They lock no rows. */
+/**
+ * The statements that ask what the current role may do, by its privileges and by row-level security. They lock no rows.
+ */
 import { flag, json, text } from "../../sql/columns.ts";
 import { literal } from "../identifiers.ts";
 import type { Grants } from "../roles.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 
-/** Why the current role cannot work: the server or session rejects writes, or a schema or table privilege is missing. */
+/**
+ * Why the current role cannot work: the server or session rejects writes, or a schema or table privilege is missing.
+ */
 export interface Obstacle {
   readonly kind: "standby" | "read only" | "schema" | "table";
   /** Empty unless the kind is `table`, as is `privilege`. */

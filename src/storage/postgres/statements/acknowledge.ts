@@ -54,7 +54,8 @@ const SESSION_PARAMETERS = { pid: parameter.integer, transactionStart: parameter
 export function acknowledgeStatements(owed: string, largeTableFile: number | null = null) {
   /**
    * A plan that was made for a small table scans all of it, so plans are cached only once the table is large. It can
-   * shrink only by being rewritten into a new file. Naming the file in the text keeps the old plan from being used then.
+   * shrink only by being rewritten into a new file. Naming the file in the text keeps the old plan from being used
+   * then.
    */
   function cachedIfLarge<Arguments, Row = NoColumns>(
     definition: PostgresDefinition<Arguments, Row>,
@@ -323,7 +324,9 @@ function lockOne(owed: string, fence: ParameterSql<Fence>): string {
     for no key update`;
 }
 
-/** Like `lockOne`, for `FENCES_BY_CLAIM`. Locks in the order of the ids, so that overlapping batches cannot deadlock. */
+/**
+ * Like `lockOne`, for `FENCES_BY_CLAIM`. Locks in the order of the ids, so that overlapping batches cannot deadlock.
+ */
 function lockAll(owed: string, fences: string): string {
   return `
     select 1

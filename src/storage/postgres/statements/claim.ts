@@ -196,8 +196,8 @@ export function claimStatements(owed: string) {
     ),
 
     /**
-     * Claims the oldest due deliveries of some of a receiver's fan-out targets, up to each target's quota. Locks them as
-     * the scans read them, and skips locked rows. `limit` is the sum of the quotas.
+     * Claims the oldest due deliveries of some of a receiver's fan-out targets, up to each target's quota. Locks them
+     * as the scans read them, and skips locked rows. `limit` is the sum of the quotas.
      */
     claimTargets: variants(({ depth, backoff }: { depth: number; backoff: Due["backoff"] }) =>
       statement({

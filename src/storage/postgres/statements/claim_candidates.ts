@@ -104,8 +104,8 @@ export function oldestClaimable(owed: string, search: Search): string {
 }
 
 /**
- * One pass of `oldestClaimable`. In a sample, the last row read from a receiver has `rows_left`, the number of rows that
- * the receiver may still add. It is 0 in the other rows, and if the receiver has no more rows that could qualify.
+ * One pass of `oldestClaimable`. In a sample, the last row read from a receiver has `rows_left`, the number of rows
+ * that the receiver may still add. It is 0 in the other rows, and if the receiver has no more rows that could qualify.
  *
  * @param sample the CTE of the previous pass
  * @param rowsToRead how many more rows to read from each unfinished receiver

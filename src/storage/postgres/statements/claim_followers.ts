@@ -19,8 +19,8 @@ import { statement } from "./statement.ts";
 export function followerStatements(owed: string) {
   return {
     /**
-     * Claims the deliveries behind these heads, up to each key's first that is not due, is leased or has been tried. The
-     * keys share the limit: each gets its first follower before any gets a second.
+     * Claims the deliveries behind these heads, up to each key's first that is not due, is leased or has been tried.
+     * The keys share the limit: each gets its first follower before any gets a second.
      *
      * Skips locked rows, which can leave a gap. So each follower comes with the id of its predecessor, and the intake
      * accepts it only after that one.

@@ -6,8 +6,8 @@ import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 
 /**
- * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it, so
- * that an outage does not grow every waiting row. A full history keeps its first entries and its latest ones.
+ * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it,
+ * so that an outage does not grow every waiting row. A full history keeps its first entries and its latest ones.
  */
 export function appendFailure(stored: string, entry: string, now: string): string {
   const lastEntry = `${stored} -> -1`;

@@ -1,6 +1,6 @@
 /**
- * The hand-over records an ordered delivery's success and claims the next delivery of its key, in one commit. A busy key
- * then needs one statement per delivery instead of two. `claim_ordered.ts` explains the terms.
+ * The hand-over records an ordered delivery's success and claims the next delivery of its key, in one commit. A busy
+ * key then needs one statement per delivery instead of two. `claim_ordered.ts` explains the terms.
  *
  * Unlike other ordered claims, it takes no turn. Say it hands a key from delivery 7 to delivery 8. A concurrent claim
  * sees either 7 as started, before the commit, or 8, after it. So it never finds the key free for a third delivery.

@@ -1,4 +1,6 @@
-/** The statements with which `check` reads the state of the schema and of vacuum from the catalogue. They lock no rows. */
+/**
+ * The statements with which `check` reads the state of the schema and of vacuum from the catalogue. They lock no rows.
+ */
 import type { HeldSnapshot } from "../../operations.ts";
 import { flag, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
@@ -52,8 +54,8 @@ export function inspectStatements() {
     }),
 
     /**
-     * Lists the tables that have no replica identity, by which logical replication finds a row. Postgres rejects updates
-     * and deletes on such a table if they are published.
+     * Lists the tables that have no replica identity, by which logical replication finds a row. Postgres rejects
+     * updates and deletes on such a table if they are published.
      */
     withoutReplicaIdentity: statement({
       name: "without_replica_identity",
@@ -88,8 +90,8 @@ export function inspectStatements() {
     }),
 
     /**
-     * Lists what keeps vacuum from removing old row versions: readers by their snapshot (`backend_xmin`), and writers by
-     * their transaction id (`backend_xid`). Ignores autovacuum and other databases, but includes replication.
+     * Lists what keeps vacuum from removing old row versions: readers by their snapshot (`backend_xmin`), and writers
+     * by their transaction id (`backend_xid`). Ignores autovacuum and other databases, but includes replication.
      */
     heldSnapshots: statement({
       name: "held_snapshots",

@@ -2,8 +2,9 @@
  * The statements for limits that hold across processes. A row of `receiver_limits` is the usage record of a receiver or
  * target: `holders` lists the deliveries that were given a concurrency slot, and `starts` counts recent starts.
  *
- * A relay reads a record without a lock, decides what may start, and writes the record only if its version is unchanged.
- * Settling a delivery does not update the record. Each read leaves out the holders that are no longer claimed instead.
+ * A relay reads a record without a lock, decides what may start, and writes the record only if its version is
+ * unchanged. Settling a delivery does not update the record. Each read leaves out the holders that are no longer
+ * claimed instead.
  */
 import { epochMs, integer, json, text } from "../../sql/columns.ts";
 import type { List } from "../../sql/queries/query.ts";
@@ -51,8 +52,8 @@ export function limitStatements(owed: string) {
     /**
      * Writes a receiver's record if it is new or still has the expected version, and then returns a row.
      *
-     * An application that delivers inside its own transaction keeps the record locked until it commits. An upsert cannot
-     * skip a locked row, so each writer first tries an advisory lock, and writes nothing if that is taken.
+     * An application that delivers inside its own transaction keeps the record locked until it commits. An upsert
+     * cannot skip a locked row, so each writer first tries an advisory lock, and writes nothing if that is taken.
      */
     writeLimits: statement({
       name: "write_limits",

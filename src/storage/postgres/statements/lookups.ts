@@ -22,8 +22,8 @@ export function lookupStatements(owed: string) {
     }),
 
     /**
-     * The newest events. Ids are time-ordered, so this scans the primary key backwards. Names are not indexed, so a rare
-     * name may scan the whole table.
+     * The newest events. Ids are time-ordered, so this scans the primary key backwards. Names are not indexed, so a
+     * rare name may scan the whole table.
      */
     latestEvents: statement({
       name: "latest_events",
@@ -37,7 +37,9 @@ export function lookupStatements(owed: string) {
       columns: eventColumns("event"),
     }),
 
-    /** The ids that match no event. `limit 1` forces an index lookup per id, where a plain join could scan the table. */
+    /**
+     * The ids that match no event. `limit 1` forces an index lookup per id, where a plain join could scan the table.
+     */
     unknownEvents: statement({
       name: "unknown_events",
       parameters: { ids: parameter.json<List>() },

@@ -19,7 +19,9 @@ export const WAIT_FOR_MIGRATION_LOCK = statement({
   sql: ({ lockKey }) => `select pg_advisory_xact_lock(${lockKey})::text`,
 });
 
-/** Returns a row if the schema exists. `create schema if not exists` would need the privilege to create it even then. */
+/**
+ * Returns a row if the schema exists. `create schema if not exists` would need the privilege to create it even then.
+ */
 export const FIND_SCHEMA = statement({
   name: "schema",
   parameters: { schema: parameter.text },

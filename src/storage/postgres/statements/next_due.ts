@@ -2,8 +2,8 @@
  * The reads that tell a relay how long it may sleep, and where its next claim should start.
  *
  * A delivery whose lease has lapsed may still be locked by its receiver's transaction. No claim can take it then, so
- * reporting it as due would make the relay spin. The reads of waits therefore try to lock a lapsed delivery, and skip it
- * if they cannot. FOR SHARE is the weakest lock that conflicts with the receiver's. They lock nothing else.
+ * reporting it as due would make the relay spin. The reads of waits therefore try to lock a lapsed delivery, and skip
+ * it if they cannot. FOR SHARE is the weakest lock that conflicts with the receiver's. They lock nothing else.
  */
 import type { OrderedReceiver } from "../../ordered.ts";
 import { type Column, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
@@ -78,8 +78,9 @@ export function nextDueStatements(owed: string) {
     }),
 
     /**
-     * Like `nextDue`, for ordered receivers; `claim_ordered.ts` explains the terms. To bound its cost, it reads only each
-     * receiver's first `maxKeys` keys, and the next `maxUpcoming` deliveries to become due. Polling finds the rest.
+     * Like `nextDue`, for ordered receivers; `claim_ordered.ts` explains the terms. To bound its cost, it reads only
+     * each receiver's first `maxKeys` keys, and the next `maxUpcoming` deliveries to become due. Polling finds the
+     * rest.
      */
     nextDueInOrder: statement({
       name: "next_due_in_order",
@@ -156,8 +157,9 @@ export function nextDueStatements(owed: string) {
     }),
 
     /**
-     * Finds each receiver's oldest due delivery without a live lease. Locks nothing. It starts at the front of the queue,
-     * so it can be slow: it reads past the index entries of all deliveries that were settled since the last vacuum.
+     * Finds each receiver's oldest due delivery without a live lease. Locks nothing. It starts at the front of the
+     * queue, so it can be slow: it reads past the index entries of all deliveries that were settled since the last
+     * vacuum.
      */
     firstDue: statement({
       name: "first_due",

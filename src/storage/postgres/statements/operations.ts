@@ -39,8 +39,9 @@ export function operationStatements(owed: string) {
     }),
 
     /**
-     * Makes dead deliveries owed and due now, and returns a row for each. Runs after `lockDead`, and locks the deliveries
-     * too. Skips those that have been reopened since, and those that have only just died, whose event is not locked.
+     * Makes dead deliveries owed and due now, and returns a row for each. Runs after `lockDead`, and locks the
+     * deliveries too. Skips those that have been reopened since, and those that have only just died, whose event is not
+     * locked.
      */
     requeue: statement({
       name: "requeue",

@@ -10,8 +10,8 @@
  *
  * So each receiver has a counter in `ordered_turns`, which every claim that takes something increments. A claim reads
  * the counter twice: from its snapshot, and with a row lock, which at READ COMMITTED returns the latest value. It "has
- * the turn" if both agree, because then its snapshot includes every earlier claim. Above, B has incremented the counter,
- * so A takes nothing. Had B not committed yet, A would skip the locked counter, and also take nothing.
+ * the turn" if both agree, because then its snapshot includes every earlier claim. Above, B has incremented the
+ * counter, so A takes nothing. Had B not committed yet, A would skip the locked counter, and also take nothing.
  */
 import type { ColumnsOf } from "../../sql/columns.ts";
 import { eventOf } from "./fragments/claimed.ts";
@@ -52,8 +52,9 @@ interface OrderedClaimSql {
 }
 
 /**
- * The statement that leases the chosen deliveries of each receiver whose turn it has. It returns them with their events,
- * and a `TurnReport` for every receiver. It locks the counters and then the deliveries, and never waits for a lock.
+ * The statement that leases the chosen deliveries of each receiver whose turn it has. It returns them with their
+ * events, and a `TurnReport` for every receiver. It locks the counters and then the deliveries, and never waits for a
+ * lock.
  */
 export function claimInTurn(owed: string, { choose, isDue, progress, claim, columns }: OrderedClaimSql): string {
   const { worker, leases, now } = claim;
@@ -138,8 +139,8 @@ export function turnStatements(owed: string) {
      * Creates the receivers' missing counters. The advisory locks skip one that another transaction is inserting,
      * because the insert would wait for that transaction.
      *
-     * Releases up to 0.4.0, which may run during a deployment, take only the second lock, in exclusive mode. Its key has
-     * no schema, so we take it in shared mode, which does not exclude the outboxes of other schemas.
+     * Releases up to 0.4.0, which may run during a deployment, take only the second lock, in exclusive mode. Its key
+     * has no schema, so we take it in shared mode, which does not exclude the outboxes of other schemas.
      */
     giveTurns: statement({
       name: "give_turns",

@@ -102,8 +102,8 @@ export function pruneStatements(owed: string) {
     }),
 
     /**
-     * Locks events for deletion, without waiting. A transaction that reopens a delivery locks its event until it commits.
-     * So either that event is skipped here, or the next statement's newer snapshot sees the delivery as owed.
+     * Locks events for deletion, without waiting. A transaction that reopens a delivery locks its event until it
+     * commits. So either that event is skipped here, or the next statement's newer snapshot sees the delivery as owed.
      */
     lockPrunable: statement({
       name: "lock_prunable",
@@ -117,7 +117,9 @@ export function pruneStatements(owed: string) {
       columns: { id: text("event.id") },
     }),
 
-    /** Deletes those of the locked events that are still prunable, as many as fit in `maxRows` with their deliveries. */
+    /**
+     * Deletes those of the locked events that are still prunable, as many as fit in `maxRows` with their deliveries.
+     */
     prune: perRule((rule) =>
       statement({
         name: `prune_${rule}`,
@@ -168,8 +170,8 @@ export function pruneStatements(owed: string) {
     ),
 
     /**
-     * Deletes `maxRows` deliveries of a locked event that is too large for one batch, if it is still prunable, and marks
-     * it as partly pruned. The rows' `ctid`s are stable while the event is locked.
+     * Deletes `maxRows` deliveries of a locked event that is too large for one batch, if it is still prunable, and
+     * marks it as partly pruned. The rows' `ctid`s are stable while the event is locked.
      */
     prunePart: perRule((rule) =>
       statement({
@@ -224,8 +226,9 @@ export function pruneStatements(owed: string) {
 }
 
 /**
- * Selects `id`, `cursor` and `expiry` of the events that a rule applies to, in the order of that rule's index. The `own`
- * rule's cursor is "<expiry> <id>". The other rules go by id alone, so their cursor is the id and their `expiry` is 0.
+ * Selects `id`, `cursor` and `expiry` of the events that a rule applies to, in the order of that rule's index. The
+ * `own` rule's cursor is "<expiry> <id>". The other rules go by id alone, so their cursor is the id and their `expiry`
+ * is 0.
  *
  * @param after the cursor of the last event that was scanned, or empty text to start at the first
  */

@@ -1,4 +1,6 @@
-/** Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go. */
+/**
+ * Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go.
+ */
 import { flag } from "../../sql/columns.ts";
 import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import { literal } from "../identifiers.ts";
@@ -23,8 +25,8 @@ export function pruneTargetStatements(owed: string) {
     }),
 
     /**
-     * Deletes a batch of expired limit records that have no holder, and skips locked ones. A receiver's own record never
-     * expires.
+     * Deletes a batch of expired limit records that have no holder, and skips locked ones. A receiver's own record
+     * never expires.
      *
      * A record that is written after this statement began may have holders that it cannot see. Locking the record
      * rechecks the join on its new version, so that it is kept.
@@ -56,8 +58,8 @@ export function pruneTargetStatements(owed: string) {
     }),
 
     /**
-     * Deletes targets' pauses that have ended, and waits for their row locks. A pause stays while a delivery that waited
-     * through it is still owed, because `giveUpAfter` must not count the paused time.
+     * Deletes targets' pauses that have ended, and waits for their row locks. A pause stays while a delivery that
+     * waited through it is still owed, because `giveUpAfter` must not count the paused time.
      *
      * The name of a target's pause ends with the target's digest. CASE keeps other names from `decode`, which would
      * reject them; AND guarantees no order of evaluation. The subquery's order keeps it on the index of targets.

@@ -29,8 +29,8 @@ export function queryStatements(owed: string) {
     findEvents: ({ ids }) => findEvents({ hasIds: ids != null }),
 
     /**
-     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. The CTE
-     * is a skip scan: one index lookup finds each receiver's oldest owed delivery, however many it has.
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. The
+     * CTE is a skip scan: one index lookup finds each receiver's oldest owed delivery, however many it has.
      */
     strangers: statement({
       name: "strangers",

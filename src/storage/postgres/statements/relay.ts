@@ -6,8 +6,8 @@ import { type SomeStatements, statement } from "./statement.ts";
 export function relayStatements(owed: string) {
   return {
     /**
-     * Stores a relay's heartbeat, and deletes the expired ones of other relays. Skips those that are locked, so that two
-     * relays that delete each other's heartbeat cannot deadlock.
+     * Stores a relay's heartbeat, and deletes the expired ones of other relays. Skips those that are locked, so that
+     * two relays that delete each other's heartbeat cannot deadlock.
      */
     writeHeartbeat: statement({
       name: "write_heartbeat",

@@ -1,6 +1,6 @@
 /**
- * The statements that give stored events deliveries: again for a replay, or for the first time for a backfill or the SQL
- * intake.
+ * The statements that give stored events deliveries: again for a replay, or for the first time for a backfill or the
+ * SQL intake.
  *
  * A transaction first locks the events, and writes their deliveries in a second statement. That statement's snapshot
  * includes whatever the previous holder of the locks committed, so two replays cannot both add one delivery.

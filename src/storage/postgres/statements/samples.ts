@@ -10,8 +10,8 @@ import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
 /**
- * Milliseconds since 1970, sent as a number. Expressions over it are immutable, so the planner computes them once. A cast
- * from text would be parsed again for every row.
+ * Milliseconds since 1970, sent as a number. Expressions over it are immutable, so the planner computes them once. A
+ * cast from text would be parsed again for every row.
  */
 const EPOCH_MS: parameter.Type<number> = { sql: (placeholder) => `${placeholder}::float8`, encode: Number };
 
@@ -72,8 +72,8 @@ export function sampleStatements(owed: string) {
     }),
 
     /**
-     * Counts outcomes by receiver, time bucket and status. Grouping the whole union lets Postgres aggregate in parallel;
-     * on `history` alone, it would expect one group per row.
+     * Counts outcomes by receiver, time bucket and status. Grouping the whole union lets Postgres aggregate in
+     * parallel; on `history` alone, it would expect one group per row.
      */
     sampleOutcomes: statement({
       name: "sample_outcomes",
@@ -137,7 +137,9 @@ export function sampleStatements(owed: string) {
       }),
     }),
 
-    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    /**
+     * Reads the events that share a correlation id and the event that began their chain, and counts their deliveries.
+     */
     sampleChain: statement({
       name: "sample_chain",
       parameters: { limit: parameter.integer, correlationId: parameter.text, rootEventId: optional(parameter.uuid) },
@@ -171,7 +173,9 @@ export function sampleStatements(owed: string) {
       },
     }),
 
-    /** Reads the newest deliveries. Successful ones have moved to `history`, so this merges the newest of both tables. */
+    /**
+     * Reads the newest deliveries. Successful ones have moved to `history`, so this merges the newest of both tables.
+     */
     sampleActivity: statement({
       name: "sample_activity",
       parameters: { limit: parameter.integer },

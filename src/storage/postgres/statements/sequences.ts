@@ -40,9 +40,9 @@ const PROBE_ROWS: Readonly<Record<IdentityTable, string>> = {
 export function sequenceStatements(owed: string) {
   return {
     /**
-     * Lists the sequences that this role can test, and whether by `readSequences` or `probeSequence`. A low id is normal
-     * if it comes from a session's cache, or from a sequence that interleaves with other servers' sequences. So a cached
-     * sequence is not probed, and one with another increment than 1 is not tested at all.
+     * Lists the sequences that this role can test, and whether by `readSequences` or `probeSequence`. A low id is
+     * normal if it comes from a session's cache, or from a sequence that interleaves with other servers' sequences. So
+     * a cached sequence is not probed, and one with another increment than 1 is not tested at all.
      */
     sequences: statement({
       name: "sequences",
@@ -92,7 +92,9 @@ export function sequenceStatements(owed: string) {
       });
     }),
 
-    /** Tests a sequence by inserting a row, which the caller must roll back. An id that is already taken counts as 0. */
+    /**
+     * Tests a sequence by inserting a row, which the caller must roll back. An id that is already taken counts as 0.
+     */
     probeSequence: variants((table: IdentityTable) =>
       statement({
         name: "probe_sequence",

@@ -3,7 +3,8 @@
  * when a handler opened no transaction, or after its rollback. `acknowledge.ts` has those that commit with its work.
  *
  * Every outcome and renewal locks its row and requires `isHeldByClaim`. So if a relay's lease expired and another relay
- * claimed the row, the first one's late outcome changes nothing. Both may have run the handler, but only one records it.
+ * claimed the row, the first one's late outcome changes nothing. Both may have run the handler, but only one records
+ * it.
  *
  * A success deletes its row, which keeps `deliveries` small. The row is copied to `history`, unless the success is
  * "forgotten" because the settings keep no record of it. Any other outcome updates the row and clears its lease.

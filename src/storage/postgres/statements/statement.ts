@@ -120,7 +120,9 @@ export function query<Arguments, Row>(
   return run(statement, statement.bind(args)).then(statement.decode);
 }
 
-/** Like `query`, for rows with payloads. Empties the driver's result, which postgres.js retains long after it is read. */
+/**
+ * Like `query`, for rows with payloads. Empties the driver's result, which postgres.js retains long after it is read.
+ */
 export async function queryPayloads<Arguments, Row>(
   run: Run,
   statement: PostgresStatement<Arguments, Row>,

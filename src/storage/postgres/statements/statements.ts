@@ -80,8 +80,8 @@ export function statementsOf(name: string) {
     ...migrationStatements(owed),
 
     /**
-     * Planner settings for the rest of the transaction. A read of `history` then uses its BRIN index, and groups rows by
-     * hashing instead of by a sort that would spill to disk.
+     * Planner settings for the rest of the transaction. A read of `history` then uses its BRIN index, and groups rows
+     * by hashing instead of by a sort that would spill to disk.
      */
     byHashing: statement({
       name: "by_hashing",
@@ -107,8 +107,8 @@ export function statementsOf(name: string) {
     wakeTest: statement({ name: "wake_test", sql: () => `select pg_notify(${channel}, '${SELF_TEST}')::text` }),
 
     /**
-     * Makes the transaction unable to commit. Plain SQL cannot raise an error, so this casts a message to an integer. It
-     * does nothing if it arrives late, in a transaction other than the marked one.
+     * Makes the transaction unable to commit. Plain SQL cannot raise an error, so this casts a message to an integer.
+     * It does nothing if it arrives late, in a transaction other than the marked one.
      */
     doom: statement({
       name: "doom",

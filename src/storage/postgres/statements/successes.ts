@@ -61,7 +61,9 @@ export function successStatements(owed: string) {
         rememberFrom(owed, `(select ${receiverKey} as receiver_key, ${now} as succeeded_at) success`),
     }),
 
-    /** Takes a checkpoint, unless the last one is recent. Locks the receivers' rows in key order, to avoid deadlocks. */
+    /**
+     * Takes a checkpoint, unless the last one is recent. Locks the receivers' rows in key order, to avoid deadlocks.
+     */
     rememberSuccesses: statement({
       name: "remember_successes",
       parameters: { now: parameter.clock },

@@ -28,7 +28,9 @@ const WATCHED_RECEIVERS: parameter.Type<readonly WatchedReceiver[]> = parameter.
 export function targetStatements(owed: string) {
   const recentTargetsByWindow = variants((window: number) => recentTargets(owed, window));
   return {
-    /** Returns a row if both indexes of targets exist. An index whose concurrent build has not finished is not valid. */
+    /**
+     * Returns a row if both indexes of targets exist. An index whose concurrent build has not finished is not valid.
+     */
     hasTargetIndexes: statement({
       name: "has_target_indexes",
       sql: () => `

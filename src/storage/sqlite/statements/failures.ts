@@ -10,8 +10,8 @@ import type { Tables } from "./tables.ts";
 const FAILURES: Column<FailureRecord[]> = mapped(largeText("failures"), (json) => JSON.parse(json));
 
 /**
- * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it, so
- * that an outage does not grow every waiting row. A full history keeps its first entries and its latest ones.
+ * The history `stored` with `entry` appended, unless that is null. A deferral replaces a deferral directly before it,
+ * so that an outage does not grow every waiting row. A full history keeps its first entries and its latest ones.
  */
 export function appendFailure(stored: string, entry: string, now: string): string {
   // In a JSON path, `[#-1]` is an array's last element, and `[#]` the position after it.

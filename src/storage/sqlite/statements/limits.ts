@@ -3,7 +3,8 @@
  * target: `holders` lists the deliveries that were given a concurrency slot, and `starts` counts recent starts.
  *
  * A relay reads a record without the write lock, decides what may start, and writes the record only if its version is
- * unchanged. Settling a delivery does not update the record. Each read leaves out the holders that are no longer claimed.
+ * unchanged. Settling a delivery does not update the record. Each read leaves out the holders that are no longer
+ * claimed.
  */
 import { epochMs, integer, json, text } from "../../sql/columns.ts";
 import type { List } from "../../sql/queries/query.ts";

@@ -2,7 +2,8 @@
  * The statements that delete events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches.
  *
  * `prunable` finds candidates without the write lock, so the writes check their deliveries again. One transaction runs
- * `rememberPruned`, and then either `pruneDeliveries` and `prune`, or for an oversized event `prunePart` and `beginPrune`.
+ * `rememberPruned`, and then either `pruneDeliveries` and `prune`, or for an oversized event `prunePart` and
+ * `beginPrune`.
  */
 import type { PruneArm } from "../../operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";

@@ -1,4 +1,6 @@
-/** Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go. */
+/**
+ * Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go.
+ */
 import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import { isOwedWithTarget } from "./fragments/targets.ts";
 import { holdersOf } from "./limits.ts";
@@ -6,7 +8,9 @@ import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
 
-/** Builds the statements of `StorageTargets.prune`. They run under the write lock, and return a row for each deletion. */
+/**
+ * Builds the statements of `StorageTargets.prune`. They run under the write lock, and return a row for each deletion.
+ */
 export function pruneTargetStatements(tables: Tables) {
   const { deliveries, limits, pauses, targetIndex } = tables;
   return {

@@ -29,8 +29,8 @@ export function queryStatements({ events, deliveries, receivers: announcements, 
     findEvents: ({ name, ids }) => findEvents({ hasName: name != null, hasIds: ids != null }),
 
     /**
-     * Finds the receivers that have overdue deliveries, and that no process has announced lately. The CTE is a skip scan:
-     * one index lookup per receiver, however many deliveries it has. Its last row is null.
+     * Finds the receivers that have overdue deliveries, and that no process has announced lately. The CTE is a skip
+     * scan: one index lookup per receiver, however many deliveries it has. Its last row is null.
      */
     strangers: statement({
       parameters: { known: parameter.list, graceMs: parameter.duration, now: parameter.clock },

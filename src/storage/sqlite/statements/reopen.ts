@@ -28,7 +28,9 @@ export function reopenStatements(tables: Tables) {
         ${ON_CONFLICT_KEEP_LATEST}`,
     }),
 
-    /** Makes the settled deliveries owed again, and returns a row for each. Owed rows and their claims are unchanged. */
+    /**
+     * Makes the settled deliveries owed again, and returns a row for each. Owed rows and their claims are unchanged.
+     */
     reopen: statement({
       parameters: { deliveries: NEW_DELIVERIES, now: parameter.clock },
       sql: ({ deliveries, now }) => `

@@ -1,8 +1,8 @@
 /**
  * The dashboard's summaries. They only read. Columns hold microseconds, and results are in milliseconds.
  *
- * SQLite has no lateral join, and a correlated subquery returns one value. So a subquery with several aggregates returns
- * a JSON object, in a CTE that is `materialized` so that the subquery does not run again for each field.
+ * SQLite has no lateral join, and a correlated subquery returns one value. So a subquery with several aggregates
+ * returns a JSON object, in a CTE that is `materialized` so that the subquery does not run again for each field.
  */
 import type { QueueSample } from "../../samples.ts";
 import { epochMs, integer, json, nullable, text } from "../../sql/columns.ts";
@@ -77,8 +77,8 @@ export function sampleStatements(tables: Tables) {
     }),
 
     /**
-     * Counts outcomes by receiver, time bucket and status. Most are successes, and GROUP BY would sort them all. So they
-     * are read from their covering index instead, as one range for each receiver and bucket.
+     * Counts outcomes by receiver, time bucket and status. Most are successes, and GROUP BY would sort them all. So
+     * they are read from their covering index instead, as one range for each receiver and bucket.
      */
     sampleOutcomes: statement({
       parameters: {
@@ -170,7 +170,9 @@ export function sampleStatements(tables: Tables) {
       },
     }),
 
-    /** Reads the events that share a correlation id and the event that began their chain, and counts their deliveries. */
+    /**
+     * Reads the events that share a correlation id and the event that began their chain, and counts their deliveries.
+     */
     sampleChain: statement({
       parameters: { limit: parameter.integer, correlationId: parameter.text, rootEventId: optional(parameter.text) },
       sql: ({ limit, correlationId, rootEventId }, columns) => `

@@ -1,6 +1,6 @@
 /**
- * The statements that track when each receiver last succeeded. An index finds that among the stored deliveries. The time
- * of a success whose row is deleted or reopened is saved in `receiver_successes`.
+ * The statements that track when each receiver last succeeded. An index finds that among the stored deliveries. The
+ * time of a success whose row is deleted or reopened is saved in `receiver_successes`.
  */
 import { instant, nullable, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
@@ -17,8 +17,8 @@ export function successStatements(tables: Tables) {
     /**
      * Finds each receiver's last success. One more row, without a receiver, has the current time.
      *
-     * It looks up the last index entry at or before the receiver's key, and ignores it if it is another receiver's. With
-     * `=`, statistics that show a single receiver would make the planner scan the index.
+     * It looks up the last index entry at or before the receiver's key, and ignores it if it is another receiver's.
+     * With `=`, statistics that show a single receiver would make the planner scan the index.
      */
     lastSuccesses: statement({
       parameters: { receiverKeys: parameter.list, now: parameter.clock },

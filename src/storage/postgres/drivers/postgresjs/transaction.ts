@@ -16,8 +16,8 @@ const RELEASE: Statement = { name: "owed_release", text: "release savepoint s0" 
  * @throws {Uncommitted} if the server answers COMMIT with ROLLBACK
  */
 export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<Tx>) => Promise<R>): Promise<R> {
-  // A lost connection ends both states. `cut` ends only the work's, so the driver still sees its callback fail and rolls
-  // back, and a connection that was merely slow returns to its pool.
+  // A lost connection ends both states. `cut` ends only the work's, so the driver still sees its callback fail and
+  // rolls back, and a connection that was merely slow returns to its pool.
   const driverState = new ConnectionState();
   const workState = new ConnectionState();
   let isCommitting = false;

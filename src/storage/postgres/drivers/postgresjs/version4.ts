@@ -93,9 +93,9 @@ function disableEndMethods(handle: Version4Transaction): void {
 }
 
 /**
- * Keeps the LISTEN connection off standbys, which reject LISTEN. The driver would retry there forever, and offers no way
- * to close that connection. The client's first `listen` copies the options for it, so changing `target_session_attrs`
- * during the call leaves the client's other connections alone.
+ * Keeps the LISTEN connection off standbys, which reject LISTEN. The driver would retry there forever, and offers no
+ * way to close that connection. The client's first `listen` copies the options for it, so changing
+ * `target_session_attrs` during the call leaves the client's other connections alone.
  */
 function subscribeOnPrimary<R>(options: ParsedOptions, subscribe: () => Promise<R>): Promise<R> {
   const given = options.target_session_attrs;

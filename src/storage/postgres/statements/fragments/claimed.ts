@@ -52,8 +52,8 @@ export function eventOf(owed: string, delivery: string): string {
 }
 
 /**
- * Like `eventOf`, but selects each event for only one of a CTE's deliveries, so that a payload with several receivers is
- * sent once. The outer query must read the CTE under its own name.
+ * Like `eventOf`, but selects each event for only one of a CTE's deliveries, so that a payload with several receivers
+ * is sent once. The outer query must read the CTE under its own name.
  */
 export function eventOncePerClaim(owed: string, cte: string): string {
   return `

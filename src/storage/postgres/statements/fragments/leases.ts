@@ -1,9 +1,10 @@
 /**
  * The conditions and assignments that decide who holds a delivery. Each function takes the alias of a row.
  *
- * A claim writes `claimed_by`, `claimed_at` and `leased_until`. Until the lease expires, other claims skip the row. After
- * that, another worker may claim it although the first is still running. So the first two columns serve as a fencing
- * token, the "fence": every write of an outcome requires that the row still has the values that its own claim wrote.
+ * A claim writes `claimed_by`, `claimed_at` and `leased_until`. Until the lease expires, other claims skip the row.
+ * After that, another worker may claim it although the first is still running. So the first two columns serve as a
+ * fencing token, the "fence": every write of an outcome requires that the row still has the values that its own claim
+ * wrote.
  */
 import type { Fence } from "../../../settlement.ts";
 import { REQUIRE_FAILURES_COLUMN } from "../../../shared/settle.ts";

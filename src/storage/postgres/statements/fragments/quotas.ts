@@ -39,8 +39,8 @@ export function isOwedWithTarget(delivery: string, receiverKey: string): string 
 }
 
 /**
- * Runs a query over the deliveries that are owed to one target. Deliveries without a target are in another index, so the
- * query is written twice, and the digest decides which copy runs.
+ * Runs a query over the deliveries that are owed to one target. Deliveries without a target are in another index, so
+ * the query is written twice, and the digest decides which copy runs.
  *
  * @param query gets the condition that `delivery` is owed to the target
  */

@@ -79,8 +79,8 @@ function lowerTimeout(setting: string, ms: string): string {
 }
 
 /**
- * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe and
- * Bind neither the idle nor the statement timeout applies, so a frozen process would hold its locks forever.
+ * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe
+ * and Bind neither the idle nor the statement timeout applies, so a frozen process would hold its locks forever.
  */
 export function stalledSessions(longerThan: string): string {
   return `

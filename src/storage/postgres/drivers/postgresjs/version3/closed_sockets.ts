@@ -1,10 +1,11 @@
 /**
- * Stops postgres.js 3 from writing to a closed socket. When a transaction's callback settles, the driver sends COMMIT or
- * ROLLBACK even if the connection has closed, which crashes the process or leaks the pool slot.
+ * Stops postgres.js 3 from writing to a closed socket. When a transaction's callback settles, the driver sends COMMIT
+ * or ROLLBACK even if the connection has closed, which crashes the process or leaks the pool slot.
  *
  * `ConnectionState.runUnlessLost` prevents that once the transaction's promise has reported the loss. But the driver
- * rejects the running statement several microtasks before that promise, and the callback can settle in between. Only the
- * `onclose` option is called synchronously, so this module uses it to hold callbacks back until the loss is reported.
+ * rejects the running statement several microtasks before that promise, and the callback can settle in between. Only
+ * the `onclose` option is called synchronously, so this module uses it to hold callbacks back until the loss is
+ * reported.
  */
 import { realSleep } from "../../../../../util/clock.ts";
 

@@ -18,7 +18,8 @@ interface Connection {
  */
 export async function evict(sql: AnyClient, test: Statement): Promise<boolean> {
   let hasEvicted = false;
-  // The pool rotates through its open connections, so tests in sequence reach each one. Concurrent tests would open more.
+  // The pool rotates through its open connections, so tests in sequence reach each one. Concurrent tests would open
+  // more.
   for (let left = Number((sql.options as ParsedOptions).max); left > 0; left--) {
     let connection: Connection | undefined;
     const options = { prepare: false, onexecute: (used: Connection): void => void (connection = used) };

@@ -31,7 +31,9 @@ export class UnsentQueries {
     }, () => this.#pending.delete(query));
   }
 
-  /** The queries may only be waiting behind the caller's. A live queue keeps its order, so a probe tells the two apart. */
+  /**
+   * The queries may only be waiting behind the caller's. A live queue keeps its order, so a probe tells the two apart.
+   */
   #rejectIfOvertaken(queries: readonly Query[]): void {
     this.#probe().then(() => {
       for (const query of queries) if (query.state === null) query.reject?.(new TypeError(ENDED));
