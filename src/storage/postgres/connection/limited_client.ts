@@ -1,5 +1,5 @@
 import { realSleep } from "../../../util/clock.ts";
-import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
+import { cancelTimer, releaseSharedTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
 import type { Begun, Client, FirstStatement, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
 import { causeOf } from "../drivers/errors.ts";
@@ -92,6 +92,8 @@ export class LimitedClient<Tx> implements Client<Tx> {
     if (this.#active > 0) return;
     if (this.#growthTimer) cancelTimer(this.#growthTimer);
     this.#limit = Infinity;
+    // A request that outlasted the storage has set the shared timer again.
+    releaseSharedTimer();
   }
 
   async #request<R>(queue: (() => void)[], send: () => Promise<R>, isRefusal: (error: unknown) => boolean): Promise<R> {
