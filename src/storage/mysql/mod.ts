@@ -61,8 +61,7 @@ export type MysqlPool<Tx> = MysqlPromisePool<Tx> | MysqlCallbackPool<Tx>;
  *
  * @param source A mysql2 pool, or a function that makes one.
  * @throws {TypeError} if the source or an option is invalid; on first use, if the server is not a supported MySQL, or
- *   an
- * outbox table is not InnoDB.
+ *   an outbox table is not InnoDB.
  * @throws {RangeError} if `maxConnections` is out of range.
  *
  * @example With a pool factory
