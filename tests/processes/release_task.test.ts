@@ -83,7 +83,16 @@ describe("the release task", () => {
     repository.write("new.ts", "");
     const second = repository.run();
     assert.deepEqual(second.tasks, first.tasks);
-    assert.match(second.stdout, /Commit first/);
+    assert.match(second.stdout, /Commit first.*\n.*new\.ts/);
+  });
+
+  it("skips nothing if git cannot read the checkout", async () => {
+    await using repository = checkout();
+    const { tasks } = repository.run();
+    for (const damaged of [".git/index", ".git/HEAD"]) {
+      repository.write(damaged, "damaged");
+      assert.deepEqual(repository.run().tasks, tasks);
+    }
   });
 
   it("records nothing once a file has changed", async () => {
