@@ -6,7 +6,7 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -17,6 +17,14 @@ interface ModuleDoc {
   readonly module_doc?: { readonly doc?: string; readonly tags?: readonly { kind: string; doc?: string }[] };
   readonly symbols: readonly { readonly declarations: readonly { location: { filename: string; line: number } }[] }[];
 }
+
+/** Without these rules, the pages are twice as wide as a phone. */
+const NARROW_STYLES = `
+@media (width < 1024px) {
+  .ddoc > div { min-width: 0; padding-inline: 0 !important; overflow-wrap: anywhere; }
+  #topnav { height: auto; position: static; }
+  #topnav > div, #topnav .breadcrumbs { flex-wrap: wrap; gap: 0.5rem; }
+}`;
 
 const [folder = "_site/api-reference", manualUrl = "/"] = process.argv.slice(2);
 const output = resolve(folder);
@@ -53,6 +61,7 @@ try {
 } finally {
   rmSync(copy, { recursive: true });
 }
+appendFileSync(join(output, "page.css"), NARROW_STYLES);
 for (const page of globSync("**/*.html", { cwd: output })) linkToManual(join(output, page));
 
 /** Starts a page's breadcrumbs with a link to the manual, for which `deno doc` has no option. */

@@ -15,14 +15,21 @@ export interface Site {
   readonly files: Record<string, string>;
 }
 
-// VitePress sends the text of the tokenizers to the browser, so they cannot use anything outside themselves.
+// VitePress sends the text of MiniSearch's functions to the browser, so they cannot use anything outside themselves.
 const search: DefaultTheme.LocalSearchOptions = {
   detailedView: true,
   miniSearch: {
-    // Names such as `ctx.signal` and `--dry-run` are indexed whole as well as in parts, so an exact match ranks first.
-    options: { tokenize: (text) => [...text.match(/[\p{L}\d]+/gu) ?? [], ...text.match(/\w+([._-]\w+)+/g) ?? []] },
-    // A code such as W001 must not match W002.
-    searchOptions: { fuzzy: (term) => /^[a-z]{6,}$/.test(term) && 0.15 },
+    options: {
+      // Names such as `ctx.signal` and `--dry-run` count whole as well as in parts, so an exact match ranks higher.
+      tokenize: (text) => [...text.match(/[\p{L}\d]+/gu) ?? [], ...text.match(/\w+([._-]\w+)+/g) ?? []],
+      processTerm: (term) => !/^(an?|the|i|my|is|do|does|can|how|what|to|of|in)$/i.test(term) && term.toLowerCase(),
+    },
+    searchOptions: {
+      // Only long words may be misspelt: W001 must not match W002.
+      fuzzy: (term) => /^[a-z]{6,}$/.test(term) && 0.15,
+      // The long tables that define a name would otherwise rank below every passing mention.
+      boostDocument: (id) => /contributing|changelog/i.test(id) ? 0.3 : /\/(api|configuration)\.html/.test(id) ? 2 : 1,
+    },
   },
   _render: (text, env, md) => /^(source|tests)\//.test(env.relativePath) ? "" : md.render(text, env),
 };

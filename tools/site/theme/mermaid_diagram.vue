@@ -1,6 +1,6 @@
 <script lang="ts">
 // Mermaid's prebuilt script, so that the build need not bundle it. Only pages with a diagram load it.
-import mermaidUrl from "@mermaid-js/tiny/dist/mermaid.tiny.js?url";
+import mermaidUrl from "mermaid/dist/mermaid.min.js?url";
 
 let loaded: Promise<unknown> | undefined;
 let count = 0;
