@@ -2,6 +2,7 @@
 import { env } from "node:process";
 import postgres from "postgres";
 import { brokerVariables, openBroker } from "./brokers.ts";
+import { installTools } from "../../tools/install.ts";
 import { installChromium } from "./chromium.ts";
 import type { PostgresUrl } from "./databases.ts";
 import { installPackage } from "./debian.ts";
@@ -37,8 +38,11 @@ export class SuiteServers implements AsyncDisposable {
   async for(suite: Suite, runtime: Runtime): Promise<Servers[]> {
     if (suite === "core") return [{ names: "SQLite, libSQL and PGlite", env: {} }];
     if (suite === "brokers") return [await this.#once("brokers", () => this.#startBrokers())];
-    // Otherwise one test file could start a browser that another is still installing.
-    if (suite === "browser") installChromium();
+    // Otherwise one test file could start a program that another is still installing.
+    if (suite === "browser") {
+      installChromium();
+      installTools("site");
+    }
     if (suite !== "mysql") return [await this.#postgresFor(runtime)];
     const servers: Servers[] = [];
     for (const version of this.#versions.mysqlVersions ?? [DEFAULT_MYSQL_VERSION]) {

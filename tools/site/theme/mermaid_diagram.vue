@@ -9,7 +9,8 @@ async function draw(source: string, isDark: boolean): Promise<string> {
   await (loaded ??= new Promise((onload, onerror) => {
     document.head.append(Object.assign(document.createElement("script"), { src: mermaidUrl, onload, onerror }));
   }));
-  globalThis.mermaid.initialize({ startOnLoad: false, theme: isDark ? "dark" : "neutral" });
+  const theme = isDark ? "dark" : "neutral";
+  globalThis.mermaid.initialize({ startOnLoad: false, theme, flowchart: { useMaxWidth: false } });
   return (await globalThis.mermaid.render(`diagram-${count++}`, source)).svg;
 }
 </script>
