@@ -4,11 +4,18 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { globSync } from "node:fs";
+import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { readText } from "../support/source_files.ts";
 import { freshClone, newApplication, run, workspace } from "./project.ts";
+
+/** If an import between declaration files failed, its types would become `any`, and the expected error would vanish. */
+const TYPED_MODULE = `
+import { event } from "@owed/outbox";
+export const Paid = event<{ total: number }>("orders.paid");
+// @ts-expect-error
+Paid({ total: "1" });`;
 
 describe("the npm package, built from a fresh clone", () => {
   const { version, devDependencies } = JSON.parse(readText("package.json"));
@@ -22,6 +29,13 @@ describe("the npm package, built from a fresh clone", () => {
 
   it("runs the README example under Node", async () => {
     assert.equal(await run(app, "node", "readme.ts"), "receipt for order 1\n{ succeeded: 1 }\n");
+  });
+
+  it("gives its types to tsc and to Deno", async () => {
+    writeFileSync(join(app, "typed.ts"), TYPED_MODULE);
+    const flags = ["--noEmit", "--declaration", "--strict", "--skipLibCheck", "--module", "nodenext"];
+    assert.equal(await run(app, "node", "node_modules/typescript/bin/tsc", ...flags, "typed.ts"), "");
+    assert.equal(await run(app, "deno", "check", "typed.ts"), "");
   });
 
   it("parses with TypeScript, which compiles it for Jest", async () => {
