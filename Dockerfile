@@ -6,7 +6,7 @@
 #
 # In your own repository, copy your sources instead of examples/. See docs/operations/deployment.md.
 ARG DENO_VERSION=2.9.6
-ARG DEBIAN=bookworm-slim
+ARG DEBIAN=trixie-slim
 
 FROM denoland/deno:bin-${DENO_VERSION} AS deno
 
