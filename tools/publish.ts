@@ -8,6 +8,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+
+const USAGE =
+  "Usage: deno task publish [--dry-run] [--token=TOKEN] [--no-provenance] [--no-check] [--allow-slow-types]";
+
+const args = process.argv.slice(2);
+try {
+  checkArguments(args);
+} catch (error) {
+  console.error(`Nothing was published: ${(error as Error).message}\n\n${USAGE}`);
+  process.exit(2);
+}
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const readJson = (name: string) => JSON.parse(readFileSync(join(root, name), "utf8"));
@@ -24,11 +36,23 @@ try {
     cpSync(join(root, name), join(copy, name), { recursive: true });
   }
   writeFileSync(join(copy, "package.json"), JSON.stringify(manifest));
-  const { status } = spawnSync(process.execPath, ["publish", ...process.argv.slice(2)], {
-    cwd: copy,
-    stdio: "inherit",
-  });
+  const { status } = spawnSync(process.execPath, ["publish", ...args], { cwd: copy, stdio: "inherit" });
   process.exitCode = status ?? 1;
 } finally {
   rmSync(copy, { recursive: true, force: true });
+}
+
+/** A published version is permanent, so a mistyped `--dry-run` must stop here, whatever Deno would make of it. */
+function checkArguments(args: string[]): void {
+  const flag = { type: "boolean" } as const;
+  parseArgs({
+    args,
+    options: {
+      "dry-run": flag,
+      "token": { type: "string" },
+      "no-provenance": flag,
+      "no-check": flag,
+      "allow-slow-types": flag,
+    },
+  });
 }

@@ -22,7 +22,7 @@ jobs:
       contents: read
       id-token: write # JSR authenticates the linked repository with OIDC
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
@@ -35,4 +35,4 @@ jobs:
       - name: Check the code and dry-run the publication
         run: deno task check
       - if: github.event_name == 'push'
-        run: deno run -A tools/publish.ts
+        run: deno task publish

@@ -26,7 +26,8 @@ interface Registry {
 
 const NPM_SPECIFIER = /"npm:\/?(@?[^@"]+)@([^/"]+)([^"]*)"/g;
 
-async function listen(listener: RequestListener): Promise<Registry> {
+/** Serves a registry on a free local port. */
+export async function listen(listener: RequestListener): Promise<Registry> {
   const server = createServer(listener).listen(0, "127.0.0.1").unref();
   await once(server, "listening");
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, close: () => void server.close() };
@@ -51,7 +52,7 @@ export async function runPublishWorkflow(repository: string, tag: string): Promi
       // CI runs that task anyway. It takes minutes, checks the types, and changes no file.
       if (script === undefined || script === "deno task check") continue;
       // Authentication and provenance would need GitHub.
-      const local = script.replace("tools/publish.ts", "$& --token=test --no-provenance --no-check --allow-slow-types");
+      const local = script.replace("task publish", "$& --token=test --no-provenance --no-check --allow-slow-types");
       await run(checkout, "env", `JSR_URL=${registry.url}`, `GITHUB_REF_NAME=${tag}`, "bash", "-e", "-c", local);
     }
   } finally {
