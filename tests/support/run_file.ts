@@ -19,6 +19,8 @@ export interface TestJob {
   /** Without one, the runtime finds the files by its own configuration, and runs them in one process. */
   readonly file?: string;
   readonly env: Record<string, string>;
+  /** Bun's executable, for the file and for the processes that it starts. By default, the pinned one. */
+  readonly bun?: string;
   readonly timeoutMinutes: number;
   /** A regular expression for the titles of the tests to run. The file may have none that match. */
   readonly titles?: string;
@@ -39,21 +41,21 @@ export interface FileResult {
 
 /** Aborting the signal kills the process. */
 export async function runFile(
-  { runtime, file, env, timeoutMinutes, titles, givesWay }: TestJob,
+  { runtime, file, env, bun = bunPath, timeoutMinutes, titles, givesWay }: TestJob,
   signal: AbortSignal,
 ): Promise<FileResult> {
   await using report = temporaryFile("junit.xml");
   // Not a pipe, which a process left behind by a test would keep open.
   const logPath = `${report.path}.log`;
   const log = openSync(logPath, "a");
-  const [command, ...args] = testCommand(runtime, report.path, titles);
+  const [command, ...args] = testCommand(runtime, bun, report.path, titles);
   const startedAt = performance.now();
   const child = spawn(command, file === undefined ? args : [...args, `./${file}`], {
     env: {
       ...process.env,
       ...env,
       OWED_TEST_DENO: Deno.execPath(),
-      OWED_TEST_BUN: bunPath,
+      OWED_TEST_BUN: bun,
       OWED_TEST_TITLES: titles ?? "",
       NO_COLOR: "1",
     },
@@ -94,7 +96,7 @@ export async function runFile(
   };
 }
 
-function testCommand(runtime: Runtime, report: string, titles: string | undefined): [string, ...string[]] {
+function testCommand(runtime: Runtime, bun: string, report: string, titles: string | undefined): [string, ...string[]] {
   switch (runtime) {
     case "deno":
       return [
@@ -108,7 +110,7 @@ function testCommand(runtime: Runtime, report: string, titles: string | undefine
       ];
     case "bun":
       return [
-        bunPath,
+        bun,
         "test",
         ...["--reporter=junit", `--reporter-outfile=${report}`],
         ...titles === undefined ? [] : [`--test-name-pattern=${titles}`, "--pass-with-no-tests"],

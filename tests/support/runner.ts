@@ -6,7 +6,8 @@
 import { statfsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import process from "node:process";
-import { installTools } from "../../tools/install.ts";
+import { bunPath, installTools } from "../../tools/install.ts";
+import { installBun } from "./bun.ts";
 import { findTests, PathError, sharedImportsOf } from "./find_tests.ts";
 import { runFile, type TestJob } from "./run_file.ts";
 import { readRunnerOptions } from "./runner_options.ts";
@@ -70,6 +71,7 @@ function whyNothingRan(jobCount: number): string {
 async function prepareJobs(): Promise<TestJob[]> {
   const { files, titles } = await findTests(options.paths);
   const pattern = (options.filter === undefined ? titles : [options.filter])?.map(escapeRegExp).join("|");
+  const bun = options.bunVersion === undefined ? bunPath : installBun(options.bunVersion);
   const jobs: TestJob[] = [];
   for (const suite of options.suites) {
     const inSuite = files.filter((file) => suiteOf(file) === suite && (options.withSlow || !isSlow(file)));
@@ -83,6 +85,7 @@ async function prepareJobs(): Promise<TestJob[]> {
         console.log(`${suite} under ${runtime} on ${names}: ${extent}`);
         const common = {
           runtime,
+          bun,
           timeoutMinutes,
           env: { ...env, ...(options.withRepeats && { OWED_TEST_REPEATS: "1" }) },
           ...(pattern !== undefined && { titles: pattern }),

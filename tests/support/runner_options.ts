@@ -14,6 +14,7 @@ With CI set, and without a path, --filter or --all, Bun runs all of core as plai
 
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
+  --bun-version 1.4.5      use this release of Bun, in place of the pinned one
   --slow                   also the files with ".slow." in their name
   --all                    also the slow files, every runtime, and every topic on every driver
   --postgres 16,17         on these versions; by default Deno uses the oldest supported, and the others the newest
@@ -29,6 +30,7 @@ export interface RunnerOptions {
   readonly withRepeats: boolean;
   /** Whether plain `bun test` runs the core suite. It finds state that leaks between files, but uses only one core. */
   readonly usesPlainBun: boolean;
+  readonly bunVersion: string | undefined;
   readonly postgresVersions: readonly number[] | undefined;
   readonly mysqlVersions: readonly string[] | undefined;
   readonly verbose: boolean;
@@ -54,6 +56,7 @@ function parse(args: string[]): RunnerOptions {
       filter: text,
       postgres: text,
       mysql: text,
+      "bun-version": text,
       deno: flag,
       bun: flag,
       node: flag,
@@ -79,6 +82,7 @@ function parse(args: string[]): RunnerOptions {
     withSlow: values.slow || values.all || paths.length > 0 || values.filter !== undefined,
     withRepeats: values.all,
     usesPlainBun: Boolean(process.env.CI) && paths.length === 0 && values.filter === undefined && !values.all,
+    bunVersion: values["bun-version"],
     postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
     mysqlVersions: versionsOf("--mysql", values.mysql),
     verbose: values.verbose,
