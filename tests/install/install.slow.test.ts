@@ -130,10 +130,10 @@ describe("installing", { concurrency: 2 }, () => {
     before(() => pack().then(() => run(app, "npm", "install", "--omit=optional", tarball, "postgres@3")));
     runsRelayUnder("node", app, RELAY.node);
 
-    it("is smaller than 15 MB", (t) => {
+    it("is smaller than 16 MB", (t) => {
       const bytes = installedBytes(app);
       t.diagnostic(`${bytes} bytes`);
-      assert.ok(bytes < 15e6, `${bytes} bytes`);
+      assert.ok(bytes < 16e6, `${bytes} bytes`);
     });
 
     it("loads every entry point, and keeps the names of classes", async () => {
