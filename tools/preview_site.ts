@@ -17,4 +17,6 @@ if (import.meta.main) {
   const base = new URL(env.SITE_URL ?? "", "http://localhost").pathname.replace(/\/?$/, "/");
   const { url } = await serveSite("_site", base, Number(env.PORT ?? 4173));
   console.log(`The site is at ${url}${base}`);
+  // The server does not keep the process alive by itself.
+  setInterval(() => {}, 60_000);
 }
