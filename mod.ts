@@ -1,6 +1,6 @@
 /**
  * owed: a transactional outbox and domain events. `fire` writes an event and one delivery per receiver in the caller's
- * transaction. A relay runs each delivery at least once, and effectively once when the work is in the same database.
+ * transaction. A relay runs each delivery at least once, and commits its work in the same database exactly once.
  *
  * ```ts
  * import { createClient } from "@libsql/client";

@@ -9,7 +9,7 @@ import { serveSite } from "../../tools/preview_site.ts";
 import { launchChromium } from "../support/chromium.ts";
 import { type TemporaryFile, temporaryFile } from "../support/databases.ts";
 import { anchors, findPages, root } from "../support/doc_pages.ts";
-import { runtimePath } from "../support/processes.ts";
+import { runtimePath, startProcess } from "../support/processes.ts";
 import { HANG_LIMIT_MS } from "../support/wait_for.ts";
 
 const BASE = "/repo/";
@@ -167,6 +167,13 @@ describe("the site under a base path", () => {
       const ids = [...html.matchAll(/<h\d id="(.+?)"/g)].map(([, id]) => id);
       assert.deepEqual(ids, [...anchors(readFileSync(join(copy.path, path), "utf8"))], path);
     }
+  });
+
+  it("is served by the preview", async () => {
+    const env = { SITE_URL: BASE, PORT: "0" };
+    await using preview = startProcess(`${root}tools/preview_site.ts`, { runtime: "deno", cwd: copy.path, env });
+    const address = (await preview.line(/^The site is at /)).split(" ").at(-1)!;
+    assert.match(await (await fetch(`${address}llms.txt`)).text(), /^# owed/);
   });
 
   it("links to each page's Markdown from llms.txt", async () => {

@@ -28,7 +28,7 @@ const search: DefaultTheme.LocalSearchOptions = {
       // Only long words may be misspelt: W001 must not match W002.
       fuzzy: (term) => /^[a-z]{6,}$/.test(term) && 0.15,
       // The long tables that define a name would otherwise rank below every passing mention.
-      boostDocument: (id) => /contributing|changelog/i.test(id) ? 0.3 : /\/(api|configuration)\.html/.test(id) ? 2 : 1,
+      boostDocument: (id) => /contributing|changelog/i.test(id) ? 0.1 : /\/(api|configuration)\.html/.test(id) ? 2 : 1,
     },
   },
   _render: (text, env, md) => /^(source|tests)\//.test(env.relativePath) ? "" : md.render(text, env),
