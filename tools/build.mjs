@@ -6,7 +6,7 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -43,10 +43,10 @@ for (const file of readdirSync("dist", { recursive: true })) {
   else if (path.endsWith(".d.ts")) rmSync(path);
 }
 
-/** Returns the standard output. It is not passed on, because scripts read that of `npm pack`. */
-function runTool(name, executable, args) {
+/** By default the tool prints to standard error, because scripts read the output of `npm pack`. */
+function runTool(name, executable, args, output = 2) {
   const [command, ...prefix] = commandFor(name, executable);
-  return execFileSync(command, [...prefix, ...args], { encoding: "utf8", stdio: ["ignore", "pipe", 2] });
+  execFileSync(command, [...prefix, ...args], { stdio: ["ignore", output, 2] });
 }
 
 /** The command that runs a package's executable. If it is not installed, the calling package manager fetches it. */
@@ -80,6 +80,12 @@ function restoreClassNames(text) {
 /** The absolute paths of the declaration files that the entry points import, directly or not. */
 function reachableDeclarations() {
   const roots = entryPoints.map((entry) => resolve("dist", `${entry.slice(0, -".ts".length)}.d.ts`));
-  const lines = runTool("typescript", "tsc", [...TSC_OPTIONS, "--listFilesOnly", ...roots]).trim().split("\n");
+  // Not a pipe: under Bun, tsc can exit before it has written the whole list to one.
+  const listPath = "dist/declarations.txt";
+  const list = openSync(listPath, "w");
+  runTool("typescript", "tsc", [...TSC_OPTIONS, "--listFilesOnly", ...roots], list);
+  closeSync(list);
+  const lines = readFileSync(listPath, "utf8").trim().split("\n");
+  rmSync(listPath);
   return new Set(lines.map((line) => resolve(line.trim())));
 }

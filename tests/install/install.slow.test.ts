@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import postgres from "postgres";
@@ -226,6 +226,16 @@ describe("installing", { concurrency: 2 }, () => {
     });
     worksUnder("deno", app, ["deno", "run", "-A", "@owed/outbox/relay"]);
     it("passes deno check", async () => assert.equal(await run(app, "deno", "check", "peers.ts"), ""));
+  });
+
+  it("builds the same declaration files under Bun as under Node", async () => {
+    const checkout = join(workspace, "bun-build");
+    await run(workspace, "git", "clone", clone, checkout);
+    await run(checkout, "bun", "run", "--bun", "prepare");
+    await pack();
+    const declarations = (cwd: string) => globSync("dist/**/*.d.ts", { cwd }).sort();
+    assert.ok(declarations(clone).includes("dist/mod.d.ts"));
+    assert.deepEqual(declarations(checkout), declarations(clone));
   });
 
   describe("a git URL with Bun", { concurrency: 1 }, () => {
