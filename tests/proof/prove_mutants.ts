@@ -32,7 +32,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const HANGS_AFTER_MS = 180_000;
 /** Most mutants are detected by a wait that never ends, so the usual limit would make the run very long. */
 const WAITS_HANG_AFTER_MS = "20000";
-const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples"]);
+const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples", "_site"]);
 /** Installed dependencies, which all copies share. */
 const LINKED = ["node_modules", "tools/node_modules", "tools/postgres"];
 
