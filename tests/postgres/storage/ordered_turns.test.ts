@@ -77,6 +77,8 @@ for (const { version, url } of postgresUrls()) {
         await given.say(holder, `select pg_advisory_xact_lock(${LOCK})`);
         await given.storage.transaction(async (tx) => {
           early = await fire(tx, "k");
+          // The insert is pipelined. Reading it back ensures that it gets the lower id.
+          assert.equal((await given.storage.findEvents({}, tx)).length, 2);
           await given.storage.transaction((other) => fire(other, "k"));
           taking = heads(slow, "slow");
           const waits = `select 1 from pg_locks where locktype = 'advisory' and objid = ${LOCK} and not granted

@@ -124,7 +124,8 @@ export function confirmTests(backend: Backend): void {
     await using shop = await openShop(backend, [mail]);
     const [fired, commit] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()];
     const late = shop.outbox.transaction(async (tx) => {
-      fired.resolve(await fire(tx, Placed({ id: "late" })));
+      // A dedupe key makes fire() wait for the insert, so this delivery gets the lower id.
+      fired.resolve(await fire(tx, Placed({ id: "late" }), { dedupeKey: "late" }));
       await commit.promise;
     });
     await fired.promise;
