@@ -149,6 +149,18 @@ describe("the site under a base path", () => {
     });
   }
 
+  it("ranks the installation page first for install", async () => {
+    await using page = await open("");
+    await page.getByRole("button", { name: "Search" }).click();
+    await page.locator("#localsearch-input").fill("install");
+    assert.match((await page.locator("a.result").first().getAttribute("href"))!, /docs\/installation\.html/);
+  });
+
+  it("adds no hidden words to a heading", async () => {
+    await using page = await open("docs/guides/ordering.html");
+    assert.equal(await page.locator("h1").textContent(), "Ordering \u200B");
+  });
+
   it("shows braces, type parameters, code, diagrams and linked source files", async () => {
     await using page = await open("docs/sample.html");
     const text = await page.locator("main p").first().innerText();

@@ -20,7 +20,8 @@ function hideTextFromVue(md: MarkdownRenderer): void {
     const render = md.renderer.rules[type]!;
     md.renderer.rules[type] = (...args) => {
       const html = render(...args);
-      const isText = type.startsWith("html") && !HTML.test(html);
+      // VitePress adds HTML without a tag to each heading: the entity in its link.
+      const isText = type.startsWith("html") && html.includes("<") && !HTML.test(html);
       return (isText ? md.utils.escapeHtml(html) : html).replaceAll("{{", "&#123;&#123;");
     };
   }
