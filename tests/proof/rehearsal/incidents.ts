@@ -196,7 +196,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     needs: "a server",
     stops: everything,
     stopsOrders: true,
-    cause: new RegExp(`${REFUSAL}|refused|login|(cannot|could not|failed to) connect`),
+    cause: new RegExp(`${REFUSAL}|refused|login|no connection|(cannot|could not|failed to) connect`),
     async play(stage) {
       await rush(stage);
       using _refusal = stage.database.server!.refuseLogins();
