@@ -116,7 +116,7 @@ export class Checker {
       const times = TRANSACTIONAL.includes(work.handler)
         ? entries.get(`${work.order.id} ${work.handler}`)?.length ?? 0
         : work.calls.filter(({ state }) => state === "returned").slice(0, -1).filter(isFinal).length + 1;
-      if (times !== 1) this.report("1. work did not happen once", `${nameOf(work)}, ${times} times`);
+      if (times !== 1) this.report("1. work did not happen once", `${nameOf(work)}, ${times} times: ${callsOf(work)}`);
     }
   }
 
@@ -167,4 +167,12 @@ function isSuccess({ status }: Stored): boolean {
 
 function nameOf({ handler, order }: Work): string {
   return `${handler} of order ${order.id}`;
+}
+
+/** The times show whether a repeat followed a lapsed lease or a race. */
+function callsOf({ calls, dueAt }: Work): string {
+  const processes = [...new Set(calls.map(({ process }) => process))];
+  return calls.map(({ process, startedAt, state }) =>
+    `process ${processes.indexOf(process) + 1} started after ${startedAt - dueAt} ms (${state})`
+  ).join(", ");
 }

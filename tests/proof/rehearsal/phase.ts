@@ -3,8 +3,8 @@
  * side, each with its own process and server. Name incidents to play only those, in one shop.
  * Usage: phase.ts rehearsal Postgres|libSQL|MySQL SEED SHOPS [INCIDENT...]
  *
- * Progress goes to stderr, and with `OWED_LOG` set, so do the shop's warnings and findings. The last line of stdout is
- * the result, as JSON.
+ * Progress goes to stderr. So do the shop's warnings and findings, after a failure or with `OWED_LOG` set. The last line
+ * of stdout is the result, as JSON.
  * @module
  */
 import { argv, env, exit } from "node:process";
@@ -19,7 +19,8 @@ const possible = incidentsOn(backend, seed);
 function onIncident(name: string, { violations, log, findings }: Checker): void {
   console.error(`rehearsal on ${backend}, seed ${seed}: ${name}: ${violations.length > 0 ? "FAILED" : "passed"}`);
   for (const line of violations) console.error(`  ${line}`);
-  if (env.OWED_LOG) { for (const line of new Set([...log, ...findings])) console.error(`    ${line}`); }
+  if (violations.length === 0 && !env.OWED_LOG) return;
+  for (const line of new Set([...log, ...findings])) console.error(`    ${line}`);
 }
 
 async function inOwnProcess(incidents: string[]): Promise<Rehearsal> {
