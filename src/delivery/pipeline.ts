@@ -113,7 +113,10 @@ export class DeliveryPipeline implements Disposable {
     const outage = this.outage = new WriteOutage(options.awaitRepairUntil);
     this.#claims = new RequestWatch(storage, openingOutage, "claim deliveries");
     const renewing = new RequestWatch(storage, outage, "renew leases");
-    const leases = this.#leases = new LeaseRenewer((all) => renewing.follow(storage.renew(all, clock.now())), outage);
+    const leases = this.#leases = new LeaseRenewer(
+      (all, onBusy) => renewing.follow(storage.renew(all, clock.now(), onBusy)),
+      outage,
+    );
     // A transaction may see outdated pauses, which must not reach other pipelines.
     const pauses = this.pauses = within ? new PauseCache(core, within) : shared.pauses;
     const admission = this.admission = new Admission(resolved, {

@@ -326,10 +326,12 @@ export interface Storage<Client = unknown> {
   /** Records an outcome in a transaction that user code opened. The result is not `applied` if the claim is lost. */
   settleWithin(tx: StorageTransaction, settlement: FencedSettlement): Promise<Answer>;
   /**
-   * Extends leases without waiting for locks. Returns the extended ids; the rest are lost or locked by their receiver's
-   * transaction. If a row appears under several claims, only the latest counts.
+   * Extends leases without waiting for locks. Returns the extended ids; the rest are lost or locked. If a row appears
+   * under several claims, only the latest counts.
+   *
+   * @param onBusy called with the id of each row that was skipped for a lock, although its claim still held
    */
-  renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>>;
+  renew(renewals: readonly Renewal[], now?: Instant, onBusy?: (id: string) => void): Promise<Set<string>>;
   /**
    * Releases this worker's claims, except those of the deliveries in `held`. If the response to a claim is lost, the
    * worker holds rows without knowing it, and they would wait for their leases to lapse. Keeps parked rows, which

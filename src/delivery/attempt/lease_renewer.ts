@@ -1,11 +1,15 @@
 import type { Fence } from "../../storage/settlement.ts";
 import { claimKey, latestClaims } from "../../storage/shared/settle.ts";
 import type { Renewal } from "../../storage/storage.ts";
+import { realSleep } from "../../util/clock.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
 import { AttemptSet } from "./attempt_set.ts";
 
 const log = logger(["delivery"]);
+
+/** The delay before repeating a renewal that failed, or that found a row locked. */
+const RETRY_MS = 100;
 
 /** A claim on a delivery or on a consumer's message. */
 export interface HeldLease {
@@ -25,8 +29,8 @@ export interface HeldLease {
   onLost(): void;
 }
 
-/** Extends leases in the database, and returns the ids of those that are still held. */
-export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
+/** Extends leases in the database, and returns their ids. See `Storage.renew`. */
+export type Renew = (renewals: readonly Renewal[], onBusy: (id: string) => void) => Promise<Set<string>>;
 
 /**
  * Keeps the claims of a relay or consumer alive. A claim is a lease: if it lapses, any worker may claim the row again.
@@ -35,6 +39,9 @@ export type Renew = (renewals: readonly Renewal[]) => Promise<Set<string>>;
  *
  * Renewal runs outside handlers' transactions, so a slow handler keeps its row while a crashed process loses it
  * quickly. It continues until the outcome is written, however long that write has to wait.
+ *
+ * A renewal skips a row that someone else has locked, as another relay's claim does for a moment. That claim is "busy",
+ * not lost: its renewal is repeated until its lease expires.
  */
 export class LeaseRenewer {
   readonly #send: Renew;
@@ -45,6 +52,8 @@ export class LeaseRenewer {
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
   #failing = false;
+  /** The ids of the rows that the latest renewal found busy. */
+  #busy: ReadonlySet<string> = new Set();
 
   /** @param outage learns of failed renewals, so that the worker does not claim its own lapsed rows again */
   constructor(send: Renew, outage?: WriteOutage) {
@@ -80,7 +89,7 @@ export class LeaseRenewer {
 
   /**
    * Renews a claim as parked (not started) for a task queue. Concurrent calls share one renewal, and wait for a running
-   * one, whose row locks would make the claims appear lost.
+   * one, which was sent before they were parked.
    *
    * @returns whether this worker still holds the claim
    * @throws {Error} if the renewal query fails
@@ -88,8 +97,12 @@ export class LeaseRenewer {
   async park(lease: HeldLease): Promise<boolean> {
     lease.isParked = true;
     await this.#renewing;
-    if (!await this.#renew()) throw new Error("Cannot hand a delivery over: its lease could not be renewed");
-    return this.#held.has(lease);
+    while (await this.#renew()) {
+      if (!this.#held.has(lease)) return false;
+      if (!this.#busy.has(lease.fence.id) || lease.outcome) return true;
+      await realSleep(RETRY_MS);
+    }
+    throw new Error("Cannot hand a delivery over: its lease could not be renewed");
   }
 
   /** Stops renewing. */
@@ -120,7 +133,7 @@ export class LeaseRenewer {
     await this.#renew();
     let next = Infinity;
     for (const { renewedAt, leaseMs } of this.#held) next = Math.min(next, renewedAt + leaseMs / 3);
-    if (next < this.#armedFor) this.#arm(Math.max(next, performance.now() + 100));
+    if (next < this.#armedFor) this.#arm(Math.max(next, performance.now() + RETRY_MS));
   }
 
   /** Resolves to whether the query succeeded. */
@@ -138,9 +151,11 @@ export class LeaseRenewer {
       !outcome || startedAt - renewedAt >= leaseMs / 4
     );
     if (leases.length === 0) return true;
+    const renewals = leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked }));
+    const busy = new Set<string>();
     let renewed: Set<string>;
     try {
-      renewed = await this.#send(leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked })));
+      renewed = await this.#send(renewals, (id) => busy.add(id));
     } catch (error) {
       // Logged once per outage.
       if (!this.#failing) {
@@ -153,13 +168,14 @@ export class LeaseRenewer {
       if (this.#held.size > 0) this.#outage?.report(this, error);
       return false;
     }
+    this.#busy = busy;
     this.#failing = false;
     this.#outage?.clear(this);
     for (const lease of leases) {
       if (!this.#held.has(lease)) continue;
       // The write of an outcome may have locked or settled the row. That write finds out whether the claim was lost.
       if (renewed.has(lease.fence.id) || lease.isLocked || lease.outcome) lease.renewedAt = startedAt;
-      else this.#lost(lease);
+      else if (!busy.has(lease.fence.id) || performance.now() - lease.renewedAt >= lease.leaseMs) this.#lost(lease);
     }
     return true;
   }

@@ -166,10 +166,10 @@ export async function renew(
   tables: MysqlTables,
   renewals: readonly Renewal[],
   now: Instant | undefined,
+  onBusy?: (id: string) => void,
 ): Promise<Set<string>> {
   const latest = latestClaims(renewals);
-  // Check without a lock first. Locking the row of a lost claim would make its new holder's renewal skip it, and give
-  // up.
+  // Check without a lock first. Locking the row of a lost claim would make its new holder's renewal skip it.
   const seen = await readDeliveries(session, tables, deliveryIdsOf(latest), { columns: CLAIM_COLUMNS });
   const seenHeld = latest.filter(({ fence }) => isHeld(seen.get(fence.id), fence));
   if (seenHeld.length === 0) return new Set();
@@ -178,6 +178,7 @@ export async function renew(
       columns: { ...CLAIM_COLUMNS, now: instant(clock(now)), availableAt: instant("delivery.available_at") },
       lock: "for update skip locked",
     });
+    for (const { fence } of seenHeld) if (!locked.has(fence.id)) onBusy?.(fence.id);
     const stillHeld = seenHeld.filter(({ fence }) => isHeld(locked.get(fence.id), fence));
     const rows = stillHeld.map(({ fence, leaseMs, parked }) => {
       const row = locked.get(fence.id)!;

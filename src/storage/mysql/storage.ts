@@ -163,8 +163,8 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     return await acknowledge(this.#connections, fences, limits, within && MysqlTransaction.of<Tx>(within));
   }
 
-  async renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>> {
-    return await renew(this.#onRelayPool("renew leases"), this.#tables, renewals, now);
+  async renew(renewals: readonly Renewal[], now?: Instant, onBusy?: (id: string) => void): Promise<Set<string>> {
+    return await renew(this.#onRelayPool("renew leases"), this.#tables, renewals, now, onBusy);
   }
 
   /** Nothing to do: the server's own timeouts cover a client that freezes in the middle of a statement. */

@@ -235,11 +235,12 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     return answer!;
   }
 
-  async renew(renewals: readonly Renewal[], now?: Instant): Promise<Set<string>> {
+  async renew(renewals: readonly Renewal[], now?: Instant, onBusy?: (id: string) => void): Promise<Set<string>> {
     if (renewals.length === 0) return new Set();
     const run = this.#runner.relay("renew leases");
-    const renewed = await query(run, this.#statements.renew, { renewals: latestClaims(renewals), now });
-    return new Set(renewed.map(({ id }) => id));
+    const held = await query(run, this.#statements.renew, { renewals: latestClaims(renewals), now });
+    for (const { id, isRenewed } of held) if (!isRenewed) onBusy?.(id);
+    return new Set(held.filter(({ isRenewed }) => isRenewed).map(({ id }) => id));
   }
 
   async endStalled(afterMs: Readonly<Record<string, number>>): Promise<number> {

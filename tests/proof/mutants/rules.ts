@@ -142,10 +142,12 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/attempt/lease_renewer.ts", "tests/core/delivery/attempt/lease_renewer.test.ts", [
     [
       "a lease that was not renewed is lost",
-      "      else this.#lost(lease);\n",
-      "      else lease.renewedAt = startedAt;\n",
+      "else if (!busy.has(lease.fence.id) || ",
+      "else if (",
       ".",
     ],
+    ["a busy claim is kept", "else if (!busy.has(lease.fence.id)", "else if (true", "."],
+    ["a busy claim ends with its lease", " || performance.now() - lease.renewedAt >= lease.leaseMs)", ")", "."],
     [
       "reclaiming a row invalidates the earlier local claim",
       "if (latest === claims) return;",

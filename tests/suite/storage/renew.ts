@@ -100,8 +100,10 @@ export const renewCases: Cases = {
     await given.fireMany(3);
     const claimed = await given.claim();
     const opened = await given.acknowledge(claimed[0]!);
-    const extended = await given.storage.renew(renewals(claimed), given.later(1_000));
+    const busy: string[] = [];
+    const extended = await given.storage.renew(renewals(claimed), given.later(1_000), (id) => busy.push(id));
     assert.deepEqual(extended, new Set(idsOf(claimed).slice(1)));
+    assert.deepEqual(busy, idsOf(claimed).slice(0, 1));
     assert.equal(await opened.finish(succeeded), "applied");
   },
 

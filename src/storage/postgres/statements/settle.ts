@@ -11,7 +11,7 @@
  */
 import type { Answer, Fence, FencedSettlement } from "../../settlement.ts";
 import { byClaim, columnsOf, isForgotten } from "../../shared/settle.ts";
-import { text } from "../../sql/columns.ts";
+import { flag, text } from "../../sql/columns.ts";
 import type { ParameterSql } from "../../sql/statement.ts";
 import type { Renewal } from "../../storage.ts";
 import { stamp, stampOrNull } from "../timestamps.ts";
@@ -126,8 +126,8 @@ export function settleStatements(owed: string) {
     }),
 
     /**
-     * Extends leases, and returns the ids that it extended. Skips a locked row, which no other relay can claim either.
-     * Never shortens a lease, which a test's clock may have set in the future.
+     * Extends leases, and returns the rows whose claims still hold. A locked row, which no other relay can claim
+     * either, is returned but not renewed. Never shortens a lease, which a test's clock may have set in the future.
      *
      * A parked delivery is one that waits in an external task queue.
      * `fragments/planner.ts` explains the `limit` clauses.
@@ -155,15 +155,25 @@ export function settleStatements(owed: string) {
             for no key update skip locked
           ) held
           ${LOW_ROW_ESTIMATE}
+        ),
+        renewed as (
+          update ${owed}.deliveries delivery
+          set leased_until = locked.leased_until,
+            -- Parking moves the row out of the way of claims; see isParked. Other renewals change no indexed column.
+            available_at = case when locked.is_parked then locked.leased_until else delivery.available_at end
+          from locked
+          where ${equalsByIndex("delivery.id", "locked.id")}
+          returning delivery.id
         )
-        update ${owed}.deliveries delivery
-        set leased_until = locked.leased_until,
-          -- Parking moves the row out of the way of claims; see isParked. Other renewals change no indexed column.
-          available_at = case when locked.is_parked then locked.leased_until else delivery.available_at end
-        from locked
-        where ${equalsByIndex("delivery.id", "locked.id")}
-        returning ${columns}`,
-      columns: { id: text("delivery.id") },
+        select ${columns}
+        from renewals renewal
+        cross join lateral (
+          select 1
+          from ${owed}.deliveries delivery
+          where ${isHeldByClaim("delivery", fenceIn("renewal"))}
+          limit 1
+        ) held_in_snapshot`,
+      columns: { id: text("renewal.id"), isRenewed: flag("renewal.id in (select id from renewed)") },
     }),
 
     /**

@@ -11,6 +11,7 @@ import { VirtualTime } from "../../../support/virtual_time.ts";
 class Database {
   readonly renewals: { at: number; ids: string[]; leaseMs: number[]; parked?: string[] }[] = [];
   readonly taken = new Set<string>();
+  readonly locked = new Set<string>();
   down = false;
   #held: Promise<void> | undefined;
   readonly #time: VirtualTime;
@@ -26,21 +27,22 @@ class Database {
     return resolve;
   }
 
-  renew = async (renewals: readonly Renewal[]): Promise<Set<string>> => {
+  renew = async (renewals: readonly Renewal[], onBusy: (id: string) => void): Promise<Set<string>> => {
     const ids = renewals.map(({ fence }) => fence.id);
     const parked = renewals.filter(({ parked }) => parked).map(({ fence }) => fence.id);
     const renewal = { at: this.#time.now, ids, leaseMs: renewals.map(({ leaseMs }) => leaseMs) };
     this.renewals.push(this.#held === undefined ? renewal : { ...renewal, parked });
     await this.#held;
     if (this.down) throw new Error("connection refused");
-    return new Set(ids.filter((id) => !this.taken.has(id)));
+    for (const id of ids) if (this.locked.has(id)) onBusy(id);
+    return new Set(ids.filter((id) => !this.taken.has(id) && !this.locked.has(id)));
   };
 }
 
 function given(time: VirtualTime, leaseSeconds = 60) {
   const database = new Database(time);
-  const core = coreOf({ renew: database.renew }, { lease: { seconds: leaseSeconds } });
-  return { database, core, leases: new LeaseRenewer(core.storage.renew) };
+  const core = coreOf({}, { lease: { seconds: leaseSeconds } });
+  return { database, core, leases: new LeaseRenewer(database.renew) };
 }
 
 describe("leases", () => {
@@ -78,7 +80,7 @@ describe("leases", () => {
     await time.pass(20_000);
     const parked = Promise.all([leases.park(first!), leases.park(second!)]);
     await turn();
-    assert.equal(database.renewals.length, 1, "Beside that one their rows would be locked, and look lost");
+    assert.equal(database.renewals.length, 1, "Beside that one their rows would be locked");
     answer();
     assert.deepEqual(await parked, [true, true]);
     assert.deepEqual(database.renewals.map((one) => one.parked), [[], ["1", "2"]]);
@@ -142,6 +144,23 @@ describe("leases", () => {
     leases.close();
   });
 
+  it("of a row that someone else has locked are retried until they expire", async () => {
+    using time = new VirtualTime();
+    const { database, core, leases } = given(time);
+    const [brief, long] = [attemptOf(core, 1), attemptOf(core, 2)];
+    leases.add([brief.attempt, long.attempt], time.origin);
+    database.locked.add("1").add("2");
+    await time.pass(20_000);
+    database.locked.delete("1");
+    await time.pass(100);
+    assert.equal(brief.attempt.renewedAt, time.origin + 20_100);
+    await time.pass(39_800);
+    assert.deepEqual(long.interruptions, []);
+    await time.pass(100);
+    assert.deepEqual([brief.attempt.interruption?.kind, long.attempt.interruption?.kind], [undefined, "lost"]);
+    leases.close();
+  });
+
   it("are retried soon after a failed renewal", async () => {
     using time = new VirtualTime();
     const { database, core, leases } = given(time);
@@ -163,8 +182,8 @@ describe("leases", () => {
   it("are not reported lost if the delivery finished during renewal", async () => {
     using time = new VirtualTime();
     let answer = (_ids: Set<string>) => {};
-    const core = coreOf({ renew: () => new Promise((resolve) => answer = resolve) });
-    const leases = new LeaseRenewer(core.storage.renew);
+    const core = coreOf({});
+    const leases = new LeaseRenewer(() => new Promise((resolve) => answer = resolve));
     const { attempt, interruptions } = attemptOf(core, 1);
     leases.add([attempt], time.origin);
     await time.pass(20_000);
@@ -178,9 +197,9 @@ describe("leases", () => {
   it("are renewed earliest deadline first", async () => {
     using time = new VirtualTime();
     const database = new Database(time);
-    const long = coreOf({ renew: database.renew }, { lease: { seconds: 600 } });
-    const short = coreOf({ renew: database.renew }, { lease: { seconds: 30 } });
-    const leases = new LeaseRenewer(long.storage.renew);
+    const long = coreOf({}, { lease: { seconds: 600 } });
+    const short = coreOf({}, { lease: { seconds: 30 } });
+    const leases = new LeaseRenewer(database.renew);
     leases.add([attemptOf(long, 1).attempt], time.origin);
     leases.add([attemptOf(short, 2).attempt], time.origin);
     await time.pass(10_000);

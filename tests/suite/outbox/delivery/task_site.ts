@@ -18,6 +18,7 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../../mod.ts";
+import type { Storage } from "../../../../src/storage/storage.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
 import { clocked } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
@@ -684,5 +685,29 @@ export const taskSiteCases: Cases = {
     }
     assert.throws(() => onOrder("mail", () => {}, { site: "queue" as never }), /site must be "relay" or "task"/);
     return given.nothing();
+  },
+
+  "a brief lock during a renewal costs neither a task nor a running delivery its claim": async (given) => {
+    const { storage, database } = given;
+    let renewals = 0;
+    const renew: Storage["renew"] = (...args) => {
+      if (++renewals > 1 || given.oneWriter) return storage.renew(...args);
+      // Another relay's claim locks rows like this before it sees that they are taken.
+      return storage.transaction(async ({ client }) => {
+        await database.execute(client, `select id from ${database.table("deliveries")} for update`);
+        return await storage.renew(...args);
+      });
+    };
+    const queue = new Queue();
+    const outbox = given.outbox([
+      onOrder("mail", () => {}, task()),
+      onOrder("stock", (_, { signal }) => waitFor(() => queue.texts.length > 0 || signal.aborted, { what: "a task" })),
+    ], { tasks: queue, storage: given.changed({ renew }) });
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox, { concurrency: 2 }), { succeeded: 1 });
+    const parked = await given.row("mail");
+    assert.equal(parked.availableAt, parked.leasedUntil);
+    await deliverTask(outbox, queue.messages[0]!);
+    assert.deepEqual(await given.outcomes(), ["mail succeeded 1", "stock succeeded 1"]);
   },
 };
