@@ -11,6 +11,9 @@ const log = logger(["delivery"]);
 /** The delay before repeating a renewal that failed, or that found a row locked. */
 const RETRY_MS = 100;
 
+/** The least time for which a busy claim is kept. After an outage, its lease may have expired before the lock began. */
+const MIN_BUSY_MS = 1_000;
+
 /** A claim on a delivery or on a consumer's message. */
 export interface HeldLease {
   readonly fence: Fence;
@@ -29,7 +32,7 @@ export interface HeldLease {
   onLost(): void;
 }
 
-/** Extends leases in the database, and returns their ids. See `Storage.renew`. */
+/** Extends leases in the database, and returns the ids that count as renewed. For `onBusy`, see `Storage.renew`. */
 export type Renew = (renewals: readonly Renewal[], onBusy: (id: string) => void) => Promise<Set<string>>;
 
 /**
@@ -52,8 +55,8 @@ export class LeaseRenewer {
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
   #failing = false;
-  /** The ids of the rows that the latest renewal found busy. */
-  #busy: ReadonlySet<string> = new Set();
+  /** The claims that the latest renewal found busy, each with the monotonic time at which it is given up. */
+  #busyUntil: ReadonlyMap<HeldLease, number> = new Map();
 
   /** @param outage learns of failed renewals, so that the worker does not claim its own lapsed rows again */
   constructor(send: Renew, outage?: WriteOutage) {
@@ -84,12 +87,14 @@ export class LeaseRenewer {
    * Returns a promise only if that is needed.
    */
   ensureLive(lease: HeldLease): Promise<unknown> | void {
-    if (this.#held.has(lease) && performance.now() - lease.renewedAt >= lease.leaseMs * 0.8) return this.#renew();
+    if (this.#held.has(lease) && performance.now() - lease.renewedAt >= lease.leaseMs * 0.8) {
+      return this.#renewWhileBusy(lease);
+    }
   }
 
   /**
    * Renews a claim as parked (not started) for a task queue. Concurrent calls share one renewal, and wait for a running
-   * one, which was sent before they were parked.
+   * one, which was sent before they were parked. Also waits while the claim is busy, unless its attempt ends.
    *
    * @returns whether this worker still holds the claim
    * @throws {Error} if the renewal query fails
@@ -97,12 +102,10 @@ export class LeaseRenewer {
   async park(lease: HeldLease): Promise<boolean> {
     lease.isParked = true;
     await this.#renewing;
-    while (await this.#renew()) {
-      if (!this.#held.has(lease)) return false;
-      if (!this.#busy.has(lease.fence.id) || lease.outcome) return true;
-      await realSleep(RETRY_MS);
+    if (!await this.#renewWhileBusy(lease)) {
+      throw new Error("Cannot hand a delivery over: its lease could not be renewed");
     }
-    throw new Error("Cannot hand a delivery over: its lease could not be renewed");
+    return this.#held.has(lease);
   }
 
   /** Stops renewing. */
@@ -136,6 +139,15 @@ export class LeaseRenewer {
     if (next < this.#armedFor) this.#arm(Math.max(next, performance.now() + RETRY_MS));
   }
 
+  /** Renews until this claim is renewed, lost or has an outcome. Resolves to false if a query fails first. */
+  async #renewWhileBusy(lease: HeldLease): Promise<boolean> {
+    while (await this.#renew()) {
+      if (!this.#busyUntil.has(lease) || !this.#held.has(lease) || lease.outcome) return true;
+      await realSleep(RETRY_MS);
+    }
+    return false;
+  }
+
   /** Resolves to whether the query succeeded. */
   #renew(): Promise<boolean> {
     this.#renewing ??= this.#renewAll().finally(() => this.#renewing = undefined);
@@ -146,10 +158,12 @@ export class LeaseRenewer {
     this.#endSuperseded();
     const startedAt = performance.now();
     // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs
-    // one.
-    const leases = [...this.#held].filter(({ outcome, renewedAt, leaseMs }) =>
-      !outcome || startedAt - renewedAt >= leaseMs / 4
-    );
+    // one. So are the others during the retries of a busy claim, which would rewrite them all ten times a second.
+    const isRetry = this.#busyUntil.size > 0;
+    const leases = [...this.#held].filter(({ outcome, isParked, renewedAt, leaseMs }) => {
+      const mayWait = outcome || (isRetry && !isParked);
+      return !mayWait || startedAt - renewedAt >= leaseMs / 4;
+    });
     if (leases.length === 0) return true;
     const renewals = leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked }));
     const busy = new Set<string>();
@@ -168,15 +182,19 @@ export class LeaseRenewer {
       if (this.#held.size > 0) this.#outage?.report(this, error);
       return false;
     }
-    this.#busy = busy;
     this.#failing = false;
     this.#outage?.clear(this);
+    const busyUntil = new Map<HeldLease, number>();
     for (const lease of leases) {
       if (!this.#held.has(lease)) continue;
+      const giveUpAt = this.#busyUntil.get(lease) ??
+        Math.max(lease.renewedAt + lease.leaseMs, performance.now() + MIN_BUSY_MS);
       // The write of an outcome may have locked or settled the row. That write finds out whether the claim was lost.
       if (renewed.has(lease.fence.id) || lease.isLocked || lease.outcome) lease.renewedAt = startedAt;
-      else if (!busy.has(lease.fence.id) || performance.now() - lease.renewedAt >= lease.leaseMs) this.#lost(lease);
+      else if (busy.has(lease.fence.id) && startedAt < giveUpAt) busyUntil.set(lease, giveUpAt);
+      else this.#lost(lease);
     }
+    this.#busyUntil = busyUntil;
     return true;
   }
 

@@ -142,12 +142,13 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/attempt/lease_renewer.ts", "tests/core/delivery/attempt/lease_renewer.test.ts", [
     [
       "a lease that was not renewed is lost",
-      "else if (!busy.has(lease.fence.id) || ",
-      "else if (",
+      "      else this.#lost(lease);\n",
+      "      else lease.renewedAt = startedAt;\n",
       ".",
     ],
-    ["a busy claim is kept", "else if (!busy.has(lease.fence.id)", "else if (true", "."],
-    ["a busy claim ends with its lease", " || performance.now() - lease.renewedAt >= lease.leaseMs)", ")", "."],
+    ["a busy claim is kept", "busy.has(lease.fence.id) &&", "false &&", "."],
+    ["a busy claim ends with its lease", " && startedAt < giveUpAt", "", "."],
+    ["a busy claim is kept briefly after an outage", " + MIN_BUSY_MS", "", "."],
     [
       "reclaiming a row invalidates the earlier local claim",
       "if (latest === claims) return;",

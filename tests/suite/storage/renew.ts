@@ -91,7 +91,9 @@ export const renewCases: Cases = {
       { ...b!, fence: { ...b!.fence, claimedAt: b!.fence.claimedAt + 1n } },
       { ...b!, fence: { ...b!.fence, claimedAt: b!.fence.claimedAt - 1n } },
     ];
-    const extended = await given.storage.renew(renewals([a!, ...off, c!]), given.later(10));
+    const busy: string[] = [];
+    const extended = await given.storage.renew(renewals([a!, ...off, c!]), given.later(10), (id) => busy.push(id));
+    assert.deepEqual(busy, []);
     assert.deepEqual(extended, new Set([c!.fence.id]));
     assert.equal((await given.row(b!.fence.id)).leasedUntil, given.later(1_000));
   },

@@ -118,8 +118,7 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
   return {
     /**
      * Marks the events, and then clears a batch of their deliveries and cancels those that have not succeeded. Skips
-     * locked rows. A row with a live lease is not even locked: a renewal would skip it, and its worker would conclude
-     * that it had lost the claim.
+     * locked rows. A row with a live lease is not even locked, because that would hold up its renewal.
      */
     async eraseEvents(session, { eventIds, mark, now }) {
       await markEvents(session, tables, eventIds, mark);

@@ -139,7 +139,7 @@ function eventStatements(owed: string) {
 
       /**
        * Cancels and clears a batch of the deliveries that have not succeeded. Skips locked rows. A row with a live
-       * lease is not even locked: a renewal would skip it, and its worker would conclude that it had lost the claim.
+       * lease is not even locked, because that would hold up its renewal.
        */
       statement({
         name: "erase_undelivered",

@@ -156,8 +156,41 @@ describe("leases", () => {
     assert.equal(brief.attempt.renewedAt, time.origin + 20_100);
     await time.pass(39_800);
     assert.deepEqual(long.interruptions, []);
+    assert.deepEqual(database.renewals.at(-1)?.ids, ["2"]);
     await time.pass(100);
     assert.deepEqual([brief.attempt.interruption?.kind, long.attempt.interruption?.kind], [undefined, "lost"]);
+    leases.close();
+  });
+
+  it("that have expired survive a brief lock, and their receiver waits for the renewal", async () => {
+    using time = new VirtualTime();
+    const { database, core, leases } = given(time);
+    const { attempt, interruptions } = attemptOf(core, 1);
+    leases.add([attempt], time.origin);
+    time.block(70_000);
+    database.locked.add("1");
+    const renewedAt = leases.ensureLive(attempt)!.then(() => attempt.renewedAt);
+    await time.pass(500);
+    database.locked.clear();
+    await time.pass(100);
+    assert.equal(await renewedAt, time.origin + 70_600);
+    assert.deepEqual(interruptions, []);
+    leases.close();
+  });
+
+  it("stop waiting to be parked when their attempt ends", async () => {
+    using time = new VirtualTime();
+    const { database, core, leases } = given(time);
+    const { attempt } = attemptOf(core, 1);
+    leases.add([attempt], time.origin);
+    database.locked.add("1");
+    let isWaiting = true;
+    void leases.park(attempt).then(() => isWaiting = false);
+    await time.pass(500);
+    assert.equal(isWaiting, true);
+    attempt.end({ kind: "notEnqueued" });
+    await time.pass(100);
+    assert.equal(isWaiting, false);
     leases.close();
   });
 

@@ -103,9 +103,9 @@ export const rejectedOutcomeCases: Cases = {
     const renewed = new Set<string>();
     const storage = given.changed({
       settle: (...args) => isFull ? Promise.reject(new Error("full")) : given.storage.settle(...args),
-      renew(renewals, now) {
+      renew(renewals, ...rest) {
         for (const { fence } of renewals) renewed.add(fence.id);
-        return given.storage.renew(renewals, now);
+        return given.storage.renew(renewals, ...rest);
       },
     });
     const ran: string[] = [];
