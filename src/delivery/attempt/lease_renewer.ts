@@ -118,7 +118,10 @@ export class LeaseRenewer {
   #arm(due: number): void {
     clearTimeout(this.#timer);
     this.#armedFor = due;
-    this.#timer = setTimeout(() => void this.#onTimer(due), Math.max(0, due - performance.now()));
+    // A claim that waited for a lock is overdue from the start, which says nothing about the event loop.
+    const now = performance.now();
+    const firesAt = Math.max(due, now);
+    this.#timer = setTimeout(() => void this.#onTimer(firesAt), firesAt - now);
   }
 
   async #onTimer(due: number): Promise<void> {

@@ -4,6 +4,7 @@ import { LeaseRenewer } from "../../../../src/delivery/attempt/lease_renewer.ts"
 import { LeaseLost } from "../../../../src/errors.ts";
 import type { Renewal } from "../../../../src/storage/storage.ts";
 import { attemptOf, coreOf } from "../given.ts";
+import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { turn } from "../../../support/wait_for.ts";
 import { VirtualTime } from "../../../support/virtual_time.ts";
 
@@ -252,6 +253,21 @@ describe("leases", () => {
     await leases.ensureLive(attempt);
     assert.equal(database.renewals.length, 1);
     assert.equal(interruptions[0]?.kind, "lost");
+    leases.close();
+  });
+
+  it("warn of a blocked event loop, but not after a claim that only waited", async () => {
+    const logs = await recordLogs();
+    const warnings = () => logs.lines("warning").filter((line) => line.includes("event loop was blocked"));
+    using time = new VirtualTime();
+    const { core, leases } = given(time);
+    await time.pass(120_000);
+    leases.add([attemptOf(core, 1).attempt], time.origin);
+    await time.pass(1);
+    assert.deepEqual(warnings(), []);
+    time.block(60_000);
+    await time.pass(1);
+    assert.equal(warnings().length, 1);
     leases.close();
   });
 
