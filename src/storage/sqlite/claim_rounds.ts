@@ -58,12 +58,15 @@ export async function claimInRounds<Tx, Result extends Found>(
     const bound = query.bind(args);
     return query.decode(within ? (await within.run([bound]))[0]! : await database.read(bound));
   };
-  const write: Write = (statements) => within ? within.run(statements) : database.write(statements, { isClaim: true });
 
   let claimed: ClaimedDelivery[] = [];
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const found = await strategy.search(read, claimed);
     if (found.candidates.length === 0) break;
+    const findLapsed = (): Statement =>
+      database.sql.findLapsed.bind({ ids: found.candidates.map(({ id }) => id), now });
+    const write: Write = (statements) =>
+      within ? within.run(statements) : database.write(statements, { isClaim: true, findLapsed });
     const leased = await lease(database, { read, write }, strategy, found);
     if (now === null) trackLeases(database, leased, strategy.receivers);
     claimed = claimed.concat(leased);

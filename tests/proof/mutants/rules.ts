@@ -369,6 +369,7 @@ export const ruleMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("src/storage/sqlite/connection/database.ts", "tests/core/storage/sqlite/leases.test.ts", [
+    ["SQLite: a claim that waited lets lease holders renew", "if (!yields) return", "return", "lapsed during a lock"],
     [
       "SQLite: a long transaction extends the leases whose renewal it blocked",
       "if (heldMs > LONG_TRANSACTION_MS)",

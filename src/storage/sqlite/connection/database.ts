@@ -1,10 +1,10 @@
 import { setImmediate } from "node:timers";
 import { MigrationsMissing } from "../../../errors.ts";
-import { realTimers } from "../../../util/clock.ts";
+import { realSleep, realTimers } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { yieldIfDue } from "../../../util/event_loop.ts";
 import { completesWithin, withTimeout } from "../../../util/timeout.ts";
-import { NoAnswer } from "../../shared/deadline.ts";
+import { NoAnswer, RENEWAL_HEAD_START_MS } from "../../shared/deadline.ts";
 import { ownClaims } from "../../shared/claimed.ts";
 import { type AppliedMigration, type MigrationTable, readPending } from "../../shared/migrations.ts";
 import type { Migration, Renewal } from "../../storage.ts";
@@ -52,6 +52,13 @@ export interface DatabaseOptions {
   readonly storage: string;
   /** The database's name in messages, if the user configured one. */
   readonly address: string | undefined;
+}
+
+/** Options of {@linkcode Database.write}. */
+interface WriteOptions {
+  readonly isClaim?: boolean;
+  /** Builds a query that returns a row if this claim would take over a lapsed lease. */
+  readonly findLapsed?: () => Statement;
 }
 
 /** A migration logs a warning after waiting this long for the lock. */
@@ -163,8 +170,11 @@ export class Database<Tx> {
    *
    * It first checks that the file is still at its path, since a write to a moved file would be lost. Claims skip that
    * system call: a lost claim does no harm, and its settlement makes the check.
+   *
+   * A lock that holds up a claim also holds up other processes' renewals. So a claim that has waited, and would take
+   * over lapsed leases, yields once: it waits for the lock to end, lets their holders renew, and queues again.
    */
-  async write(statements: readonly Statement[], { isClaim = false } = {}): Promise<Row[][]> {
+  async write(statements: readonly Statement[], { isClaim = false, findLapsed }: WriteOptions = {}): Promise<Row[][]> {
     const opened = await this.ready();
     const { client, shared } = opened;
     const began = realTimers.now();
@@ -174,20 +184,28 @@ export class Database<Tx> {
       if (rest) await rest;
       const renewals = this.leases.due(began);
       const all = renewals.length === 0 ? statements : [...statements, this.renewal(renewals)];
-      const attempt = async (): Promise<Row[][]> => {
+      const attempt = async (): Promise<Row[][] | "yielded"> => {
         if (!isClaim) await this.#opener.reopenIfReplaced(opened);
+        const mayYield = findLapsed !== undefined && realTimers.now() - began >= RENEWAL_HEAD_START_MS;
+        const yields = mayYield && (await client.read(findLapsed())).length > 0;
         shared.queue.rests?.onLocking();
-        return await client.batch(all);
+        if (!yields) return await client.batch(all);
+        await client.batch([{ sql: this.sql.lock, args: [] }]);
+        return "yielded";
       };
       const results = await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
-      if (renewals.length > 0) this.leases.renewed(renewals, this.renewedClaims(results.pop()!));
-      return results;
+      if (results !== "yielded") {
+        if (renewals.length > 0) this.leases.renewed(renewals, this.renewedClaims(results.pop()!));
+        return results;
+      }
     } catch (error) {
       this.#failWaitersOnTimeout(opened, error);
       throw this.#errors.translateError("write to", error, mayHaveApplied);
     } finally {
       leave();
     }
+    await realSleep(RENEWAL_HEAD_START_MS);
+    return await this.write(statements, { isClaim });
   }
 
   /** Whether writes are rejected. Never waits: a held queue or lock shows that the database is writable. */

@@ -58,6 +58,17 @@ export function claimStatements(tables: Tables) {
     leaseIgnoringBackoff: lease(tables, isDueOrBackingOff),
     leaseNamed: lease(tables, isDueOrPending),
 
+    /** Returns a row if the lease of one of these deliveries has lapsed. */
+    findLapsed: statement({
+      parameters: { ids: parameter.list, now: parameter.clock },
+      sql: ({ ids, now }) => `
+        select 1
+        from ${deliveries} delivery not indexed
+        where delivery.id in (select cast(value as integer) from json_each(${ids}))
+          and delivery.leased_until <= ${now}
+        limit 1`,
+    }),
+
     /** Reads the events of a claim. A join would send a payload again for each of its receivers. */
     eventsById: statement({
       parameters: { eventIds: parameter.list },

@@ -66,6 +66,25 @@ describe("libSQL: leases of this process", () => {
     await assertLeasedFrom(rival, time);
   });
 
+  for (const isAlive of [true, false]) {
+    it(`that lapsed during a lock ${isAlive ? "stay with a holder that renews" : "are claimed if nobody renews"}`, async () => {
+      using clock = new StoppedClock();
+      await using given = await GivenFile.migrated();
+      const [storage, rival] = [given.storage(), given.storage()];
+      await fire(storage);
+      const [row] = await claim(storage, 1, 1);
+      const lock = await given.client().transaction("write");
+      await takeTime(10);
+      const claiming = claim(rival, 1, LEASE_MS);
+      await takeTime(50);
+      await pass(clock, 2_000);
+      // The renewal queues behind the claim.
+      const renewing = storage.renew(isAlive ? [{ fence: row!.fence, leaseMs: 60_000 }] : []);
+      await lock.commit();
+      assert.deepEqual([(await renewing).size, (await claiming).length], isAlive ? [1, 0] : [0, 1]);
+    });
+  }
+
   it("are renewed when the renewal waited for a transaction", async () => {
     await using given = await GivenFile.migrated();
     const storage = given.storage();
