@@ -44,7 +44,7 @@ export type Renew = (renewals: readonly Renewal[], onBusy: (id: string) => void)
  * quickly. It continues until the outcome is written, however long that write has to wait.
  *
  * A renewal skips a row that someone else has locked, as another relay's claim does for a moment. That claim is "busy",
- * not lost: its renewal is repeated until its lease expires.
+ * not lost: its renewal is repeated until its lease expires, and for at least `MIN_BUSY_MS`.
  */
 export class LeaseRenewer {
   readonly #send: Renew;
@@ -93,15 +93,14 @@ export class LeaseRenewer {
   }
 
   /**
-   * Renews a claim as parked (not started) for a task queue. Concurrent calls share one renewal, and wait for a running
-   * one, which was sent before they were parked. Also waits while the claim is busy, unless its attempt ends.
+   * Renews a claim as parked (not started) for a task queue. Concurrent calls share one renewal. Waits while the claim
+   * is busy, unless its attempt ends.
    *
    * @returns whether this worker still holds the claim
    * @throws {Error} if the renewal query fails
    */
   async park(lease: HeldLease): Promise<boolean> {
     lease.isParked = true;
-    await this.#renewing;
     if (!await this.#renewWhileBusy(lease)) {
       throw new Error("Cannot hand a delivery over: its lease could not be renewed");
     }
@@ -144,6 +143,8 @@ export class LeaseRenewer {
 
   /** Renews until this claim is renewed, lost or has an outcome. Resolves to false if a query fails first. */
   async #renewWhileBusy(lease: HeldLease): Promise<boolean> {
+    // A running renewal may have been sent before this claim was added or parked.
+    await this.#renewing;
     while (await this.#renew()) {
       if (!this.#busyUntil.has(lease) || !this.#held.has(lease) || lease.outcome) return true;
       await realSleep(RETRY_MS);
@@ -161,7 +162,7 @@ export class LeaseRenewer {
     this.#endSuperseded();
     const startedAt = performance.now();
     // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs
-    // one. So are the others during the retries of a busy claim, which would rewrite them all ten times a second.
+    // one. A busy claim's retries come ten times a second, so they leave out every fresh lease that is not parked.
     const isRetry = this.#busyUntil.size > 0;
     const leases = [...this.#held].filter(({ outcome, isParked, renewedAt, leaseMs }) => {
       const mayWait = outcome || (isRetry && !isParked);
@@ -182,6 +183,7 @@ export class LeaseRenewer {
         });
       }
       this.#failing = true;
+      this.#busyUntil = new Map();
       if (this.#held.size > 0) this.#outage?.report(this, error);
       return false;
     }

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers";
 import { MigrationsMissing } from "../../../errors.ts";
-import { realSleep, realTimers } from "../../../util/clock.ts";
+import { realTimers } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
 import { yieldIfDue } from "../../../util/event_loop.ts";
 import { completesWithin, withTimeout } from "../../../util/timeout.ts";
@@ -29,6 +29,7 @@ import { LeaseTracker, LONG_TRANSACTION_MS } from "./lease_tracker.ts";
 import { applyMissing, createMigrations, migrationsFor } from "../migrations/migrator.ts";
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
+import { sleepDespiteFakeTimers } from "./lock_rests.ts";
 import { retryWhileBusy } from "./retry.ts";
 import type { Leave } from "./write_queue.ts";
 import { type Statements, statementsFor } from "../statements/statements.ts";
@@ -172,7 +173,8 @@ export class Database<Tx> {
    * system call: a lost claim does no harm, and its settlement makes the check.
    *
    * A lock that holds up a claim also holds up other processes' renewals. So a claim that has waited, and would take
-   * over lapsed leases, yields once: it waits for the lock to end, lets their holders renew, and queues again.
+   * over lapsed leases, yields: it waits for the lock to end, lets their holders renew, and queues again. It cannot do
+   * that if a server makes its request wait, instead of reporting the lock.
    */
   async write(statements: readonly Statement[], { isClaim = false, findLapsed }: WriteOptions = {}): Promise<Row[][]> {
     const opened = await this.ready();
@@ -204,7 +206,9 @@ export class Database<Tx> {
     } finally {
       leave();
     }
-    await realSleep(RENEWAL_HEAD_START_MS);
+    await sleepDespiteFakeTimers(RENEWAL_HEAD_START_MS);
+    // Another write would reopen the database.
+    if (this.#opened === undefined) throw new TypeError("Cannot use this storage: it was closed");
     return await this.write(statements, { isClaim });
   }
 

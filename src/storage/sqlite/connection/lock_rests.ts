@@ -68,7 +68,7 @@ export class LockRests {
  * Bun's fake timers stop even `realSleep`, as do any that were installed before this library was loaded. None stops the
  * timeout of `waitAsync`, but that does not keep the process alive, so a port listens meanwhile.
  */
-async function sleepDespiteFakeTimers(ms: number): Promise<void> {
+export async function sleepDespiteFakeTimers(ms: number): Promise<void> {
   const elapsed = new AbortController();
   if (typeof SharedArrayBuffer === "function") {
     const { value } = Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

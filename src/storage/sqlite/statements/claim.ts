@@ -60,11 +60,11 @@ export function claimStatements(tables: Tables) {
 
     /** Returns a row if the lease of one of these deliveries has lapsed. */
     findLapsed: statement({
-      parameters: { ids: parameter.list, now: parameter.clock },
+      parameters: { ids: parameter.ids, now: parameter.clock },
       sql: ({ ids, now }) => `
         select 1
         from ${deliveries} delivery not indexed
-        where delivery.id in (select cast(value as integer) from json_each(${ids}))
+        where delivery.id in (select value from json_each(${ids}))
           and delivery.leased_until <= ${now}
         limit 1`,
     }),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Storage } from "../../../../src/storage/storage.ts";
-import { takeTime } from "../../../support/wait_for.ts";
+import { takeTime, withinHangLimit } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 
@@ -65,25 +65,6 @@ describe("libSQL: leases of this process", () => {
     assert.equal((await claiming).length, 1);
     await assertLeasedFrom(rival, time);
   });
-
-  for (const isAlive of [true, false]) {
-    it(`that lapsed during a lock ${isAlive ? "stay with a holder that renews" : "are claimed if nobody renews"}`, async () => {
-      using clock = new StoppedClock();
-      await using given = await GivenFile.migrated();
-      const [storage, rival] = [given.storage(), given.storage()];
-      await fire(storage);
-      const [row] = await claim(storage, 1, 1);
-      const lock = await given.client().transaction("write");
-      await takeTime(10);
-      const claiming = claim(rival, 1, LEASE_MS);
-      await takeTime(50);
-      await pass(clock, 2_000);
-      // The renewal queues behind the claim.
-      const renewing = storage.renew(isAlive ? [{ fence: row!.fence, leaseMs: 60_000 }] : []);
-      await lock.commit();
-      assert.deepEqual([(await renewing).size, (await claiming).length], isAlive ? [1, 0] : [0, 1]);
-    });
-  }
 
   it("are renewed when the renewal waited for a transaction", async () => {
     await using given = await GivenFile.migrated();
@@ -208,5 +189,53 @@ describe("libSQL: a receiver's transaction", () => {
     assert.equal(await opened!.finish({ kind: "dead", error: "Error: no parent", counted: true }), "applied");
     assert.equal((await client.execute("select count(*) as n from children")).rows[0]!.n, 0);
     assert.equal((await storage.findDeliveries({}))[0]!.status, "dead");
+  });
+});
+
+describe("libSQL: a lease that lapsed during a lock", () => {
+  /** Returns once a rival's claim of the row has waited two seconds for the lock. */
+  async function claimBehindLock(given: GivenFile, clock: StoppedClock) {
+    const client = given.client();
+    const [holder, rival] = [given.storage(), given.storage(client)];
+    await fire(rival);
+    const [row] = await claim(holder, 1, 1);
+    const lock = await given.client().transaction("write");
+    await takeTime(10);
+
+    const hasTried = Promise.withResolvers<void>();
+    const begin = client.transaction.bind(client);
+    client.transaction = (mode?: "write" | "read" | "deferred") => {
+      hasTried.resolve();
+      return begin(mode);
+    };
+    const claiming = claim(rival);
+    await withinHangLimit(hasTried.promise);
+    await pass(clock, 2_000);
+    return { holder, rival, fence: row!.fence, lock, claiming };
+  }
+
+  it("stays with a holder whose renewal is queued behind the claim", async () => {
+    using clock = new StoppedClock();
+    await using given = await GivenFile.migrated();
+    const { holder, fence, lock, claiming } = await claimBehindLock(given, clock);
+    const renewing = holder.renew([{ fence, leaseMs: 60_000 }]);
+    await lock.commit();
+    assert.deepEqual([await renewing, await claiming], [new Set([fence.id]), []]);
+  });
+
+  it("is claimed if nobody renews it", async () => {
+    using clock = new StoppedClock();
+    await using given = await GivenFile.migrated();
+    const { lock, claiming } = await claimBehindLock(given, clock);
+    await lock.commit();
+    assert.equal((await claiming).length, 1);
+  });
+
+  it("is not claimed by a storage that has been closed meanwhile", async () => {
+    using clock = new StoppedClock();
+    await using given = await GivenFile.migrated();
+    const { holder, rival, lock, claiming } = await claimBehindLock(given, clock);
+    await Promise.all([assert.rejects(claiming, /it was closed/), lock.commit(), rival.close()]);
+    assert.equal((await claim(holder)).length, 1);
   });
 });
