@@ -43,8 +43,8 @@ export type Renew = (renewals: readonly Renewal[], onBusy: (id: string) => void)
  * Renewal runs outside handlers' transactions, so a slow handler keeps its row while a crashed process loses it
  * quickly. It continues until the outcome is written, however long that write has to wait.
  *
- * A renewal skips a row that someone else has locked, as another relay's claim does for a moment. That claim is "busy",
- * not lost: its renewal is repeated until its lease expires, and for at least `MIN_BUSY_MS`.
+ * A renewal skips a row that someone else has locked, as another relay's claim does for a moment. Our own claim is then
+ * "busy", not lost: its renewal is repeated until its lease expires, and for at least `MIN_BUSY_MS`.
  */
 export class LeaseRenewer {
   readonly #send: Renew;
