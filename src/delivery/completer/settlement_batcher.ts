@@ -9,6 +9,8 @@ const log = logger(["delivery"]);
 const MAX_GROUP = 1000;
 // Delay before retrying a locked row. If a hung connection holds the lock, the server's timeout ends it.
 const BUSY_WAIT_MS = 100;
+/** How often an outage waits for a locked row before it ends anyway, so that a long lock does not stop the relay. */
+const OUTAGE_BUSY_WAITS = 10;
 
 /** The database's result, or undefined if it rejected the write. */
 export type WriteResult = Answer | undefined;
@@ -19,7 +21,7 @@ export interface SettlementBatcherOptions {
   readonly settleTimeoutMs?: number;
   /** Until this aborts, outcomes wait for a missing table, column or privilege. Default: they do not wait. */
   readonly awaitRepairUntil?: AbortSignal;
-  /** Lasts from a failed write until every waiting outcome is recorded. */
+  /** Lasts from a failed write until every waiting outcome is recorded, except those whose rows stay locked. */
   readonly outage?: WriteOutage;
 }
 
@@ -56,6 +58,8 @@ export class SettlementBatcher {
   #waiting: PendingSettlement[] = [];
   #flushing = false;
   #givenUp = false;
+  /** What remains of `OUTAGE_BUSY_WAITS`. Zero outside an outage. */
+  #outageBusyWaits = 0;
 
   constructor(
     send: (group: readonly FencedSettlement[]) => Promise<Answer[]>,
@@ -110,15 +114,24 @@ export class SettlementBatcher {
         if (answer === "busy" && !this.#givenUp) busy.push(one);
         else one.answer(answer);
       });
-      if (busy.length > 0) {
-        void this.#sleep(BUSY_WAIT_MS).then(() => {
-          this.#waiting.push(...busy);
-          this.#schedule();
-        });
+      if (busy.length === 0) continue;
+      const requeued = this.#requeueLater(busy);
+      // Skipping a locked row does not show that writes work again. If the outage ended now, the relay could claim that
+      // row, whose lease may have lapsed, and repeat its work.
+      if (this.#outageBusyWaits > 0) {
+        this.#outageBusyWaits--;
+        await requeued;
       }
     }
     this.#flushing = false;
+    this.#outageBusyWaits = 0;
     this.#options.outage?.clear(this);
+  }
+
+  async #requeueLater(busy: readonly PendingSettlement[]): Promise<void> {
+    await this.#sleep(BUSY_WAIT_MS);
+    this.#waiting.push(...busy);
+    this.#schedule();
   }
 
   async #sendWithRetry(group: readonly FencedSettlement[], isRetry = false): Promise<WriteResult[]> {
@@ -145,6 +158,7 @@ export class SettlementBatcher {
         });
         if (this.#givenUp) return [];
         outage?.report(this, error);
+        this.#outageBusyWaits = OUTAGE_BUSY_WAITS;
         await this.#sleep(retryDelayMs(failures));
       }
     }

@@ -137,6 +137,8 @@ export const ruleMutants: readonly Mutant[] = [
         'if (answer === "busy" && this.#givenUp) busy.push(one);',
         ".",
       ],
+      ["an outage waits for a locked row's outcome", "await requeued;", "", "."],
+      ["an outage does not wait for a long lock", "this.#outageBusyWaits--;", "", "."],
     ],
   ),
   ...mutantsOf("src/delivery/attempt/lease_renewer.ts", "tests/core/delivery/attempt/lease_renewer.test.ts", [

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SettlementBatcher } from "../../../../src/delivery/completer/settlement_batcher.ts";
 import type { Answer, Fence, Settlement } from "../../../../src/storage/settlement.ts";
+import { WriteOutage } from "../../../../src/util/write_outage.ts";
 import { turn } from "../../../support/wait_for.ts";
 
 const fenceOf = (id: number): Fence => ({ id: String(id), claimedBy: "w", claimedAt: 1n });
@@ -13,6 +14,7 @@ class Bench {
   readonly slept: number[] = [];
   readonly wakes: (() => void)[] = [];
   readonly answers = new Map<string, Answer | undefined>();
+  readonly outage = new WriteOutage(new AbortController().signal);
   readonly acknowledger = new SettlementBatcher(
     (group) =>
       new Promise((answer, reject) => {
@@ -26,7 +28,18 @@ class Bench {
       this.slept.push(ms);
       return new Promise<void>((wake) => this.wakes.push(wake));
     },
+    { outage: this.outage },
   );
+
+  /** Answers the latest write, or fails it without an answer, and lets the batcher send its retry. */
+  async reply(answers?: Answer[]): Promise<void> {
+    await turn();
+    if (answers) this.sent.at(-1)!.answer(answers);
+    else this.sent.at(-1)!.fail();
+    await turn();
+    this.wakes.at(-1)!();
+    await turn();
+  }
 
   settle(...ids: number[]): void {
     for (const id of ids) {
@@ -158,6 +171,32 @@ describe("acknowledger", () => {
     assert.deepEqual(bench.sent[2]!.ids, ["1"]);
     bench.sent[2]!.answer(["applied"]);
     await turn();
+    assert.equal(bench.answers.get("1"), "applied");
+  });
+
+  it("does not end an outage while an outcome's row is briefly locked", async () => {
+    const bench = new Bench();
+    bench.settle(1, 2);
+    await bench.reply();
+    const { over } = bench.outage;
+    assert.ok(over);
+    await bench.reply(["busy", "applied"]);
+    assert.equal(bench.outage.over, over);
+    assert.deepEqual([...bench.answers], [["2", "applied"]]);
+    await bench.reply(["applied"]);
+    assert.equal(bench.outage.over, undefined);
+    assert.equal(bench.answers.get("1"), "applied");
+  });
+
+  it("ends an outage if a row stays locked, and still records its outcome", async () => {
+    const bench = new Bench();
+    bench.settle(1);
+    await bench.reply();
+    for (let i = 0; i < 10; i++) await bench.reply(["busy"]);
+    assert.ok(bench.outage.over);
+    await bench.reply(["busy"]);
+    assert.equal(bench.outage.over, undefined);
+    await bench.reply(["applied"]);
     assert.equal(bench.answers.get("1"), "applied");
   });
 
