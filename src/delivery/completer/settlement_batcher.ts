@@ -9,7 +9,7 @@ const log = logger(["delivery"]);
 const MAX_GROUP = 1000;
 // Delay before retrying a locked row. If a hung connection holds the lock, the server's timeout ends it.
 const BUSY_WAIT_MS = 100;
-/** How often an outage waits for a locked row before it ends anyway, so that a long lock does not stop the relay. */
+/** How many times an outage waits for a locked row before it ends anyway, so that a long lock cannot stop the relay. */
 const OUTAGE_BUSY_WAITS = 10;
 
 /** The database's result, or undefined if it rejected the write. */
@@ -31,6 +31,8 @@ class PendingSettlement implements FencedSettlement {
   readonly settlement: Settlement;
   readonly answer: (answer: WriteResult) => void;
   wasSent = false;
+  /** Whether a write of it has failed. That write may have committed all the same. */
+  hasFailed = false;
 
   constructor(fence: Fence, settlement: Settlement, answer: (answer: WriteResult) => void) {
     this.fence = fence;
@@ -110,7 +112,8 @@ export class SettlementBatcher {
       const busy: PendingSettlement[] = [];
       group.forEach((one, i) => {
         one.wasSent = true;
-        const answer = i < answers.length ? answers[i] : "lost";
+        const result = i < answers.length ? answers[i] : "lost";
+        const answer = one.hasFailed ? resultOfRetry(result, one.settlement) : result;
         if (answer === "busy" && !this.#givenUp) busy.push(one);
         else one.answer(answer);
       });
@@ -134,14 +137,14 @@ export class SettlementBatcher {
     this.#schedule();
   }
 
-  async #sendWithRetry(group: readonly FencedSettlement[], isRetry = false): Promise<WriteResult[]> {
+  async #sendWithRetry(group: readonly PendingSettlement[]): Promise<WriteResult[]> {
     const { settleTimeoutMs = Infinity, awaitRepairUntil, outage } = this.#options;
     const until = performance.now() + settleTimeoutMs;
-    for (let failures = 0;; failures++, isRetry = true) {
+    for (let failures = 0;; failures++) {
       try {
-        const answers = await this.#send(group);
-        return isRetry ? answers.map((answer, i) => resultOfRetry(answer, group[i]!.settlement)) : answers;
+        return await this.#send(group);
       } catch (error) {
+        for (const one of group) one.hasFailed = true;
         // "row": the database rejects some row, as a constraint does. "statement": it rejects every write until it is
         // repaired, as with a missing privilege. Undefined: the error may pass by itself.
         const scope = rejectionScope(error);
@@ -165,9 +168,9 @@ export class SettlementBatcher {
   }
 
   /** Finds the rejected settlements of a group, and records the others. */
-  async #sendEach(group: readonly FencedSettlement[]): Promise<WriteResult[]> {
+  async #sendEach(group: readonly PendingSettlement[]): Promise<WriteResult[]> {
     const results: WriteResult[] = [];
-    for (const one of group) results.push((await this.#sendWithRetry([one], true))[0]);
+    for (const one of group) results.push((await this.#sendWithRetry([one]))[0]);
     return results;
   }
 

@@ -137,6 +137,17 @@ describe("acknowledger", () => {
     assert.deepEqual(["2", "3", "4"].map((id) => bench.answers.get(id)), ["already", "lost", "gone"]);
   });
 
+  it("treats a success as recorded if its unanswered write first locks the row and then removes it", async () => {
+    const bench = new Bench();
+    bench.settle(1);
+    await bench.reply();
+    bench.settle(2);
+    await bench.reply(["busy"]);
+    assert.deepEqual(bench.sent.at(-1)!.ids, ["2", "1"]);
+    await bench.reply(["gone", "gone"]);
+    assert.deepEqual([...bench.answers], [["2", "gone"], ["1", "already"]]);
+  });
+
   it("is behind once more than 1000 new outcomes wait, however many rows are locked", async () => {
     const bench = new Bench();
     bench.settle(...Array(1000).keys());
