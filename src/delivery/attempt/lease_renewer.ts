@@ -54,6 +54,7 @@ export class LeaseRenewer {
   /** Monotonic time for which the timer is set; Infinity if it is not set. */
   #armedFor = Infinity;
   #renewing: Promise<boolean> | undefined;
+  /** Whether a renewal has failed, and the outage that it began has not ended. */
   #failing = false;
   /** The claims that the latest renewal found busy, each with the monotonic time at which it is given up. */
   #busyUntil: ReadonlyMap<HeldLease, number> = new Map();
@@ -161,13 +162,7 @@ export class LeaseRenewer {
   async #renewAll(): Promise<boolean> {
     this.#endSuperseded();
     const startedAt = performance.now();
-    // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs
-    // one. A busy claim's retries come ten times a second, so they leave out every fresh lease that is not parked.
-    const isRetry = this.#busyUntil.size > 0;
-    const leases = [...this.#held].filter(({ outcome, isParked, renewedAt, leaseMs }) => {
-      const mayWait = outcome || (isRetry && !isParked);
-      return !mayWait || startedAt - renewedAt >= leaseMs / 4;
-    });
+    const leases = this.#leasesToRenew(startedAt);
     if (leases.length === 0) return true;
     const renewals = leases.map(({ fence, leaseMs, isParked }) => ({ fence, leaseMs, parked: isParked }));
     const busy = new Set<string>();
@@ -187,20 +182,40 @@ export class LeaseRenewer {
       if (this.#held.size > 0) this.#outage?.report(this, error);
       return false;
     }
-    this.#failing = false;
-    this.#outage?.clear(this);
     const busyUntil = new Map<HeldLease, number>();
     for (const lease of leases) {
       if (!this.#held.has(lease)) continue;
       const giveUpAt = this.#busyUntil.get(lease) ??
         Math.max(lease.renewedAt + lease.leaseMs, performance.now() + MIN_BUSY_MS);
-      // The write of an outcome may have locked or settled the row. That write finds out whether the claim was lost.
-      if (renewed.has(lease.fence.id) || lease.isLocked || lease.outcome) lease.renewedAt = startedAt;
+      if (renewed.has(lease.fence.id) || lease.isLocked) lease.renewedAt = startedAt;
       else if (busy.has(lease.fence.id) && startedAt < giveUpAt) busyUntil.set(lease, giveUpAt);
+      // The write of an outcome may have settled the row. That write finds out whether the claim was lost.
+      else if (lease.outcome) lease.renewedAt = startedAt;
       else this.#lost(lease);
     }
     this.#busyUntil = busyUntil;
+    if (this.#failing) this.#endOutageUnlessLapsed();
     return true;
+  }
+
+  #leasesToRenew(now: number): HeldLease[] {
+    // Only an answer can end an outage, so there must be something to send.
+    if (this.#failing) return [...this.#held];
+    // A renewal would contend with an outcome's write for the row, so such a lease is left out until it nearly needs
+    // one. A busy claim's retries come ten times a second, so they leave out every fresh lease that is not parked.
+    const isRetry = this.#busyUntil.size > 0;
+    return [...this.#held].filter(({ outcome, isParked, renewedAt, leaseMs }) => {
+      const mayWait = outcome || (isRetry && !isParked);
+      return !mayWait || now - renewedAt >= leaseMs / 4;
+    });
+  }
+
+  /** While a busy claim's lease has lapsed, the worker could claim that row again and repeat its work. */
+  #endOutageUnlessLapsed(): void {
+    const now = performance.now();
+    if ([...this.#busyUntil.keys()].some(({ renewedAt, leaseMs }) => now >= renewedAt + leaseMs)) return;
+    this.#failing = false;
+    this.#outage?.clear(this);
   }
 
   /**

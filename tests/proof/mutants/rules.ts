@@ -151,6 +151,9 @@ export const ruleMutants: readonly Mutant[] = [
     ["a busy claim is kept", "busy.has(lease.fence.id) &&", "false &&", "."],
     ["a busy claim ends with its lease", " && startedAt < giveUpAt", "", "."],
     ["a busy claim is kept briefly after an outage", " + MIN_BUSY_MS", "", "."],
+    ["a busy claim with an outcome is renewed again", "|| lease.isLocked)", "|| lease.isLocked || lease.outcome)", "."],
+    ["a busy claim that has lapsed prolongs an outage", "now >= renewedAt + leaseMs", "false", "."],
+    ["a busy claim that is gone no longer prolongs an outage", "if (this.#failing) return [...this.#held];", "", "."],
     [
       "reclaiming a row invalidates the earlier local claim",
       "if (latest === claims) return;",

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { LeaseRenewer } from "../../../../src/delivery/attempt/lease_renewer.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
 import type { Renewal } from "../../../../src/storage/storage.ts";
+import { WriteOutage } from "../../../../src/util/write_outage.ts";
 import { attemptOf, coreOf } from "../given.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { turn } from "../../../support/wait_for.ts";
@@ -43,7 +44,8 @@ class Database {
 function given(time: VirtualTime, leaseSeconds = 60) {
   const database = new Database(time);
   const core = coreOf({}, { lease: { seconds: leaseSeconds } });
-  return { database, core, leases: new LeaseRenewer(database.renew) };
+  const outage = new WriteOutage(new AbortController().signal);
+  return { database, core, outage, leases: new LeaseRenewer(database.renew, outage) };
 }
 
 describe("leases", () => {
@@ -176,6 +178,76 @@ describe("leases", () => {
     await time.pass(100);
     assert.equal(await renewedAt, time.origin + 70_600);
     assert.deepEqual(interruptions, []);
+    leases.close();
+  });
+
+  it("that await the write of their outcome are retried while their row is locked, and are never lost", async () => {
+    using time = new VirtualTime();
+    const { database, core, leases } = given(time);
+    const [brief, long] = [attemptOf(core, 1), attemptOf(core, 2)];
+    leases.add([brief.attempt, long.attempt], time.origin);
+    for (const { attempt } of [brief, long]) attempt.end({ kind: "succeeded" });
+    database.locked.add("1").add("2");
+    await time.pass(20_000);
+    assert.equal(brief.attempt.renewedAt, time.origin);
+    database.locked.delete("1");
+    await time.pass(100);
+    assert.equal(brief.attempt.renewedAt, time.origin + 20_100);
+    await time.pass(60_000);
+    database.locked.clear();
+    await time.pass(100);
+    assert.equal(long.attempt.renewedAt, time.origin + 80_200);
+    leases.close();
+  });
+
+  /** Fails the renewals of two claims for `ms`, and returns once a renewal has found the first row locked. */
+  async function lockedAfterOutage(time: VirtualTime, ms: number) {
+    const { database, core, outage, leases } = given(time);
+    const [locked, other] = [attemptOf(core, 1).attempt, attemptOf(core, 2).attempt];
+    leases.add([locked, other], time.origin);
+    database.down = true;
+    await time.pass(ms);
+    assert.ok(outage.over);
+    database.down = false;
+    database.locked.add("1");
+    await time.pass(100);
+    return { database, outage, leases, locked, other };
+  }
+
+  it("that lapsed in an outage prolong it until their locked row is renewed", async () => {
+    using time = new VirtualTime();
+    const { database, outage, leases, locked } = await lockedAfterOutage(time, 70_000);
+    assert.ok(outage.over);
+    database.locked.clear();
+    await time.pass(100);
+    assert.deepEqual([outage.over, locked.renewedAt], [undefined, time.origin + 70_200]);
+    leases.close();
+  });
+
+  it("that lapsed in an outage prolong it by a second if their row stays locked", async () => {
+    using time = new VirtualTime();
+    const { outage, leases, locked } = await lockedAfterOutage(time, 70_000);
+    await time.pass(900);
+    assert.ok(outage.over);
+    await time.pass(100);
+    assert.deepEqual([outage.over, locked.interruption?.kind], [undefined, "lost"]);
+    leases.close();
+  });
+
+  it("that lapsed in an outage stop prolonging it once their outcome is recorded", async () => {
+    using time = new VirtualTime();
+    const { outage, leases, locked, other } = await lockedAfterOutage(time, 70_000);
+    other.end({ kind: "succeeded" });
+    leases.delete(locked);
+    await time.pass(100);
+    assert.equal(outage.over, undefined);
+    leases.close();
+  });
+
+  it("that outlasted an outage do not prolong it, even if their row is locked", async () => {
+    using time = new VirtualTime();
+    const { outage, leases } = await lockedAfterOutage(time, 30_000);
+    assert.equal(outage.over, undefined);
     leases.close();
   });
 
