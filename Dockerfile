@@ -1,10 +1,12 @@
-# Builds a relay image. RELAY names the entry point, such as examples/compiled/relay.ts.
+# Builds a relay image. RELAY names the entry point. For the example shop, which needs a database of its own:
 #
 #   docker build -t owed-relay --build-arg RELAY=examples/compiled/relay.ts .
-#   docker run --rm -e DATABASE_URL=postgres://... owed-relay migrate
-#   docker run --rm --read-only -e DATABASE_URL=postgres://... -p 6933:6933 owed-relay --all-lanes --grace 30s
+#   docker run --rm -e DATABASE_URL owed-relay migrate --wait-for-database
+#   docker run -d --read-only --stop-timeout 40 -p 127.0.0.1:6933:6933 -e DATABASE_URL owed-relay --all-lanes --grace 30s --wait-for-database
 #
-# In your own repository, copy your sources instead of examples/. See docs/operations/deployment.md.
+# For your application, name your own files in the COPY lines and .dockerignore, and add the permission set of
+# docs/operations/deployment.md to your deno.json. List your database driver in `dependencies` or in the build argument
+# KEEP.
 ARG DENO_VERSION=2.9.6
 ARG DEBIAN=trixie-slim
 

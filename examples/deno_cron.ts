@@ -4,7 +4,7 @@
  *
  * 1. Copy this file and deno_cron_outbox.ts to your project's root, and run `deno add npm:postgres npm:hono`.
  * 2. Attach a Postgres database to the app. Deploy sets DATABASE_URL, to a separate database for each branch.
- * 3. Set the app's pre-deploy command to `deno run -A deno_cron.ts migrate`.
+ * 3. Set the app's pre-deploy command to `deno run -A deno_cron.ts migrate`, which also creates the `orders` table.
  * 4. Set MAIL_URL to post receipts there. Without it, they are printed.
  * 5. To scrape /metrics, set METRICS_TOKEN and send it as a bearer token.
  *

@@ -1,4 +1,4 @@
-/** Follows the deployment guide's commands for the root Dockerfile. Docker is a stand-in. */
+/** Follows the commands in the header of the root Dockerfile. Docker is a stand-in. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import postgres from "postgres";
@@ -15,9 +15,9 @@ import { buildImage, type Image } from "./dockerfile.ts";
 import { freshClone, run } from "./project.ts";
 import { Terminal, timeoutMs } from "./terminal.ts";
 
-const guide = readText("docs/operations/deployment.md");
-const [, RELAY] = /^docker build -t owed-relay --build-arg RELAY=(\S+) \.$/m.exec(guide)!;
-const [migrate, deliver] = [...guide.matchAll(/^docker run .* owed-relay (.*)$/gm)].map(([, args]) => args!);
+const header = readText("Dockerfile");
+const [, RELAY] = /^# +docker build -t owed-relay --build-arg RELAY=(\S+) \.$/m.exec(header)!;
+const [migrate, deliver] = [...header.matchAll(/^# +docker run .* owed-relay (.*)$/gm)].map(([, args]) => args!);
 
 describe("the root Dockerfile", () => {
   let image: Image;
