@@ -12,6 +12,11 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
   /**
    * Any Standard Schema. It validates at fire, and parses again for every attempt. Fields that it drops are still
    * stored and published, with a warning; a strict schema refuses them. Default: any JSON.
+   *
+   * The warning cannot tell an undeclared field from a map's key that looks like a field name. Declare a map as a
+   * record, or mark the whole map as `private`. There is no warning without a schema, or with one that keeps unknown
+   * fields, as ArkType does by default. The warning can also miss a field that a preprocessor, transform or union reads
+   * and then drops, or whose object appears under two schemas. It prints `*` for a key that may itself be data.
    */
   readonly schema?: Schema;
   /**
@@ -26,6 +31,8 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
   /**
    * Payload paths to redact in output and logs, such as `"card.number"` or `"lines[].name"`. A path applies to every
    * element of a list unless it gives an index; `*` matches any key and `**` any depth. Receivers still get the values.
+   *
+   * JSONPath and JSON Pointer forms work too. Keys are case-sensitive, and a path that matches nothing is ignored.
    */
   readonly private?: readonly string[];
   /**

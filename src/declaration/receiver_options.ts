@@ -62,11 +62,17 @@ export interface ReceiverOptions<Payload = any> {
   readonly lane?: string;
   /** Maximum concurrent deliveries per process (batches per relay, with `batch`), 1 to 1000. Default: no limit. */
   readonly concurrency?: number;
-  /** Maximum concurrent deliveries across all processes, 1 to 1000. Not with `batch`. Default: no limit. */
+  /**
+   * Maximum concurrent deliveries across all processes, 1 to 1000. Not with `batch`. Default: no limit.
+   *
+   * With `site: "task"`, it includes the deliveries that wait in the queue.
+   */
   readonly globalConcurrency?: number;
   /**
    * Limits how many attempts start across all processes, such as `{ max: 10, per: { seconds: 1 } }`. Retries count, and
    * so does each delivery of a batch. Waiting spends no attempt. Default: no limit.
+   *
+   * It is accurate to about 50 ms.
    */
   readonly rateLimit?: RateLimit;
   /** Limits for each target, such as `{ concurrency: 2 }`, within the receiver's own. Requires `targets`. */
@@ -80,6 +86,9 @@ export interface ReceiverOptions<Payload = any> {
    * Fans out to one delivery per returned string, each with its own attempts and outcome. Runs in the firing
    * transaction (`ctx.transaction()`); if it throws, `fire` fails. Duplicates are dropped, and an empty result creates
    * no delivery. To type the transaction's `client`, annotate `ctx` as `DeliveryContext<YourTransaction>`.
+   *
+   * That annotation is needed in `due` too, and even with `withTransactionType`. Unlike a handler's annotation, it is
+   * not checked against the storage.
    */
   readonly targets?: TargetsFunction<Payload>;
   /**

@@ -16,6 +16,9 @@ export interface FireOptions {
    * Locks the event's key until the transaction ends, so ordered receivers get that key's events in commit order. Only
    * transactions that also set `serialize` wait. Unnecessary if writers already lock a common row first, and has no
    * effect on events without a key. Default false.
+   *
+   * On Postgres, each key takes a place in the server's lock table until its transaction ends. All sessions share that
+   * table, so fire a few thousand keys at a time at most, or raise `max_locks_per_transaction`.
    */
   readonly serialize?: boolean;
   /** If aborted before the write, nothing is written and the call rejects with the signal's reason. */
