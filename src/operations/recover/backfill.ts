@@ -68,6 +68,8 @@ const log = logger(["firing"]);
  * queueing behind it, the call waits for a relay whenever the receiver has `maxBacklog` due deliveries. An ordered
  * receiver gets the events in the order in which they were written, whatever the clocks of the firing processes.
  *
+ * An overdue delivery's `giveUpAfter` counts from the backfill.
+ *
  * @param receiverKey the key of a durable receiver
  * @throws {RangeError} for an unregistered receiver, an event that it does not listen to, or a value out of range
  * @throws {TypeError} for an invalid option, or with `keepSettled: false` unless `allowRepeats` is set

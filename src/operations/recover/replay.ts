@@ -71,6 +71,8 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
  * returned, are unchanged. All fan-out targets are resolved first; the writes then run in transactions of about 500
  * deliveries. To give past events to a new receiver, use `backfill`.
  *
+ * For an ordered receiver, reopened deliveries keep their order, and added ones follow them.
+ *
  * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped.
  * @returns how many deliveries were reopened and how many were added
  * @throws {TypeError} for a malformed event id

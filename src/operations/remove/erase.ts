@@ -57,6 +57,9 @@ const SELECTORS = ["eventIds", "key", "actor"] as const;
  * A claimed delivery finishes its attempt and is never retried. It counts as `running` until maintenance,
  * `pruneEvents` or another call erases it. Scans the events table, unless `eventIds` is given.
  *
+ * A backfill skips erased events. If you have deleted an event by hand, erasing it by its id clears its deliveries'
+ * errors.
+ *
  * @returns the counts, and what could not be reached
  * @throws {TypeError} unless exactly one valid selector is given, or for an unknown option
  * @throws the signal's reason when it aborts
