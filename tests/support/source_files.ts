@@ -5,7 +5,13 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Folders whose imports are installed apart from the root package.json. */
-const OWN_PACKAGES = ["tests/suite/adapters/orms", "examples/hono-drizzle", "examples/starter", "tools/site"];
+const OWN_PACKAGES = [
+  "tests/suite/adapters/orms",
+  "examples/hono-drizzle",
+  "examples/orm-adapters",
+  "examples/starter",
+  "tools/site",
+];
 
 export interface SourceFile {
   /** From the root of the repository, with slashes: `src/retry/decide_settlement.ts`. */

@@ -1,6 +1,6 @@
 /** Loads the real ORMs. They live in a package of their own, `orms/`, which keeps the root install small. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../../src/adapters/mod.ts";
@@ -49,12 +49,13 @@ export interface Fixture<Trx = unknown, Client = unknown> {
 
 export const ormsFolder: string = fileURLToPath(new URL("./orms/", import.meta.url));
 
-/** Installs the ORMs, and writes the code of the guide to `orms/generated`. */
+/** Installs the ORMs, and writes the code of the guide and its recipes to `orms/generated`. */
 export function installOrms(): void {
   installTools("../tests/suite/adapters/orms");
   mkdirSync(`${ormsFolder}generated`, { recursive: true });
   const guide = readFileSync(new URL("../../../docs/guides/orms.md", import.meta.url), "utf8");
   for (const [name, code] of guidePrograms(guide)) writeFileSync(`${ormsFolder}generated/${name}`, code);
+  cpSync(new URL("../../../examples/orm-adapters", import.meta.url), `${ormsFolder}generated`, { recursive: true });
 }
 
 /** Installs the ORMs, and generates Prisma 7's client. Needs Bun. */
