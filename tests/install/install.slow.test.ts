@@ -5,7 +5,6 @@ import { after, before, describe, it } from "node:test";
 import postgres from "postgres";
 import { installedBytes } from "../../bench/harness/installed_bytes.ts";
 import { readText } from "../support/source_files.ts";
-import { examples } from "../support/doc_examples.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { freePort } from "../support/free_port.ts";
 import { type Runtime, startExecutable } from "../support/processes.ts";
@@ -246,7 +245,7 @@ describe("installing", { concurrency: 2 }, () => {
     it("leaks no connections with the documented hot-reload setup", async () => {
       await using database = await freshDatabase();
       await run(app, "env", `DATABASE_URL=${database.url}`, ...RELAY.bun, "migrate");
-      const { code } = examples().find(({ title }) => title.endsWith("Hot reload"))!;
+      const code = readText("examples/hot_reload.ts");
       // Each load names its connections, so that those of earlier loads stand out.
       const save = (load: string) =>
         writeFileSync(

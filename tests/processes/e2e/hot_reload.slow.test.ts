@@ -5,12 +5,12 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
-import { examples } from "../../support/doc_examples.ts";
 import { runtimePath, startExecutable } from "../../support/processes.ts";
+import { readText } from "../../support/source_files.ts";
 
 const pathTo = (file: string): string => JSON.stringify(fileURLToPath(new URL(`../../../${file}`, import.meta.url)));
 
-const RECIPE = examples().find(({ title }) => title.endsWith("Hot reload"))!.code;
+const RECIPE = readText("examples/hot_reload.ts");
 
 /** The documented recipe with these workers. It writes to stderr, which keeps its lines in order with the warning. */
 function program(recipe: string, workers: readonly string[], load: number): string {
