@@ -1,15 +1,13 @@
 /** Runs the projection guide's `rebuild` against relays and writers that keep working. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { it } from "node:test";
 import type { TransactionSql } from "postgres";
+import { rebuild } from "../../../examples/projection/rebuild.ts";
 import {
   createOutbox,
   deliverPending,
   event,
   fire,
-  type Outbox,
   pause,
   receiver,
   requeueDead,
@@ -17,30 +15,10 @@ import {
 } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
-import { examples } from "../../support/doc_examples.ts";
-import { root } from "../../support/doc_pages.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-type Rebuild = (outbox: Outbox, receiver: string, emptyTable: () => Promise<unknown>) => Promise<void>;
-
-async function documentedRebuild(): Promise<Rebuild> {
-  const { code } = examples().find(({ title }) => title.startsWith("docs/guides/projections.md"))!;
-  const folder = mkdtempSync(join(root, "tests/.examples-"));
-  try {
-    writeFileSync(
-      join(folder, "projection.ts"),
-      code.replace(/"@owed\/outbox"/g, '"../../mod.ts"')
-        .replace("@owed/outbox/libsql", "../../src/storage/sqlite/mod.ts"),
-    );
-    return (await import(join(folder, "projection.ts"))).rebuild;
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}
-
 it("the guide's rebuild applies each event once and in order, despite live traffic, a crash and a blocked key", async () => {
-  const rebuild = await documentedRebuild();
   await using database = await freshSchema(postgresUrls().at(-1)!.url);
   const { sql, schema, url } = database;
   const table = `${schema}.histories`;
@@ -92,7 +70,6 @@ it("the guide's rebuild applies each event once and in order, despite live traff
 });
 
 it("the guide's rebuild keeps the order of a delivery that a crashed relay held", async () => {
-  const rebuild = await documentedRebuild();
   await using database = await freshSchema(postgresUrls().at(-1)!.url);
   const { schema, url } = database;
   const steps: number[] = [];
