@@ -18,10 +18,11 @@ interface ModuleDoc {
   readonly symbols: readonly { readonly declarations: readonly { location: { filename: string; line: number } }[] }[];
 }
 
-/** Without these rules, the pages are twice as wide as a phone. */
+/** Without these rules, long signatures and examples make the pages wider than the window. */
 const NARROW_STYLES = `
+.ddoc > div, .docEntryHeader > div { min-width: 0; }
 @media (width < 1024px) {
-  .ddoc > div { min-width: 0; padding-inline: 0 !important; overflow-wrap: anywhere; }
+  .ddoc > div { padding-inline: 0 !important; overflow-wrap: anywhere; }
   #topnav { height: auto; position: static; }
   #topnav > div, #topnav .breadcrumbs { flex-wrap: wrap; gap: 0.5rem; }
 }`;
