@@ -18,14 +18,14 @@ export interface DeliverOneOptions {
 }
 
 /**
- * Attempts one delivery in this process, regardless of its `site` or queue position. A failed delivery runs only after
- * its retry delay.
+ * Attempts one delivery in this process, regardless of its `site`, `due` time or queue position. A failed delivery runs
+ * only after its retry delay.
  *
  * @param into an outbox, or a transaction of one
  * @param deliveryId the delivery's id, as `ctx.deliveryId` and the logs give it
- * @returns the new status, or null if the delivery is settled, not due, unknown to this process, claimed by another
- * worker, paused, over its receiver's limits, or behind another with the same ordering key. After `NoLongerNeeded` or
- * an erasure the status is `"cancelled"`, which the type omits for compatibility
+ * @returns the new status, or null if the delivery is settled, in its retry delay, unknown to this process, claimed by
+ * another worker, paused, over its receiver's limits, or behind another with the same ordering key. After
+ * `NoLongerNeeded` or an erasure the status is `"cancelled"`, which the type omits for compatibility
  * @throws the database's error if it is unreachable
  *
  * @example Run a delivery now

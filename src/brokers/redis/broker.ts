@@ -62,7 +62,8 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * consumer outage. And a reply only means that the message is in memory: a crash loses unsynced writes, and a failover
  * loses unreplicated ones. Set `wait` to confirm only after replication or fsync.
  *
- * @param client a client that reconnects automatically; it may be shared with other code unless `wait` is set
+ * @param client a client that reconnects automatically; it may be shared with other code unless `wait` is set, but
+ * the broker forces it to reconnect when the server is silent or has become a replica
  * @throws {TypeError | RangeError} for an unknown option, or one of the wrong type or out of range
  *
  * @example
