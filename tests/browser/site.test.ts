@@ -135,6 +135,9 @@ describe("the site under a base path", () => {
     "ctx.signal": "api",
     "W001": "reference/checks",
     "--dry-run": "reference/cli",
+    "graceful shutdown": "operations/relay",
+    "DLQ": "operations/recovery",
+    "tuning": "operations/scaling",
   };
   for (const [query, home] of Object.entries(homes)) {
     it(`finds ${query}`, async () => {
@@ -156,6 +159,15 @@ describe("the site under a base path", () => {
     const links = await Promise.all([0, 1, 2].map((n) => page.locator("a.result").nth(n).getAttribute("href")));
     assert.ok(links.includes(`${BASE}docs/installation.html#install-owed`), links.join(", "));
   });
+
+  for (const width of [390, 1280]) {
+    it(`fits the API reference into a window of ${width} pixels`, async () => {
+      await using page = await browser.newPage({ viewport: { width, height: 900 } });
+      await page.goto(`${server.url}${BASE}api-reference/~/receiver.html`);
+      await page.getByText("Declares a batch receiver").waitFor();
+      assert.equal(await page.evaluate("document.documentElement.scrollWidth"), width);
+    });
+  }
 
   it("adds no hidden words to a heading", async () => {
     await using page = await open("docs/guides/ordering.html");
