@@ -188,6 +188,7 @@ export async function run(storage: Storage, scenario: Scenario): Promise<History
           poll: ms(POLL_MS),
           lease: ms(LEASE_MS),
           maxLapses: 100,
+          logErrorDetails: false,
           batchSize,
           ...reservedSlots !== undefined && { reservedSlots },
         },
