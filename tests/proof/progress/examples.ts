@@ -302,6 +302,25 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     relays: [{ slots: 10 }, { slots: 10 }],
     receivers: [{ key: "a", perTarget: {}, globalConcurrency: 10, loads: [hung, healthy] }],
   },
+  "a busy relay with one slot holds the only global slot of two targets": {
+    relays: [{ slots: 1 }, { slots: 4 }],
+    receivers: [
+      {
+        key: "a",
+        perTarget: { globalConcurrency: 10 },
+        rate: 1000,
+        ordered: true,
+        loads: [{ count: 7, at: 369, takesMs: 300, keys: 1 }],
+      },
+      {
+        key: "b",
+        perTarget: {},
+        globalConcurrency: 1,
+        dueMs: 700,
+        loads: [{ count: 1, at: 110 }, { count: 5, at: 31 }],
+      },
+    ],
+  },
   "a receiver with limits for its targets among four others in one slot": {
     relays: [{ slots: 1 }],
     receivers: [

@@ -103,7 +103,18 @@ function isIsolated(calls: readonly Call[], at: number): boolean {
     deliveries.every((one) => one.receiver === receiver && one.suspectedAt <= at);
 }
 
-/** Deliveries that no rule held, while nothing started for their receiver and target. */
+/**
+ * Whether the call brought the waiting delivery closer to its turn. Usually that takes a call for its own target. But a
+ * relay with one slot serves all targets in due order, and the row that it has claimed next already counts against
+ * `globalConcurrency`. If that limit is 1, no other relay can serve the delivery's target meanwhile.
+ */
+function advances(call: Call, delivery: Delivery, moment: Moment): boolean {
+  if (includesQueue(call, delivery)) return true;
+  return delivery.receiver.globalConcurrency === 1 && isInSameLine(call, delivery) &&
+    !isYounger(call, delivery, moment);
+}
+
+/** Deliveries that no rule held, while nothing ahead of them started. */
 function* stalls(history: History, applied: Set<Rule>): Generator<Violation> {
   const sample = memoize((index) => new Moment(history, index * SAMPLE_MS));
   const last = Math.floor(history.end / SAMPLE_MS);
@@ -113,7 +124,7 @@ function* stalls(history: History, applied: Set<Rule>): Generator<Violation> {
     const rule = moment.hold(delivery);
     if (rule) applied.add(rule);
     const isRecent = ({ start }: Call): boolean => moment.at - SAMPLE_MS < start && start <= moment.at;
-    return !rule && !history.calls.some((call) => isRecent(call) && includesQueue(call, delivery));
+    return !rule && !history.calls.some((call) => isRecent(call) && advances(call, delivery, moment));
   };
   // Every stall includes one of these samples, so the rest are needed only around them.
   const step = MAX_WAIT_MS / SAMPLE_MS;
