@@ -36,6 +36,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "isJoined",
     "endedTransactions",
     "databaseId",
+    "findLapsed",
   ],
   "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
