@@ -9,10 +9,10 @@ export function gatedLibsql(client: Client, heard: StatementListener): Client {
   return new Proxy(client, {
     get(target, property) {
       if (property === "execute") {
-        return (statement: InStatement) => formatViolations(statement, heard, () => target.execute(statement));
+        return (statement: InStatement) => runReported(statement, heard, () => target.execute(statement));
       }
       if (property === "executeMultiple") {
-        return (sql: string) => formatViolations(sql, heard, () => target.executeMultiple(sql));
+        return (sql: string) => runReported(sql, heard, () => target.executeMultiple(sql));
       }
       if (property === "transaction") {
         return async (mode: "write" | "deferred") => gatedTransaction(await target.transaction(mode), heard);
@@ -26,14 +26,14 @@ export function gatedLibsql(client: Client, heard: StatementListener): Client {
 }
 
 function gatedTransaction(tx: Transaction, heard: StatementListener): Transaction {
-  const execute = (statement: InStatement) => formatViolations(statement, heard, () => tx.execute(statement));
+  const execute = (statement: InStatement) => runReported(statement, heard, () => tx.execute(statement));
   return new Proxy(tx, {
     get(target, property) {
       if (property === "execute") return execute;
       if (property === "executeMultiple") {
-        return (sql: string) => formatViolations(sql, heard, () => target.executeMultiple(sql));
+        return (sql: string) => runReported(sql, heard, () => target.executeMultiple(sql));
       }
-      if (property === "commit") return () => formatViolations("commit", heard, () => target.commit());
+      if (property === "commit") return () => runReported("commit", heard, () => target.commit());
       if (property === "batch") {
         return async (statements: InStatement[]) => {
           const results: ResultSet[] = [];
@@ -46,7 +46,7 @@ function gatedTransaction(tx: Transaction, heard: StatementListener): Transactio
   });
 }
 
-async function formatViolations<R>(
+async function runReported<R>(
   statement: InStatement,
   heard: StatementListener,
   run: () => Promise<R>,
