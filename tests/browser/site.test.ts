@@ -21,7 +21,8 @@ const SAMPLE = `# Sample
 
 Keep {{ this }}, \`{{ that }}\`, Promise<T> and { seconds: 5 }
 
-See [the shop](../examples/shop/).
+See \`demo.ts\`
+[in the shop](../examples/shop/).
 
 \`\`\`ts file=api/[job].ts
 const template = "{{ name }}";
@@ -184,6 +185,11 @@ describe("the site under a base path", () => {
     await page.getByRole("link", { name: "demo.ts", exact: true }).click();
     const source = readFileSync(`${root}examples/shop/demo.ts`, "utf8").trimEnd();
     assert.equal(await page.locator(".language-ts code").textContent(), source);
+  });
+
+  it("keeps the space between code and a link on the next line", async () => {
+    await using page = await open("docs/sample.html");
+    assert.equal(await page.locator("main p").nth(1).innerText(), "See demo.ts in the shop.");
   });
 
   it("gives every heading the anchor that GitHub gives it", async () => {

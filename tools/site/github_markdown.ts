@@ -12,7 +12,7 @@ export const githubMarkdown: MarkdownOptions = {
   anchor: { slugify: (heading) => slug(heading) },
   // It would read text such as `{ seconds: 5 }` as attributes.
   attrs: { disable: true },
-  config: (md) => void md.use(hideTextFromVue).use(renderFences),
+  config: (md) => void md.use(hideTextFromVue).use(keepSpacesAtLineEnds).use(renderFences),
 };
 
 function hideTextFromVue(md: MarkdownRenderer): void {
@@ -25,6 +25,11 @@ function hideTextFromVue(md: MarkdownRenderer): void {
       return (isText ? md.utils.escapeHtml(html) : html).replaceAll("{{", "&#123;&#123;");
     };
   }
+}
+
+/** Vue drops a line break between two elements, which would join a link to the code on the line before it. */
+function keepSpacesAtLineEnds(md: MarkdownRenderer): void {
+  md.renderer.rules.softbreak = () => " ";
 }
 
 function renderFences(md: MarkdownRenderer): void {
