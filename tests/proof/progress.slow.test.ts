@@ -100,11 +100,14 @@ describe("a relay wastes few statements and claims", () => {
 });
 
 describe("the storage in memory gives the same timeline as libSQL", () => {
-  const [memory, libsql] = [sharedDatabase("memory"), sharedDatabase("libSQL")];
+  const libsql = sharedDatabase("libSQL");
   for (let seed = 1; seed <= DATABASE_SEEDS; seed++) {
     it(`generated scenario ${seed}`, async () => {
       const scenario = generate(seed);
-      assert.deepEqual(timeline(await play(await memory(), scenario)), timeline(await play(await libsql(), scenario)));
+      const database = await libsql();
+      // Eager delivery reads the pauses one round trip later on a storage that has a single writer.
+      const memory = { ...memoryStorage(), capabilities: database.storage.capabilities };
+      assert.deepEqual(timeline(await run(memory, scenario)), timeline(await play(database, scenario)));
     });
   }
 });
