@@ -214,14 +214,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
    */
   async #killSession({ connection: { threadId } }: ManagedTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");
-    const busy = await session.query(sql`
-      select 1
-      from information_schema.processlist
-      where id = ${threadId}
-        and id <> connection_id()
-        and command <> 'Sleep'
-        and user = substring_index(user(), '@', 1)`);
-    if (busy.length > 0) await session.query(sql`kill ${threadId}`);
+    if (await isOwnBusySession(session, threadId)) await session.query(sql`kill ${threadId}`);
     // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.
     // On the work pool, in place of the closed connection: claims and renewals must not queue behind this wait.
     const waiting = this.#connections.session("wait for a killed session", "work");
@@ -246,4 +239,16 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   #allLost(): Answer[] {
     return this.#fences.map(() => "lost");
   }
+}
+
+/** Whether the id names another session of our own account, which is running a statement. */
+async function isOwnBusySession(session: MysqlSession, threadId: number): Promise<boolean> {
+  const accounts = await session.query(sql`select substring_index(user(), '@', 1)`);
+  const ownUser = accounts[0]![0];
+  // On MySQL 9, reading information_schema.processlist fails while any session's statement contains an emoji.
+  const sessions = await session.query(sql`show processlist`);
+  // The list includes the session that asked for it, which its statement identifies.
+  return sessions.some(([id, user, _host, _database, command, _time, _state, statement]) =>
+    Number(id) === threadId && user === ownUser && command !== "Sleep" && statement !== "show processlist"
+  );
 }

@@ -6,8 +6,7 @@ import { assertKeeps, assertShrinks } from "../../suite/storage/idle_connections
 import { freshMysqlDatabase, mysqlUrl, queryOnce } from "../../support/mysql.ts";
 
 function sessionsIn(database: string): () => Promise<number> {
-  const query = `select id from information_schema.processlist where db = '${database}'`;
-  return async () => (await queryOnce(mysqlUrl(), query)).length;
+  return async () => (await queryOnce(mysqlUrl(), "show processlist")).filter(({ db }) => db === database).length;
 }
 
 it("closes a burst's connections under light use, and no transaction fails", async () => {

@@ -254,7 +254,10 @@ describe("a pooled MySQL connection", () => {
     const client = opened!.tx.client as PoolConnection;
     await client.query(`use ${tenant.name}`);
     // Unlike SLEEP, this does not notice that its client has gone.
-    const hung = assert.rejects(client.query("do benchmark(2000000000, md5('a'))"), /outbox closed this connection/);
+    const hung = assert.rejects(
+      client.query("do benchmark(2000000000, sha2('a', 256))"),
+      /outbox closed this connection/,
+    );
     await opened!.abandon();
     await hung;
     assert.equal((await own.query("select 1 from owed_deliveries for update skip locked")).length, 1);

@@ -254,6 +254,20 @@ describe("transactions on MySQL", () => {
       await hung;
     });
 
+    it("kills a hung statement that contains an emoji", async () => {
+      await using outbox = outboxOf();
+      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
+      const receivers = [{ key: idle.key, leaseMs: 60_000 }];
+      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
+      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+      // Unlike SLEEP, this does not notice that its client has gone.
+      const running = (opened!.tx.client as PoolConnection).query("do benchmark(2000000000, sha2('🎁', 256))");
+      const hung = assert.rejects(running, /outbox closed this connection/);
+      await opened!.abandon();
+      await hung;
+      assert.equal((await db.query("select 1 from owed_deliveries for update skip locked")).length, 1);
+    });
+
     it("waits for an abandoned row without the connection that renews leases, and gives up on it", async () => {
       const sent = new Map<number, string[]>();
       const storage = mysqlStorage(({ connectionLimit }) => {
