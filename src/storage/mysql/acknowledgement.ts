@@ -31,6 +31,8 @@ const ROLLBACK_TIMEOUT_MS = 500;
 /** How long to wait for a killed session to release its locks. */
 const KILL_TIMEOUT_MS = 2000;
 
+const ER_CANNOT_CONVERT_STRING = 3854;
+
 /** Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost. */
 export async function acknowledge<Tx>(
   connections: Connections,
@@ -243,9 +245,20 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
 /** Whether the id names another session of our own account, which is running a statement. */
 async function isOwnBusySession(session: MysqlSession, threadId: number): Promise<boolean> {
+  const lookup = sql`
+    select 1
+    from information_schema.processlist
+    where id = ${threadId}
+      and id <> connection_id()
+      and command <> 'Sleep'
+      and user = substring_index(user(), '@', 1)`;
+  const busy = await session.tryQuery(lookup, ER_CANNOT_CONVERT_STRING);
+  if (busy !== null) return busy.length > 0;
+
+  // MySQL 9 cannot read that table while any session's statement contains an emoji. SHOW still works, but is only the
+  // fallback, because `sql_select_limit` can cut its list short.
   const accounts = await session.query(sql`select substring_index(user(), '@', 1)`);
   const ownUser = accounts[0]![0];
-  // On MySQL 9, reading information_schema.processlist fails while any session's statement contains an emoji.
   const sessions = await session.query(sql`show processlist`);
   // The list includes the session that asked for it, which its statement identifies.
   return sessions.some(([id, user, _host, _database, command, _time, _state, statement]) =>
