@@ -243,7 +243,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   }
 }
 
-/** Whether the id names another session of our own account, which is running a statement. */
+/** Whether the id names another session that uses our account and is running a statement. */
 async function isOwnBusySession(session: MysqlSession, threadId: number): Promise<boolean> {
   const lookup = sql`
     select 1
@@ -255,12 +255,12 @@ async function isOwnBusySession(session: MysqlSession, threadId: number): Promis
   const busy = await session.tryQuery(lookup, ER_CANNOT_CONVERT_STRING);
   if (busy !== null) return busy.length > 0;
 
-  // MySQL 9 cannot read that table while any session's statement contains an emoji. SHOW still works, but is only the
-  // fallback, because `sql_select_limit` can cut its list short.
+  // MySQL 9 cannot read that table while any session's statement contains a character outside utf8mb3, such as an
+  // emoji. SHOW still works, but is only the fallback, because `sql_select_limit` can cut its list short.
   const accounts = await session.query(sql`select substring_index(user(), '@', 1)`);
   const ownUser = accounts[0]![0];
   const sessions = await session.query(sql`show processlist`);
-  // The list includes the session that asked for it, which its statement identifies.
+  // The last condition skips the session that is running this SHOW.
   return sessions.some(([id, user, _host, _database, command, _time, _state, statement]) =>
     Number(id) === threadId && user === ownUser && command !== "Sleep" && statement !== "show processlist"
   );

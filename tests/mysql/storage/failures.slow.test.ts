@@ -194,8 +194,9 @@ describe("failure policy, MySQL", () => {
         async exceed(site, client) {
           const [session] = rowsOf(await (client as PoolConnection).query("select connection_id() as id"));
           await site.execute(client, "set wait_timeout = 1");
-          const sessions = () => site.query(`select 1 from information_schema.processlist where id = ${session!.id}`);
-          await waitFor(async () => (await sessions()).length === 0, { what: "the session to end", everyMs: 200 });
+          const hasEnded = async () =>
+            (await site.query("show processlist")).every(({ Id }) => Number(Id) !== Number(session!.id));
+          await waitFor(hasEnded, { what: "the session to end", everyMs: 200 });
         },
       },
     },

@@ -268,6 +268,27 @@ describe("transactions on MySQL", () => {
       assert.equal((await db.query("select 1 from owed_deliveries for update skip locked")).length, 1);
     });
 
+    it("does not kill an idle session that has the hung session's id, as after a failover", async () => {
+      await using outbox = outboxOf();
+      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
+      const receivers = [{ key: idle.key, leaseMs: 60_000 }];
+      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
+      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+      const client = opened!.tx.client as PoolConnection;
+      const hungId = client.threadId;
+      await inTransaction(async (bystander) => {
+        await change(bystander);
+        client.connection.threadId = bystander.threadId;
+        // On MySQL 9, the emoji makes the storage use SHOW PROCESSLIST.
+        const running = client.query("do benchmark(2000000000, sha2('🎁', 256))");
+        const hung = assert.rejects(running, /outbox closed this connection/);
+        await opened!.abandon();
+        await hung;
+        await db.query(`kill ${hungId}`);
+      });
+      assert.deepEqual(await stored(), BOTH);
+    });
+
     it("waits for an abandoned row without the connection that renews leases, and gives up on it", async () => {
       const sent = new Map<number, string[]>();
       const storage = mysqlStorage(({ connectionLimit }) => {
