@@ -1,6 +1,7 @@
 /**
  * Applies each mutant of `mutants/` to a temporary copy of the tree, and runs the test that must fail under it.
  * With `--mysql` it applies the mutants whose tests need MySQL, and otherwise the rest.
+ * Run it on an otherwise idle machine, because it shortens the tests' hang limits.
  * Usage: prove_mutants.ts [--mysql] [--jobs=N] [part of a mutant's name, its file's or its test's ...]
  *
  * Progress goes to stderr, the summary to stdout. Exit codes: 0 all mutants detected, 1 a mutant survived or is stale,
@@ -32,6 +33,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const HANGS_AFTER_MS = 180_000;
 /** Most mutants are detected by a wait that never ends, so the usual limit would make the run very long. */
 const WAITS_HANG_AFTER_MS = "20000";
+const OUTPUT_FILE = "test-output.log";
 const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples", "_site"]);
 /** Installed dependencies, which all copies share. */
 const LINKED = ["node_modules", "tools/node_modules", "tools/postgres"];
@@ -63,8 +65,9 @@ class Copy implements Disposable {
 
   /** Whether the tests pass. Uses Bun, which can filter nested tests by title. */
   async passes({ test, titles }: Named): Promise<boolean> {
-    const child = new Deno.Command(bunPath, {
-      args: ["test", "--bail", "-t", titles, `./${test}`],
+    // The output goes to a file, because a process that a killed test leaves behind could keep a pipe open.
+    const child = new Deno.Command("sh", {
+      args: ["-c", `exec "$@" >${OUTPUT_FILE} 2>&1`, "sh", bunPath, "test", "--bail", "-t", titles, `./${test}`],
       cwd: this.path,
       env: {
         ...this.#servers.env,
@@ -73,8 +76,6 @@ class Copy implements Disposable {
         OWED_TEST_HANG_LIMIT_MS: WAITS_HANG_AFTER_MS,
       },
       stdin: "null",
-      stdout: "null",
-      stderr: "null",
     }).spawn();
     running.add(child);
     const timer = setTimeout(() => child.kill("SIGKILL"), HANGS_AFTER_MS);
@@ -82,6 +83,11 @@ class Copy implements Disposable {
     clearTimeout(timer);
     running.delete(child);
     return success;
+  }
+
+  /** The end of what the last tests printed. */
+  lastOutput(): string {
+    return readFileSync(join(this.path, OUTPUT_FILE), "utf8").split("\n").slice(-40).join("\n");
   }
 
   async fateOf(mutant: Mutant): Promise<Fate> {
@@ -129,7 +135,7 @@ async function main(): Promise<number> {
   const red: string[] = [];
   const named = new Map(chosen.map(({ test, titles }) => [`${test} ${titles}`, { test, titles }]));
   await share([...named], copies, async ([name, tests], copy) => {
-    if (!await copy.passes(tests)) red.push(name);
+    if (!await copy.passes(tests)) red.push(`${name}\n${copy.lastOutput()}`);
   });
   if (red.length > 0) {
     console.log(`These tests fail without any mutant, or do not exist:\n${red.join("\n")}`);
