@@ -147,6 +147,7 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
   await workers.fire();
   outside.source.publish(message());
   await workers.until("the handlers to start", () => calls.length === 3);
+  const [unrecorded] = await site.direct.findDeliveries({ receiverKey: `${name}.mail` });
 
   await begin(site);
   workers.stack.defer(async () => void await end(site));
@@ -164,12 +165,10 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
   await workers.until("the log to name the cause", () => workers.hasLogged(cause));
   await workers.fire();
   await workers.until("the broker to keep the message", () => inside.source.rejections > 0);
-  // As if the outage had outlasted the leases of the unrecorded outcomes.
-  await site.query(
-    `update ${
-      site.table("deliveries")
-    } set leased_until = claimed_at where receiver_key like '%mail' and leased_until is not null`,
-  );
+  // As if the outage had outlasted the leases of the unrecorded outcomes. A claim that was sent before the outage must
+  // end first. It may take the second event's rows, whose leases the relay still renews, so those are left alone.
+  await workers.until("claims to stop", () => workers.hasLogged(`\\[${name}] could not claim`));
+  await site.query(`update ${site.table("deliveries")} set leased_until = claimed_at where id = ${unrecorded!.id}`);
   await site.query(`update ${site.table("inbox")} set leased_until = claimed_at where leased_until is not null`);
   for (const { outbox } of [relay, outside, inside]) await workers.expectProbe(outbox, "/readyz", 503, cause);
   await workers.expectProbe(relay.outbox, "/livez", 200, /alive/);
