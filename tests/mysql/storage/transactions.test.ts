@@ -237,16 +237,20 @@ describe("transactions on MySQL", () => {
       });
     }
 
-    it("frees the row before abandon returns, although the killed session has much to roll back", async () => {
-      await using outbox = outboxOf();
+    async function openReceiverTransaction(outbox: ReturnType<typeof outboxOf>) {
       await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
       const receivers = [{ key: idle.key, leaseMs: 60_000 }];
       const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
-      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
-      const client = opened!.tx.client as PoolConnection;
+      return (await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 }))!;
+    }
+
+    it("frees the row before abandon returns, although the killed session has much to roll back", async () => {
+      await using outbox = outboxOf();
+      const opened = await openReceiverTransaction(outbox);
+      const client = opened.tx.client as PoolConnection;
       await client.query("insert into orders values ?", [Array.from({ length: 10_000 }, (_, n) => [n])]);
       const hung = assert.rejects(client.query("select sleep(60)"), /outbox closed this connection/);
-      await opened!.abandon();
+      await opened.abandon();
       assert.deepEqual(await db.query("select attempts from owed_deliveries for update skip locked"), [{
         attempts: 0,
       }]);
@@ -256,25 +260,19 @@ describe("transactions on MySQL", () => {
 
     it("kills a hung statement that contains an emoji", async () => {
       await using outbox = outboxOf();
-      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
-      const receivers = [{ key: idle.key, leaseMs: 60_000 }];
-      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
-      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+      const opened = await openReceiverTransaction(outbox);
       // Unlike SLEEP, this does not notice that its client has gone.
-      const running = (opened!.tx.client as PoolConnection).query("do benchmark(2000000000, sha2('🎁', 256))");
+      const running = (opened.tx.client as PoolConnection).query("do benchmark(2000000000, sha2('🎁', 256))");
       const hung = assert.rejects(running, /outbox closed this connection/);
-      await opened!.abandon();
+      await opened.abandon();
       await hung;
       assert.equal((await db.query("select 1 from owed_deliveries for update skip locked")).length, 1);
     });
 
     it("does not kill an idle session that has the hung session's id, as after a failover", async () => {
       await using outbox = outboxOf();
-      await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
-      const receivers = [{ key: idle.key, leaseMs: 60_000 }];
-      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
-      const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
-      const client = opened!.tx.client as PoolConnection;
+      const opened = await openReceiverTransaction(outbox);
+      const client = opened.tx.client as PoolConnection;
       const hungId = client.threadId;
       await inTransaction(async (bystander) => {
         await change(bystander);
@@ -282,7 +280,7 @@ describe("transactions on MySQL", () => {
         // On MySQL 9, the emoji makes the storage use SHOW PROCESSLIST.
         const running = client.query("do benchmark(2000000000, sha2('🎁', 256))");
         const hung = assert.rejects(running, /outbox closed this connection/);
-        await opened!.abandon();
+        await opened.abandon();
         await hung;
         await db.query(`kill ${hungId}`);
       });
